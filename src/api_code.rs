@@ -8,7 +8,7 @@
 
 use std::borrow::Cow;
 
-use engine::error::{AiRefusal, Error, NamingRefusal};
+use engine::error::{AiRejection, Error, NamingRejection};
 
 /// Maximum length of an error message in characters; longer client input is truncated. The longest names that Nacos
 /// allows fit.
@@ -70,24 +70,24 @@ pub fn v1(error: &Error) -> TextError {
             );
             return TextError {
                 status: 500,
-                text: caused(&escape(&text)),
+                text: with_caused_prefix(&escape(&text)),
             };
         }
         Error::NoNamespace { .. } => {
             return TextError {
                 status: 500,
-                text: caused(&escape(&text_of(error))),
+                text: with_caused_prefix(&escape(&text_of(error))),
             };
         }
         // The only message that is not wrapped, because the Java server performs this check before any other.
         Error::Illegal(text) => {
             return TextError {
                 status: 400,
-                text: format!("{}\r\n", cut(text, TEXT_CHARS_MAX)),
+                text: format!("{}\r\n", truncate_with_length(text, TEXT_CHARS_MAX)),
             };
         }
         Error::Unreadable { kind, text } => {
-            let text = cut(text, QUOTED_CHARS_MAX);
+            let text = truncate_with_length(text, QUOTED_CHARS_MAX);
             format!(
                 "Failed to convert value of type 'java.lang.String' to required type '{kind}'; nested exception is \
                  java.lang.NumberFormatException: For input string: \"{text}\";caused: For input string: \"{text}\""
@@ -97,7 +97,7 @@ pub fn v1(error: &Error) -> TextError {
     };
     TextError {
         status: status(error),
-        text: caused(&text),
+        text: with_caused_prefix(&text),
     }
 }
 
@@ -201,31 +201,33 @@ fn field(name: &str, kind: &str) -> String {
 }
 
 /// Code and short message for a rejected naming request, as recorded from Nacos 3.0.3.
-fn naming_code(refusal: NamingRefusal) -> (i32, &'static str) {
+fn naming_code(refusal: NamingRejection) -> (i32, &'static str) {
     match refusal {
         // Also recorded from Nacos 2.5.1.
-        NamingRefusal::Weight => (21_001, "weight error"),
-        NamingRefusal::Instance => (21_004, "instance error"),
-        NamingRefusal::Selector => (21_006, "selector error"),
-        NamingRefusal::ServiceExists => (21_007, "service already exist"),
-        NamingRefusal::NoService => (21_008, "service not exist"),
-        NamingRefusal::ServiceNotEmpty => (21_009, "service delete failure"),
+        NamingRejection::Weight => (21_001, "weight error"),
+        NamingRejection::Instance => (21_004, "instance error"),
+        NamingRejection::Selector => (21_006, "selector error"),
+        NamingRejection::ServiceExists => (21_007, "service already exist"),
+        NamingRejection::NoService => (21_008, "service not exist"),
+        NamingRejection::ServiceNotEmpty => (21_009, "service delete failure"),
         // As recorded from Nacos, although 21011 is defined for this case.
-        NamingRefusal::Checked | NamingRefusal::WrongKind | NamingRefusal::Other => (30_000, "server error"),
+        NamingRejection::Checked | NamingRejection::WrongKind | NamingRejection::Other => {
+            (30_000, "server error")
+        }
     }
 }
 
 /// HTTP status, code and short message for a rejected AI registry request.
-fn ai_code(refusal: AiRefusal) -> (u16, i32, &'static str) {
+fn ai_code(refusal: AiRejection) -> (u16, i32, &'static str) {
     match refusal {
-        AiRefusal::NoServer => (404, 50_000, "MCP server not found"),
-        AiRefusal::NoServerVersion => (404, 50_001, "MCP server version not found"),
-        AiRefusal::ServerVersionExists => (409, 50_002, "MCP server version has existed"),
-        AiRefusal::NoAgent => (404, 50_100, "Agent not found"),
-        AiRefusal::NoAgentVersion => (404, 50_101, "Agent version not found"),
-        AiRefusal::AgentVersionExists => (409, 50_102, "Agent version has existed"),
-        AiRefusal::Exists => (409, 20_005, "resource conflict"),
-        AiRefusal::NoClient => (404, 50_404, "HTTP client not found"),
+        AiRejection::NoServer => (404, 50_000, "MCP server not found"),
+        AiRejection::NoServerVersion => (404, 50_001, "MCP server version not found"),
+        AiRejection::ServerVersionExists => (409, 50_002, "MCP server version has existed"),
+        AiRejection::NoAgent => (404, 50_100, "Agent not found"),
+        AiRejection::NoAgentVersion => (404, 50_101, "Agent version not found"),
+        AiRejection::AgentVersionExists => (409, 50_102, "Agent version has existed"),
+        AiRejection::Exists => (409, 20_005, "resource conflict"),
+        AiRejection::NoClient => (404, 50_404, "HTTP client not found"),
     }
 }
 
@@ -266,7 +268,10 @@ pub fn grpc(error: &Error) -> GrpcError {
     let message = match error {
         // Uses the wording of Nacos, because users search the web for it.
         Error::Illegal(text) | Error::Invalid(text) => {
-            format!("Param check invalid:{}", cut(text, TEXT_CHARS_MAX))
+            format!(
+                "Param check invalid:{}",
+                truncate_with_length(text, TEXT_CHARS_MAX)
+            )
         }
         Error::Missing { name, .. } => format!("Param check invalid:Param '{name}' is required."),
         other => text_of(other),
@@ -280,7 +285,7 @@ pub fn grpc(error: &Error) -> GrpcError {
 
 /// The error's own message, for APIs that prescribe none.
 pub fn text_of(error: &Error) -> String {
-    match cut(&error.to_string(), TEXT_CHARS_MAX) {
+    match truncate_with_length(&error.to_string(), TEXT_CHARS_MAX) {
         Cow::Borrowed(whole) => whole.to_owned(),
         Cow::Owned(beginning) => beginning,
     }
@@ -288,10 +293,10 @@ pub fn text_of(error: &Error) -> String {
 
 /// Truncates client input for use in a response. A truncated string is followed by its original length.
 pub fn quoted(text: &str) -> Cow<'_, str> {
-    cut(text, QUOTED_CHARS_MAX)
+    truncate_with_length(text, QUOTED_CHARS_MAX)
 }
 
-fn cut(text: &str, chars_max: usize) -> Cow<'_, str> {
+fn truncate_with_length(text: &str, chars_max: usize) -> Cow<'_, str> {
     match text.char_indices().nth(chars_max) {
         None => Cow::Borrowed(text),
         Some((end, _)) => {
@@ -301,7 +306,7 @@ fn cut(text: &str, chars_max: usize) -> Cow<'_, str> {
     }
 }
 
-fn caused(text: &str) -> String {
+fn with_caused_prefix(text: &str) -> String {
     format!("caused: {text};")
 }
 
@@ -326,7 +331,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recorded_texts() {
+    fn messages_match_recorded_nacos_responses() {
         let missing = v1(&Error::missing("dataId"));
         let text = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         assert_eq!(
@@ -351,13 +356,13 @@ mod tests {
     }
 
     #[test]
-    fn recorded_refusals_of_naming() {
+    fn naming_errors_match_recorded_nacos_responses() {
         let refused = |refusal, text: &str| Error::Naming {
             refusal,
             text: text.to_owned(),
         };
         let exists = refused(
-            NamingRefusal::ServiceExists,
+            NamingRejection::ServiceExists,
             "specified service g@@s already exists!",
         );
         let coded = v2(&exists);
@@ -366,7 +371,7 @@ mod tests {
             (400, 21_007, "service already exist")
         );
         assert_eq!(coded.data, "specified service g@@s already exists!");
-        let text = v1_naming(&refused(NamingRefusal::NoService, "service g@@s not found!"));
+        let text = v1_naming(&refused(NamingRejection::NoService, "service g@@s not found!"));
         assert_eq!(
             (text.status, text.text.as_str()),
             (400, "service g@@s not found!")
@@ -375,7 +380,7 @@ mod tests {
 
     /// The size of an error response does not depend on the size of the request.
     #[test]
-    fn what_a_client_sent_is_repeated_so_far_and_no_further() {
+    fn echoed_client_input_is_truncated() {
         let long = "\u{1f980}".repeat(1 << 20);
         for error in [
             Error::Invalid(long.clone()),

@@ -25,10 +25,10 @@ use engine::shutdown::Shutdown;
 use engine::zone::{Lookup, Scratch, Transport, Zone};
 
 /// Delay after a socket error that may persist, such as running out of file descriptors or memory.
-const ERROR_PAUSE: Duration = Duration::from_millis(10);
+const SOCKET_ERROR_DELAY: Duration = Duration::from_millis(10);
 
 /// Retry interval for a port that is in use.
-const REOPEN_EVERY: Duration = Duration::from_secs(1);
+const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The port before it is opened.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(crate) struct DnsPort {
 
 /// State shared by the tasks of the DNS port.
 #[derive(Debug)]
-struct Answerer {
+struct DnsResponder {
     zone: Zone,
     counters: Arc<metrics::Dns>,
     services: Arc<Services>,
@@ -91,10 +91,10 @@ impl DnsPort {
             let (socket, listener) = loop {
                 match failures.check(bind(address).await) {
                     Some(sockets) => break sockets,
-                    None => sleep(REOPEN_EVERY).await,
+                    None => sleep(BIND_RETRY_INTERVAL).await,
                 }
             };
-            let answerer = Arc::new(Answerer {
+            let answerer = Arc::new(DnsResponder {
                 zone,
                 counters,
                 services,
@@ -109,7 +109,7 @@ async fn bind(address: SocketAddr) -> io::Result<(UdpSocket, TcpListener)> {
     Ok((UdpSocket::bind(address).await?, TcpListener::bind(address).await?))
 }
 
-impl Answerer {
+impl DnsResponder {
     fn has_pressure(&self) -> bool {
         self.services.clients.admission.has_pressure()
     }

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use cli::{Dev, Start, refuse};
+use cli::{Dev, Start, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
 use engine::settings::{Loaded, Settings};
@@ -31,14 +31,16 @@ static ALLOCATOR_SETTINGS: &[u8; 71] =
     b"narenas:4,background_thread:true,dirty_decay_ms:10000,muzzy_decay_ms:0\0";
 
 fn main() -> ExitCode {
-    platform::raise_open_files();
+    platform::raise_open_file_limit();
     match cli::start() {
         Start::Server(loaded) => serve(*loaded, run),
         Start::Dev(loaded, dev) => {
             let code = serve(*loaded, async |_| {
-                run_dev(&dev).await.map_or_else(refuse, |()| ExitCode::SUCCESS)
+                run_dev(&dev)
+                    .await
+                    .map_or_else(report_failure, |()| ExitCode::SUCCESS)
             });
-            dev.delete().map_or_else(refuse, |()| code)
+            dev.delete().map_or_else(report_failure, |()| code)
         }
         Start::End(code) => code,
     }
@@ -51,7 +53,7 @@ fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCod
     // Dropped at the end of `main`, which writes the log lines still in the queue.
     let _logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
         Ok(guard) => guard,
-        Err(error) => return refuse(error),
+        Err(error) => return report_failure(error),
     };
     for warning in warnings {
         tracing::warn!("{warning}");
@@ -63,13 +65,13 @@ fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCod
         .build();
     match runtime {
         Ok(runtime) => runtime.block_on(run(settings)),
-        Err(error) => refuse(error),
+        Err(error) => report_failure(error),
     }
 }
 
 async fn run(settings: Settings) -> ExitCode {
     let Ok(mut signals) = StopSignals::listen() else {
-        return refuse("failed to install signal handlers");
+        return report_failure("failed to install signal handlers");
     };
     loop {
         let started = tokio::select! {
@@ -78,7 +80,7 @@ async fn run(settings: Settings) -> ExitCode {
         };
         let server = match started {
             Ok(server) => server,
-            Err(error) => return refuse(with_causes(error.as_ref())),
+            Err(error) => return report_failure(with_causes(error.as_ref())),
         };
         let (mut failure, mut old_copy) = (None, None);
         let must_repair = tokio::select! {
@@ -100,13 +102,13 @@ async fn run(settings: Settings) -> ExitCode {
             };
             match repaired {
                 Ok(()) => continue,
-                Err(error) => return refuse(with_causes(error.as_ref())),
+                Err(error) => return report_failure(with_causes(error.as_ref())),
             }
         }
         tracing::info!("stopping");
         let in_order = server.stop().await;
         return match failure {
-            Some(reason) => refuse(reason),
+            Some(reason) => report_failure(reason),
             None if in_order => ExitCode::SUCCESS,
             None => ExitCode::FAILURE,
         };
@@ -115,7 +117,7 @@ async fn run(settings: Settings) -> ExitCode {
 
 /// Runs the server of `rnacos dev`. It is never repaired, because its data is discarded.
 async fn run_dev(dev: &Dev) -> Result<(), String> {
-    let endings = dev.endings();
+    let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
     // Not cancelled: a startup thread could recreate the directory after it was deleted.
     let (server, settings) = dev.start(Server::start).await?;

@@ -2,38 +2,38 @@
 //! module knows all the others.
 
 mod access;
-mod aside;
 mod backups;
+mod boots;
+mod bootstrap;
 mod capacity;
 mod certificates;
 mod clock_watch;
-mod company;
+mod cluster_mismatch;
+mod cluster_tasks;
+mod data_dir;
 mod discovery;
+mod external_auth;
 mod feature_level;
-mod folder;
 mod formation;
-mod free_room;
-mod gathering;
 mod health_checks;
 mod local_commands;
 mod lock_expiry;
 mod log_compaction;
-mod named_nodes;
 mod naming_sweep;
 mod observers;
-mod parts;
 mod peer_connections;
 mod peers;
 mod ports;
-mod put_back;
+mod quarantine;
 mod readdress;
+mod reclaim_space;
+mod reenable;
 mod removal;
 mod repair;
 mod retention;
 mod service_manager;
-mod starts;
 mod tuning;
-mod upkeep;
+mod wiring;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -41,15 +41,15 @@ use std::time::Duration;
 
 use anyhow::Context;
 use raft::Boot;
-use storage::{Opened, Verifier};
+use storage::{OpenedStorage, Verifier};
 use tokio::sync::watch;
 
 use self::observers::Observers;
-use self::parts::Foundation;
 use self::peer_connections::PeerConnections;
 use self::ports::Ports;
 use self::removal::Removal;
 pub use self::tuning::Tuning;
+use self::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
 use domain::state::{Reader, State};
 use engine::clock;
@@ -60,10 +60,10 @@ use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
 /// Timeout for electing a new leader when a stopping leader transfers leadership.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for [`Server::prepared`].
-const PREPARED_WITHIN: Duration = Duration::from_secs(60);
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running server.
 #[derive(Debug)]
@@ -111,20 +111,22 @@ impl Server {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
-        let company = company::open(&settings.access.company, settings.operation.proxy()).await?;
+        let company = external_auth::open(&settings.access.company, settings.operation.proxy()).await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
-        let token = ClusterToken::of_node(&settings.cluster, ports.certificates.own());
+        let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
-        let forming = folder::form(&settings, &token, listener, level, &ports.startup);
-        let (folder, listener) = ports.during(Box::pin(forming)).await?;
-        let (opened, state, reader) = ports.during(folder::load(folder, &settings, level)).await?;
+        let forming = data_dir::form(&settings, &token, listener, level, &ports.startup);
+        let (folder, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
+        let (opened, state, reader) = ports
+            .serve_probes_during(data_dir::load(folder, &settings, level))
+            .await?;
         let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
 
         let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
         let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
-        connections.note_quarantined_logs().await;
+        connections.load_quarantined_logs().await;
         let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity);
-        let observers = ports.during(observers).await?;
+        let observers = ports.serve_probes_during(observers).await?;
         let door = connections.connect(&observers.discovery);
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
@@ -132,10 +134,10 @@ impl Server {
         let (writer, peers) = (core.log_metrics(), &connections.peers);
         peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
         drop(node.spawn(engine::urgent::urgent(Box::pin(core.run()))));
-        let removed = upkeep::start(&settings, &connections, &handle, &reader, &node);
+        let removed = cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
-        let foundation = Foundation {
+        let foundation = ServiceBuildContext {
             settings: &settings,
             tuning: &tuning,
             ports: &ports,
@@ -146,21 +148,21 @@ impl Server {
             writer,
             stopping: &clients,
         };
-        let services = parts::services(&foundation, company);
+        let services = wiring::services(&foundation, company);
         peers.attach_services(&services);
         let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
         let counters = Arc::clone(&services.operation.metrics.grpc);
-        ports.certificates.follow(&clients);
+        ports.certificates.watch_for_changes(&clients);
         listener.serve(Some(door), gateway.clone(), counters, &clients, &network);
         let is_repair_due = ports
-            .during(parts::start(&services, &foundation, committed))
+            .serve_probes_during(wiring::start(&services, &foundation, committed))
             .await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
         local_commands::store_address(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
-        service_manager::say_ready();
+        service_manager::notify_ready();
         Ok(Server {
             http_address,
             grpc_address,
@@ -210,11 +212,11 @@ impl Server {
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access();
-            let has_logins = directory.has_begun() && directory.secret().is_some();
+            let has_logins = directory.is_initialized() && directory.secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
-        let until = clock::now() + PREPARED_WITHIN;
+        let until = clock::now() + PREPARE_TIMEOUT;
         while !self.reader.upgrade().is_some_and(is_prepared) {
             anyhow::ensure!(
                 clock::now() < until,
@@ -261,7 +263,7 @@ impl Server {
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
         self.end().await;
-        let folder = folder::take_again(&settings).await?;
+        let folder = data_dir::relock(&settings).await?;
         Ok(blocking(move || folder.mark_old_copy(seen)).await??)
     }
 
@@ -285,7 +287,7 @@ impl Server {
             return false;
         }
         // A sole voter also verifies, so that its log names the corrupt file.
-        let is_damaged = blocking(move || !verifier.confirm().damage().is_empty()).await;
+        let is_damaged = blocking(move || !verifier.verify_now().damage().is_empty()).await;
         is_damaged.unwrap_or(false)
             && status
                 .raft
@@ -303,7 +305,7 @@ impl Server {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
         self.end().await;
-        folder::open(folder::take_again(&settings).await?, &settings, true)
+        data_dir::open(data_dir::relock(&settings).await?, &settings, true)
             .await
             .map(drop)
     }
@@ -313,7 +315,7 @@ impl Server {
     ///
     /// The service manager is notified, and kills the process if it does not exit by itself.
     pub async fn stop(self) -> bool {
-        service_manager::say_stopping();
+        service_manager::notify_stopping();
         self.end().await
     }
 
@@ -330,7 +332,10 @@ impl Server {
         let shutdown_timeout = settings.operation.shutdown_timeout;
         let status = handle.status();
         if status.leads() && status.raft.configuration.voters.len() > 1 && status.failure.is_none() {
-            match handle.transfer(None, clock::now() + HAND_OVER_WITHIN).await {
+            match handle
+                .transfer(None, clock::now() + LEADER_TRANSFER_TIMEOUT)
+                .await
+            {
                 Ok(()) => tracing::info!("transferred leadership"),
                 Err(refusal) => {
                     tracing::warn!(%refusal, "failed to transfer leadership; the other nodes will elect a leader")
@@ -357,7 +362,7 @@ impl Server {
 }
 
 fn core_parts(
-    opened: Opened,
+    opened: OpenedStorage,
     state: State,
     connections: &PeerConnections,
     observers: &Observers,

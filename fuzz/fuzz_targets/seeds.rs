@@ -3,12 +3,12 @@
 use std::fs;
 use std::io;
 
-use rnacos_fuzz::replay::corpus_folder;
+use rnacos_fuzz::replay::corpus_directory;
 use rnacos_fuzz::targets::TARGETS;
 
 fn main() -> io::Result<()> {
     for target in TARGETS {
-        let folder = corpus_folder(target.name);
+        let folder = corpus_directory(target.name);
         fs::create_dir_all(&folder)?;
         for (name, data) in (target.seeds)() {
             fs::write(folder.join(name), data)?;

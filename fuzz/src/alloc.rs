@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 /// The system allocator with a per-thread counter.
 #[derive(Debug)]
-pub struct Counting;
+pub struct CountingAllocator;
 
 thread_local! {
     /// Bytes allocated minus bytes freed by this thread. Negative if it frees memory that other threads have
@@ -51,7 +51,7 @@ fn count(bytes: isize) {
 )]
 // SAFETY: every call is passed on unchanged to the system's allocator, which fulfils the contract. Counting only uses
 // thread-local numbers and allocates nothing.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size() as isize);
         // SAFETY: the caller fulfils the contract of `alloc`.
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_that_was_held_is_told() {
+    fn peak_usage_is_reported() {
         let (kept, bytes) = peak(|| {
             drop(vec![0u8; 10_000]);
             vec![0u8; 4_000]

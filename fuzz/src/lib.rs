@@ -21,7 +21,7 @@ pub mod targets;
 
 /// Counts allocations, so that a target can check how much memory an input needs.
 #[global_allocator]
-static ALLOCATOR: alloc::Counting = alloc::Counting;
+static ALLOCATOR: alloc::CountingAllocator = alloc::CountingAllocator;
 
 /// The main program of a target: an entry point for libFuzzer with `--cfg fuzzing`, otherwise a program that runs
 /// files.

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use raft::{
-    Append, AppendReply, Body, Boot, Checksum, Cleared, Configuration, Entry, EntryId, EntryKind, Heartbeat,
-    HeartbeatReply, Held, Incarnation, Index, LogBase, Member, Message, NodeId, Proposal, ProposalId,
-    ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
-    Space, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Cleared, Configuration, Entry, EntryId,
+    EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase, Member, Message, NodeId, Proposal,
+    ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta,
+    SnapshotReply, Space, Term, VoteReply, VoteRequest,
 };
 
 use crate::input::Input;
@@ -15,7 +15,7 @@ use crate::input::Input;
 /// State of the receiving node. Generated messages have similar terms and indices, so that they reach more of its
 /// code.
 #[derive(Clone, Debug, Default)]
-pub struct Near {
+pub struct ReceiverState {
     /// Current term.
     pub term: u64,
     /// Boot number of the node.
@@ -26,7 +26,7 @@ pub struct Near {
     pub log: Vec<Entry>,
 }
 
-impl Near {
+impl ReceiverState {
     /// ID of the entry, or of the log base, at an index.
     pub fn point(&self, index: u64) -> Option<LogBase> {
         let base = self.base.id.index.0;
@@ -73,7 +73,7 @@ pub fn membership(voters: impl IntoIterator<Item = u64>) -> Configuration {
 }
 
 /// Generates a message of any kind.
-pub fn message(input: &mut Input<'_>, near: &Near) -> Message {
+pub fn message(input: &mut Input<'_>, near: &ReceiverState) -> Message {
     let term = term(input, near);
     let sender = sender(input);
     let body = body(input, near, term);
@@ -108,7 +108,7 @@ fn sender(input: &mut Input<'_>) -> Sender {
 }
 
 /// Generates a term: that of the node, one of the next, an earlier one, or any.
-fn term(input: &mut Input<'_>, near: &Near) -> u64 {
+fn term(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
     match input.u8() {
         0..=159 => near.term,
         160..=199 => near.term.saturating_add(1),
@@ -119,14 +119,14 @@ fn term(input: &mut Input<'_>, near: &Near) -> u64 {
 }
 
 /// Generates an index in or near the log.
-fn index(input: &mut Input<'_>, near: &Near) -> u64 {
+fn index(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
     match input.u8() {
         byte @ 0..=239 => near.last().saturating_add(3).saturating_sub(u64::from(byte) % 16),
         _ => input.number(),
     }
 }
 
-fn entry_id(input: &mut Input<'_>, near: &Near) -> EntryId {
+fn entry_id(input: &mut Input<'_>, near: &ReceiverState) -> EntryId {
     let index = index(input, near);
     match near.point(index) {
         Some(point) if !input.one_in(4) => point.id,
@@ -137,7 +137,7 @@ fn entry_id(input: &mut Input<'_>, near: &Near) -> EntryId {
     }
 }
 
-fn body(input: &mut Input<'_>, near: &Near, term: u64) -> Body {
+fn body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Body {
     match input.u8() % 22 {
         0 => Body::PreVote(vote_request(input, near, term.saturating_add(1))),
         1 => Body::PreVoteReply(vote_reply(input, near)),
@@ -165,14 +165,14 @@ fn body(input: &mut Input<'_>, near: &Near, term: u64) -> Body {
 
 /// Generates a heartbeat. The entry that it claims the receiver has is derived from the other fields. Reading it from
 /// the input would change the meaning of stored inputs.
-fn heartbeat(input: &mut Input<'_>, near: &Near) -> Heartbeat {
+fn heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat {
     let commit = Index(index(input, near));
     let round = input.number();
     let entry = EntryId {
         term: Term(round / 4 % 4),
         index: commit,
     };
-    let held = (round % 4 == 3).then(|| Held {
+    let held = (round % 4 == 3).then(|| AcknowledgedEntry {
         incarnation: incarnation(1),
         entry,
     });
@@ -184,7 +184,7 @@ fn heartbeat(input: &mut Input<'_>, near: &Near) -> Heartbeat {
     }
 }
 
-fn snapshot_reply(input: &mut Input<'_>, near: &Near) -> SnapshotReply {
+fn snapshot_reply(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotReply {
     let last = entry_id(input, near);
     let next_offset = input.number();
     SnapshotReply {
@@ -195,7 +195,7 @@ fn snapshot_reply(input: &mut Input<'_>, near: &Near) -> SnapshotReply {
     }
 }
 
-fn vote_request(input: &mut Input<'_>, near: &Near, term: u64) -> VoteRequest {
+fn vote_request(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> VoteRequest {
     VoteRequest {
         term: Term(if input.one_in(16) { input.number() } else { term }),
         last: entry_id(input, near),
@@ -203,14 +203,14 @@ fn vote_request(input: &mut Input<'_>, near: &Near, term: u64) -> VoteRequest {
     }
 }
 
-fn vote_reply(input: &mut Input<'_>, near: &Near) -> VoteReply {
+fn vote_reply(input: &mut Input<'_>, near: &ReceiverState) -> VoteReply {
     VoteReply {
         term: Term(term(input, near)),
         granted: !input.one_in(4),
     }
 }
 
-fn append(input: &mut Input<'_>, near: &Near, term: u64) -> Append {
+fn append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Append {
     let previous = entry_id(input, near);
     let mut before = near.point(previous.index.0).unwrap_or(LogBase {
         id: previous,
@@ -296,7 +296,7 @@ pub fn configuration(input: &mut Input<'_>) -> Configuration {
     configuration
 }
 
-fn append_reply(input: &mut Input<'_>, near: &Near) -> AppendReply {
+fn append_reply(input: &mut Input<'_>, near: &ReceiverState) -> AppendReply {
     match input.u8() % 4 {
         0 | 1 => AppendReply::Accepted {
             matched: Index(index(input, near)),
@@ -309,7 +309,7 @@ fn append_reply(input: &mut Input<'_>, near: &Near) -> AppendReply {
     }
 }
 
-fn chunk(input: &mut Input<'_>, near: &Near) -> SnapshotChunk {
+fn chunk(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotChunk {
     let last = entry_id(input, near);
     let checksum = near
         .point(last.index.0)
@@ -365,7 +365,7 @@ fn proposal(input: &mut Input<'_>) -> Proposal {
     }
 }
 
-fn outcome(input: &mut Input<'_>, near: &Near) -> ProposalOutcome {
+fn outcome(input: &mut Input<'_>, near: &ReceiverState) -> ProposalOutcome {
     ProposalOutcome {
         id: ProposalId(input.number()),
         result: if input.flag() {
@@ -395,7 +395,7 @@ fn refusal(input: &mut Input<'_>) -> Refusal {
     }
 }
 
-fn reads(input: &mut Input<'_>, near: &Near) -> Body {
+fn reads(input: &mut Input<'_>, near: &ReceiverState) -> Body {
     let ids: Vec<ReadId> = (0..input.below(4)).map(|_| ReadId(input.number())).collect();
     if input.flag() {
         return Body::ReadIndex(ids);

@@ -6,12 +6,12 @@ const BYTES_MAX: usize = 4_096;
 
 /// A random number generator (splitmix64). Its output for a seed must never change, so that results stay reproducible.
 #[derive(Clone, Debug)]
-pub struct Dice(u64);
+pub struct SplitMix64(u64);
 
-impl Dice {
+impl SplitMix64 {
     /// Creates the generator for a seed.
-    pub fn new(seed: u64) -> Dice {
-        Dice(seed)
+    pub fn new(seed: u64) -> SplitMix64 {
+        SplitMix64(seed)
     }
 
     /// Returns the next value.
@@ -35,7 +35,7 @@ impl Dice {
 }
 
 /// Applies a few changes to `seed`. Some of them copy parts of `other`.
-pub fn mutate(dice: &mut Dice, seed: &[u8], other: &[u8]) -> Vec<u8> {
+pub fn mutate(dice: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
     let mut bytes = seed.to_vec();
     for _ in 0..1 + dice.below(6) {
         change(dice, &mut bytes, other);
@@ -44,9 +44,9 @@ pub fn mutate(dice: &mut Dice, seed: &[u8], other: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn change(dice: &mut Dice, bytes: &mut Vec<u8>, other: &[u8]) {
+fn change(dice: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
     /// Likely boundary values.
-    const EDGES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
+    const BOUNDARY_VALUES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
     let place = dice.below(bytes.len() + 1);
     match dice.below(8) {
         0 => {
@@ -56,7 +56,7 @@ fn change(dice: &mut Dice, bytes: &mut Vec<u8>, other: &[u8]) {
         }
         1 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = EDGES[dice.below(EDGES.len())];
+                *byte = BOUNDARY_VALUES[dice.below(BOUNDARY_VALUES.len())];
             }
         }
         2 => {

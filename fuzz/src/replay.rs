@@ -8,11 +8,11 @@ use std::panic::{self, AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
-use crate::mutate::{Dice, mutate};
+use crate::mutate::{SplitMix64, mutate};
 use crate::targets::Target;
 
 /// Directory with the stored inputs of a target.
-pub fn corpus_folder(name: &str) -> PathBuf {
+pub fn corpus_directory(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(name)
 }
 
@@ -22,7 +22,7 @@ pub fn corpus_folder(name: &str) -> PathBuf {
 /// The directory or one of its files cannot be read.
 pub fn corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut inputs = Vec::new();
-    for entry in fs::read_dir(corpus_folder(name))? {
+    for entry in fs::read_dir(corpus_directory(name))? {
         let path = entry?.path();
         let file = path
             .file_name()
@@ -49,7 +49,7 @@ pub fn run(target: &Target) {
     let seed = number_from("FUZZ_SEED").unwrap_or(1);
     let rounds = number_from("FUZZ_ROUNDS").unwrap_or(target.rounds);
     for round in 0..rounds {
-        let mut dice = Dice::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
+        let mut dice = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
         let (_, first) = &inputs[dice.below(inputs.len())];
         let (_, other) = &inputs[dice.below(inputs.len())];
         let data = mutate(&mut dice, first, other);
@@ -69,7 +69,7 @@ pub fn run_files(check: fn(&[u8])) -> io::Result<()> {
 }
 
 fn guarded(target: &Target, origin: &str, data: &[u8]) {
-    tell_before_an_abort();
+    install_panic_hook();
     RUNNING.with_borrow_mut(|running| *running = describe(target, origin, data));
     let outcome = catch_unwind(AssertUnwindSafe(|| (target.check)(data)));
     let description = RUNNING.take();
@@ -96,7 +96,7 @@ fn describe(target: &Target, origin: &str, data: &[u8]) -> String {
 }
 
 /// Installs a panic hook that prints the input, since a nested panic aborts the process without unwinding.
-fn tell_before_an_abort() {
+fn install_panic_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let usual = panic::take_hook();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::api::{Client, Outcome, Reply};
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::node::{Node, Spec};
 use crate::verdict::Report;
 use loadtest::process::Scratch;
@@ -13,7 +13,7 @@ use loadtest::run::CONFIGS;
 const PORTS: [u16; 3] = [8848, 8849, 8850];
 
 /// Maximum time until a publish on one node is visible on another. In practice it takes milliseconds.
-const SPREAD: Duration = Duration::from_secs(2);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts three nodes with the settings in the announcement, publishes on each, and reads on each.
 ///
@@ -21,13 +21,13 @@ const SPREAD: Duration = Duration::from_secs(2);
 /// free ports.
 pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("announcement");
-    let cluster = formed(server, scratch, own_ports, &mut report).await?;
+    let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
     let mut answers = 0;
     for (place, writer) in cluster.addresses().into_iter().enumerate() {
         let form = format!("dataId=t00{}&group=foo&content=contentTest{place}", place + 1);
-        let published = Client::new(writer, HEAL_PATIENCE).post(CONFIGS, &form).await;
+        let published = Client::new(writer, HEAL_TIMEOUT).post(CONFIGS, &form).await;
         if published != reply(200, "true") {
-            report.violate(format!(
+            report.add_violation(format!(
                 "publish on node {} returned {published:?}, expected true",
                 place + 1
             ));
@@ -36,24 +36,24 @@ pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -
         for (reader_place, reader) in cluster.addresses().into_iter().enumerate() {
             let target = format!("{CONFIGS}?dataId=t00{}&group=foo", place + 1);
             let expected = reply(200, &format!("contentTest{place}"));
-            let found = get_within(Client::new(reader, SPREAD), &target, &expected).await;
+            let found = get_within(Client::new(reader, PROPAGATION_TIMEOUT), &target, &expected).await;
             if found == expected {
                 answers += 1;
             } else {
                 let (writer, reader) = (place + 1, reader_place + 1);
-                report.violate(format!(
+                report.add_violation(format!(
                     "after a publish on node {writer}, node {reader} returned {found:?}, expected {expected:?}"
                 ));
             }
         }
     }
     report.figure("correct reads, out of 9", answers);
-    report.demand(answers > 0, || "no read returned the correct content".to_owned());
+    report.require(answers > 0, || "no read returned the correct content".to_owned());
     Ok(report)
 }
 
 /// Starts the three nodes, each after the previous one accepts writes.
-pub(crate) async fn formed(
+pub(crate) async fn start_example_cluster(
     server: &std::path::Path,
     scratch: &Scratch,
     own_ports: bool,
@@ -61,10 +61,10 @@ pub(crate) async fn formed(
 ) -> anyhow::Result<Cluster> {
     let mut specs = Cluster::specs(server, PORTS.len(), scratch.path())?;
     if own_ports {
-        take_own_ports(&mut specs);
+        use_example_ports(&mut specs);
     }
     for spec in &mut specs {
-        as_announced(spec);
+        use_example_data_dir(spec);
     }
     let mut cluster = Cluster {
         nodes: specs.into_iter().map(Node::new).collect(),
@@ -72,7 +72,7 @@ pub(crate) async fn formed(
     for node in &mut cluster.nodes {
         node.start()?;
         // A user who follows the announcement enters the next command once the previous one has printed something.
-        let taken = node.wait_until_it_writes(START_PATIENCE).await?;
+        let taken = node.wait_until_writable(START_TIMEOUT).await?;
         report.figure(
             &format!("node {} accepts its first write after", node.spec.id),
             format!("{} ms", taken.as_millis()),
@@ -81,7 +81,7 @@ pub(crate) async fn formed(
     Ok(cluster)
 }
 
-fn take_own_ports(specs: &mut [Spec]) {
+fn use_example_ports(specs: &mut [Spec]) {
     for (spec, port) in specs.iter_mut().zip(PORTS) {
         spec.http = port;
         spec.grpc = port + loadtest::ports::GRPC_OFFSET;
@@ -95,7 +95,7 @@ fn take_own_ports(specs: &mut [Spec]) {
 }
 
 /// Sets the data directory as in the files env01 to env03: `db0N`, relative to the working directory.
-fn as_announced(spec: &mut Spec) {
+fn use_example_data_dir(spec: &mut Spec) {
     let name = format!("db0{}", spec.id);
     spec.data = spec.directory.join(&name);
     spec.extra.push(("RNACOS_CONFIG_DB_DIR".to_owned(), name));
@@ -109,7 +109,7 @@ fn reply(status: u16, body: &str) -> Outcome<Reply> {
 }
 
 async fn get_within(mut client: Client, target: &str, expected: &Outcome<Reply>) -> Outcome<Reply> {
-    let deadline = tokio::time::Instant::now() + SPREAD;
+    let deadline = tokio::time::Instant::now() + PROPAGATION_TIMEOUT;
     loop {
         let found = client.call("GET", target).await;
         if found == *expected || tokio::time::Instant::now() > deadline {

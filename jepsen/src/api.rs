@@ -18,10 +18,10 @@ use tokio::time::timeout;
 pub const GROUP: &str = "jepsen";
 
 /// Separates the fields of an entry in a long poll.
-const WORD: &str = "\u{2}";
+const WORD_SEPARATOR: &str = "\u{2}";
 
 /// Terminates an entry in a long poll.
-const LINE: &str = "\u{1}";
+const LINE_SEPARATOR: &str = "\u{1}";
 
 /// Outcome of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,7 +112,7 @@ impl Client {
     /// Publishes a config.
     pub async fn publish(&mut self, key: &str, content: &str) -> Outcome<()> {
         let form = encode(&[("dataId", key), ("group", GROUP), ("content", content)]);
-        acknowledged(self.post(CONFIGS, &form).await)
+        classify_write_response(self.post(CONFIGS, &form).await)
     }
 
     /// Publishes a config if its current MD5 matches that of `expected`. Returns whether it matched.
@@ -132,13 +132,13 @@ impl Client {
         {
             return Outcome::Done(false);
         }
-        acknowledged(outcome).map(|()| true)
+        classify_write_response(outcome).map(|()| true)
     }
 
     /// Removes a config. This also succeeds if the config does not exist.
     pub async fn remove(&mut self, key: &str) -> Outcome<()> {
         let query = encode(&[("dataId", key), ("group", GROUP)]);
-        acknowledged(self.call("DELETE", &format!("{CONFIGS}?{query}")).await)
+        classify_write_response(self.call("DELETE", &format!("{CONFIGS}?{query}")).await)
     }
 
     /// Reads a config; `None` if it does not exist.
@@ -157,7 +157,7 @@ impl Client {
     }
 
     /// Number of writes to a config, according to its history.
-    pub async fn times_written(&mut self, key: &str) -> Outcome<u64> {
+    pub async fn write_count(&mut self, key: &str) -> Outcome<u64> {
         let pairs = [
             ("search", "accurate"),
             ("dataId", key),
@@ -190,7 +190,7 @@ impl Client {
         let mut listening = String::new();
         for (key, content) in has {
             let md5 = content.map(md5_hex).unwrap_or_default();
-            listening.extend([key, WORD, GROUP, WORD, &md5, LINE]);
+            listening.extend([key, WORD_SEPARATOR, GROUP, WORD_SEPARATOR, &md5, LINE_SEPARATOR]);
         }
         let form = encode(&[("Listening-Configs", &listening)]);
         let mut request = std::mem::take(&mut self.request);
@@ -206,7 +206,7 @@ impl Client {
         request.extend_from_slice(head.as_bytes());
         request.extend_from_slice(form.as_bytes());
         match self.exchange(request).await {
-            Outcome::Done(Reply { status: 200, body }) => Outcome::Done(told(&body)),
+            Outcome::Done(Reply { status: 200, body }) => Outcome::Done(parse_changed_keys(&body)),
             Outcome::Done(reply) => Outcome::Refused(format!("{} {}", reply.status, reply.body)),
             Outcome::Refused(why) => Outcome::Refused(why),
             Outcome::Unknown(why) => Outcome::Unknown(why),
@@ -306,7 +306,7 @@ impl Client {
 }
 
 /// Parses the keys in a long poll response: `dataId%02group%01` for each, then a newline.
-fn told(body: &str) -> Vec<String> {
+fn parse_changed_keys(body: &str) -> Vec<String> {
     let entries = body.trim().split("%01").filter(|entry| !entry.is_empty());
     entries
         .map(|entry| entry.split("%02").next().unwrap_or(entry).to_owned())
@@ -315,7 +315,7 @@ fn told(body: &str) -> Vec<String> {
 
 /// Classifies the response to a write: 200 with `true` is a success; 4xx and 503 mean not written; anything else is
 /// unknown.
-pub(crate) fn acknowledged(outcome: Outcome<Reply>) -> Outcome<()> {
+pub(crate) fn classify_write_response(outcome: Outcome<Reply>) -> Outcome<()> {
     match outcome {
         Outcome::Done(Reply { status: 200, body }) if body.trim() == "true" => Outcome::Done(()),
         Outcome::Done(Reply {
@@ -362,26 +362,32 @@ mod tests {
     }
 
     #[test]
-    fn only_true_is_an_acknowledgement_and_only_4xx_and_503_are_definite() {
-        assert_eq!(acknowledged(reply(200, "true")), Outcome::Done(()));
-        assert!(matches!(acknowledged(reply(200, "<html>")), Outcome::Unknown(_)));
+    fn only_true_acknowledges_and_only_4xx_and_503_are_definite() {
+        assert_eq!(classify_write_response(reply(200, "true")), Outcome::Done(()));
         assert!(matches!(
-            acknowledged(reply(400, "content is blank")),
+            classify_write_response(reply(200, "<html>")),
+            Outcome::Unknown(_)
+        ));
+        assert!(matches!(
+            classify_write_response(reply(400, "content is blank")),
             Outcome::Refused(_)
         ));
         assert!(matches!(
-            acknowledged(reply(503, "no leader")),
+            classify_write_response(reply(503, "no leader")),
             Outcome::Refused(_)
         ));
-        assert!(matches!(acknowledged(reply(500, "false")), Outcome::Unknown(_)));
         assert!(matches!(
-            acknowledged(reply(504, "it may have happened")),
+            classify_write_response(reply(500, "false")),
+            Outcome::Unknown(_)
+        ));
+        assert!(matches!(
+            classify_write_response(reply(504, "it may have happened")),
             Outcome::Unknown(_)
         ));
     }
 
     #[test]
-    fn a_leader_is_told_by_its_state_and_no_leader_by_null() {
+    fn raft_status_parses_leader_state_and_null_leader() {
         let text = r#"{"id":1,"state":"Leader","current_term":3,"last_log_index":9,"last_applied":8,"current_leader":1}"#;
         let status = raft_status(text).expect("complete");
         assert_eq!(
@@ -400,13 +406,13 @@ mod tests {
     }
 
     #[test]
-    fn the_answer_to_a_long_poll_names_the_changed() {
-        assert!(told("").is_empty());
-        assert_eq!(told("a.1%02jepsen%01b%02jepsen%01\n"), ["a.1", "b"]);
+    fn long_poll_response_yields_changed_keys() {
+        assert!(parse_changed_keys("").is_empty());
+        assert_eq!(parse_changed_keys("a.1%02jepsen%01b%02jepsen%01\n"), ["a.1", "b"]);
     }
 
     #[test]
-    fn md5_is_written_as_nacos_does() {
+    fn md5_format_matches_nacos() {
         assert_eq!(md5_hex(""), "d41d8cd98f00b204e9800998ecf8427e");
     }
 }

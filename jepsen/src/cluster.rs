@@ -11,10 +11,10 @@ use crate::api::RaftStatus;
 use crate::node::{Node, POLL, Spec};
 
 /// Maximum time until a node accepts writes, for a first start or one under load.
-pub const START_PATIENCE: Duration = Duration::from_secs(90);
+pub const START_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Maximum time until a cluster without faults has a leader and the same state on all nodes.
-pub const HEAL_PATIENCE: Duration = Duration::from_secs(60);
+pub const HEAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The nodes of a cluster, by index: node ID = index + 1.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ impl Cluster {
         let mut specs: Vec<Spec> = Vec::new();
         for (place, port) in ports::pairs(count)?.into_iter().enumerate() {
             let id = place as u64 + 1;
-            let mut spec = Spec::lone(
+            let mut spec = Spec::standalone(
                 PathBuf::from(server),
                 id,
                 port,
@@ -49,9 +49,9 @@ impl Cluster {
         };
         for node in &mut cluster.nodes {
             node.start()?;
-            node.wait_until_it_writes(START_PATIENCE).await?;
+            node.wait_until_writable(START_TIMEOUT).await?;
         }
-        cluster.wait_until_equal(HEAL_PATIENCE).await?;
+        cluster.wait_until_converged(HEAL_TIMEOUT).await?;
         Ok(cluster)
     }
 
@@ -70,7 +70,7 @@ impl Cluster {
     pub async fn statuses(&mut self) -> Vec<Option<RaftStatus>> {
         let mut statuses = Vec::new();
         for node in &mut self.nodes {
-            statuses.push(if node.serves() {
+            statuses.push(if node.is_serving() {
                 node.raft_status().await
             } else {
                 None
@@ -112,11 +112,11 @@ impl Cluster {
     /// Waits until all nodes report the same leader and have applied the leader's entire log.
     ///
     /// The cluster must not receive writes in the meantime, or this may time out.
-    pub async fn wait_until_equal(&mut self, patience: Duration) -> anyhow::Result<()> {
+    pub async fn wait_until_converged(&mut self, patience: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + patience;
         loop {
             let statuses = self.statuses().await;
-            if equal(&statuses) {
+            if is_converged(&statuses) {
                 return Ok(());
             }
             anyhow::ensure!(
@@ -140,12 +140,12 @@ impl Cluster {
     pub async fn repair(&mut self, patience: Duration) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.resume()?;
-            if !node.runs() {
+            if !node.is_running() {
                 node.start()?;
             }
         }
         for node in &mut self.nodes {
-            node.wait_until_it_writes(patience).await?;
+            node.wait_until_writable(patience).await?;
         }
         Ok(())
     }
@@ -159,7 +159,7 @@ impl Cluster {
 
 /// Returns true if all nodes have responded, report the same leader, and have applied the highest log index of any
 /// node.
-fn equal(statuses: &[Option<RaftStatus>]) -> bool {
+fn is_converged(statuses: &[Option<RaftStatus>]) -> bool {
     let Some(all) = statuses.iter().map(Option::as_ref).collect::<Option<Vec<_>>>() else {
         return false;
     };
@@ -186,12 +186,12 @@ mod tests {
     }
 
     #[test]
-    fn equal_means_one_leader_and_everything_applied() {
-        assert!(equal(&[status(Some(1), 5, 5), status(Some(1), 5, 5)]));
-        assert!(!equal(&[status(Some(1), 5, 5), status(Some(2), 5, 5)]));
-        assert!(!equal(&[status(Some(1), 5, 5), status(Some(1), 4, 4)]));
-        assert!(!equal(&[status(Some(1), 5, 5), status(Some(1), 5, 4)]));
-        assert!(!equal(&[status(None, 5, 5), status(None, 5, 5)]));
-        assert!(!equal(&[status(Some(1), 5, 5), None]));
+    fn convergence_requires_same_leader_and_fully_applied_log() {
+        assert!(is_converged(&[status(Some(1), 5, 5), status(Some(1), 5, 5)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(2), 5, 5)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(1), 4, 4)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(1), 5, 4)]));
+        assert!(!is_converged(&[status(None, 5, 5), status(None, 5, 5)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), None]));
     }
 }

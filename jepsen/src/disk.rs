@@ -24,7 +24,7 @@ const IMAGE_BYTES: u64 = 2 << 30;
 const FILLER: &str = "filler";
 
 /// Maximum time for which an unmount is retried. No process uses the disk at that point.
-const BUSY_MAX: Duration = Duration::from_secs(5);
+const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `EXT4_GOING_FLAGS_NOLOGFLUSH`: shut down immediately without flushing data or the journal.
 const NO_LOG_FLUSH: u32 = 2;
@@ -48,7 +48,7 @@ impl Disk {
         let mut make = Command::new("mkfs.ext4");
         make.args(["-q", "-F", "-E", "lazy_itable_init=0,lazy_journal_init=0"])
             .arg(&image);
-        call(&mut make)?;
+        run_to_completion(&mut make)?;
         let mut disk = Self {
             image,
             mount_point,
@@ -79,7 +79,7 @@ impl Disk {
         self.mount()
     }
 
-    /// Fills the disk until at most `left_bytes` can be written.
+    /// Fills the disk until at most `remaining_bytes` can be written.
     pub fn fill(&self, left_bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.mount_point).map_err(io::Error::from)?;
         let free_bytes = stat.f_bavail.saturating_mul(stat.f_frsize);
@@ -91,7 +91,7 @@ impl Disk {
     }
 
     /// Frees the space again. Succeeds if the disk was not filled.
-    pub fn make_room(&self) -> io::Result<()> {
+    pub fn free_space(&self) -> io::Result<()> {
         match std::fs::remove_file(self.mount_point.join(FILLER)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
@@ -99,7 +99,7 @@ impl Disk {
     }
 
     fn mount(&mut self) -> anyhow::Result<()> {
-        call(
+        run_to_completion(
             Command::new("mount")
                 .args(["-o", "loop,noatime"])
                 .arg(&self.image)
@@ -112,11 +112,11 @@ impl Disk {
     fn unmount(&mut self) -> anyhow::Result<()> {
         let begun = Instant::now();
         while self.mounted {
-            match call(Command::new("umount").arg(&self.mount_point)) {
+            match run_to_completion(Command::new("umount").arg(&self.mount_point)) {
                 Ok(()) => self.mounted = false,
                 // Programs that read the status of all file systems, such as `df`, can keep the disk busy for a
                 // moment.
-                Err(_) if begun.elapsed() < BUSY_MAX => std::thread::sleep(Duration::from_millis(20)),
+                Err(_) if begun.elapsed() < UNMOUNT_TIMEOUT => std::thread::sleep(Duration::from_millis(20)),
                 Err(error) => return Err(error),
             }
         }
@@ -128,7 +128,7 @@ impl Drop for Disk {
     fn drop(&mut self) {
         if self.mounted && self.unmount().is_err() {
             // A process still has a file open. A lazy unmount completes as soon as the file is closed.
-            let _ = call(Command::new("umount").arg("-l").arg(&self.mount_point));
+            let _ = run_to_completion(Command::new("umount").arg("-l").arg(&self.mount_point));
         }
         let _ = std::fs::remove_file(&self.image);
     }
@@ -144,7 +144,7 @@ impl SmallVolume {
     /// Mounts a tmpfs of this size at `path`. This needs root.
     pub fn mount(path: PathBuf, bytes: u64) -> anyhow::Result<Self> {
         std::fs::create_dir_all(&path)?;
-        call(
+        run_to_completion(
             Command::new("mount")
                 .args(["-t", "tmpfs", "-o"])
                 .arg(format!("size={bytes}"))
@@ -158,7 +158,7 @@ impl SmallVolume {
     pub fn grow(&self, bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.path)?;
         let options = format!("remount,size={}", stat.f_blocks * stat.f_frsize + bytes);
-        call(Command::new("mount").args(["-o", &options]).arg(&self.path))
+        run_to_completion(Command::new("mount").args(["-o", &options]).arg(&self.path))
     }
 
     /// Mount point.
@@ -176,12 +176,12 @@ impl SmallVolume {
 
 impl Drop for SmallVolume {
     fn drop(&mut self) {
-        let _ = call(Command::new("umount").arg("-l").arg(&self.path));
+        let _ = run_to_completion(Command::new("umount").arg("-l").arg(&self.path));
     }
 }
 
 /// Runs a command to completion. If it fails, the error contains its output.
-pub fn call(command: &mut Command) -> anyhow::Result<()> {
+pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
     let output = command.output().with_context(|| format!("{command:?}"))?;
     let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
     anyhow::ensure!(output.status.success(), "{command:?}: {said}");
@@ -208,12 +208,12 @@ mod tests {
 
     /// Filling the disk and freeing the space both take effect immediately.
     #[test]
-    fn a_disk_is_filled_and_emptied() {
+    fn disk_can_be_filled_and_freed() {
         let scratch = Scratch::new(None, "jepsen-full").expect("scratch");
         let disk = match Disk::new(scratch.path(), "disk") {
             Ok(disk) => disk,
             Err(error) => {
-                crate::verdict::tell(format!("not proved here, a disk cannot be mounted: {error:#}"));
+                crate::verdict::log_progress(format!("not proved here, a disk cannot be mounted: {error:#}"));
                 return;
             }
         };
@@ -222,10 +222,10 @@ mod tests {
             (stat.f_bavail * stat.f_frsize) >> 20
         };
         let before = free_mib();
-        disk.make_room().expect("nothing to remove");
+        disk.free_space().expect("nothing to remove");
         disk.fill(20 << 20).expect("fill");
         assert!(free_mib() <= 20, "{} MiB are free", free_mib());
-        disk.make_room().expect("remove");
+        disk.free_space().expect("remove");
         assert!(free_mib() + 1 >= before);
     }
 
@@ -233,12 +233,12 @@ mod tests {
     /// fails. Where mounting is not possible (no root or no loop devices), the test prints the reason and checks
     /// nothing.
     #[test]
-    fn a_cut_takes_what_was_not_synced_and_nothing_else() {
+    fn power_cut_loses_only_unsynced_data() {
         let scratch = Scratch::new(None, "jepsen-disk").expect("scratch");
         let mut disk = match Disk::new(scratch.path(), "disk") {
             Ok(disk) => disk,
             Err(error) => {
-                crate::verdict::tell(format!("not proved here, a disk cannot be mounted: {error:#}"));
+                crate::verdict::log_progress(format!("not proved here, a disk cannot be mounted: {error:#}"));
                 return;
             }
         };

@@ -17,7 +17,7 @@ use crate::verdict::Durations;
 const BLOCK: [u8; 4096] = [7; 4096];
 
 /// Pause between two syncs.
-const EVERY: Duration = Duration::from_millis(25);
+const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Writes and syncs a small file repeatedly, until this is dropped.
 #[derive(Debug)]
@@ -102,7 +102,7 @@ fn probe(file: &File, shared: &Shared) {
             // The servers report disk errors.
             return;
         }
-        std::thread::sleep(EVERY);
+        std::thread::sleep(PROBE_INTERVAL);
     }
 }
 
@@ -122,7 +122,7 @@ mod tests {
     use loadtest::process::Scratch;
 
     #[test]
-    fn the_slowest_sync_of_a_span_is_known() {
+    fn slowest_sync_in_interval_is_reported() {
         let scratch = Scratch::new(None, "jepsen-probe").expect("scratch");
         let from = Instant::now();
         let probe = DiskProbe::start(scratch.path()).expect("starts");

@@ -14,16 +14,16 @@ use loadtest::process::{Scratch, describe};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};
-use crate::cluster::START_PATIENCE;
+use crate::cluster::START_TIMEOUT;
 use crate::node::{Node, POLL, Spec};
-use crate::verdict::{Report, tell};
+use crate::verdict::{Report, log_progress};
 use loadtest::run::CONFIGS;
 
-mod damage;
+mod corruption;
 mod disk_full;
 
 /// Maximum time until a misconfigured server reports the error. It either exits, or logs what it is waiting for.
-const SAYS_SO: Duration = Duration::from_secs(20);
+const ERROR_REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The cases in order, with their names for `--only`.
 pub const CASES: [&str; 11] = [
@@ -41,15 +41,15 @@ pub const CASES: [&str; 11] = [
 ];
 
 /// The environment in which servers are started: directory and ports.
-struct Ground<'a> {
+struct CaseEnvironment<'a> {
     server: &'a Path,
     directory: PathBuf,
 }
 
-impl Ground<'_> {
+impl CaseEnvironment<'_> {
     /// Creates a standalone node called `name` on two free ports.
     fn node(&self, name: &str, id: u64) -> anyhow::Result<Node> {
-        let spec = Spec::lone(
+        let spec = Spec::standalone(
             self.server.into(),
             id,
             ports::pairs(1)?[0],
@@ -66,71 +66,71 @@ pub async fn run(server: &Path, scratch: &Scratch, only: &[String]) -> anyhow::R
         .into_iter()
         .filter(|case| only.is_empty() || only.iter().any(|name| name == case))
     {
-        let ground = Ground {
+        let ground = CaseEnvironment {
             server,
             directory: scratch.path().join(case),
         };
-        match one_case(case, &ground).await {
-            Ok(Shown::Said(words)) => {
-                tell(format!("{case}:\n    {}", words.replace('\n', "\n    ")));
+        match run_case(case, &ground).await {
+            Ok(CaseOutcome::Said(words)) => {
+                log_progress(format!("{case}:\n    {}", words.replace('\n', "\n    ")));
                 report.figure(case, "clean");
             }
-            Ok(Shown::NotPossibleHere(why)) => report.void(format!("{case}: {why}")),
-            Err(error) => report.violate(format!("{case}: {error:#}")),
+            Ok(CaseOutcome::NotPossibleHere(why)) => report.mark_inconclusive(format!("{case}: {why}")),
+            Err(error) => report.add_violation(format!("{case}: {error:#}")),
         }
     }
     Ok(report)
 }
 
 /// Result of a case.
-enum Shown {
+enum CaseOutcome {
     /// The output of the server.
     Said(String),
     /// The case cannot be tested on this machine.
     NotPossibleHere(String),
 }
 
-async fn one_case(case: &str, ground: &Ground<'_>) -> anyhow::Result<Shown> {
+async fn run_case(case: &str, ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     match case {
-        "http-port-taken" => port_taken(ground, 0, "RNACOS_HTTP_PORT").await,
-        "grpc-port-taken" => port_taken(ground, ports::GRPC_OFFSET, "RNACOS_GRPC_PORT").await,
-        "folder-locked" => folder_locked(ground).await,
-        "folder-of-another-node" => folder_of_another_node(ground).await,
-        "folder-of-r-nacos" => folder_of_r_nacos(ground).await,
-        "damaged-log" => damage::log(ground).await,
+        "http-port-taken" => port_in_use(ground, 0, "RNACOS_HTTP_PORT").await,
+        "grpc-port-taken" => port_in_use(ground, ports::GRPC_OFFSET, "RNACOS_GRPC_PORT").await,
+        "folder-locked" => data_dir_locked(ground).await,
+        "folder-of-another-node" => data_dir_of_other_node(ground).await,
+        "folder-of-r-nacos" => data_dir_of_r_nacos(ground).await,
+        "damaged-log" => corruption::log(ground).await,
         "wrong-token" => token(ground, Some("another-secret-of-the-same-length")).await,
         "missing-token" => token(ground, None).await,
         "join-address-unreachable" => join_address_unreachable(ground).await,
-        "contradicting-settings" => contradicting_settings(ground).await,
+        "contradicting-settings" => conflicting_settings(ground).await,
         "disk-nearly-full" => disk_full::run(ground).await,
         other => anyhow::bail!("unknown case {other}; available cases: {}", CASES.join(", ")),
     }
 }
 
 /// Starts the node, and waits until it exits with an error and has printed these keywords.
-async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
+async fn expect_startup_error(node: &mut Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
     node.start()?;
-    let deadline = Instant::now() + SAYS_SO;
+    let deadline = Instant::now() + ERROR_REPORT_TIMEOUT;
     loop {
-        if let Some(status) = node.ended()? {
+        if let Some(status) = node.exit_status()? {
             anyhow::ensure!(
                 !status.success(),
                 "exited with code 0, expected a failure; output:\n{}",
-                node.said()
+                node.output()
             );
             anyhow::ensure!(
                 status.code().is_some(),
                 "terminated by {}; output:\n{}",
                 describe(status),
-                node.said()
+                node.output()
             );
-            return said_with(node, words);
+            return expect_output(node, words);
         }
         anyhow::ensure!(
             Instant::now() < deadline,
             "still running after {} s; output:\n{}",
-            SAYS_SO.as_secs(),
-            node.said()
+            ERROR_REPORT_TIMEOUT.as_secs(),
+            node.output()
         );
         sleep(POLL).await;
     }
@@ -138,16 +138,16 @@ async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
 
 /// Starts the node and waits until it has printed these keywords, whether or not it exits. The node must never accept a
 /// write.
-async fn never_serves(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
+async fn expect_unavailable(node: &mut Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
     node.start()?;
-    let deadline = Instant::now() + SAYS_SO;
+    let deadline = Instant::now() + ERROR_REPORT_TIMEOUT;
     loop {
-        let ended = node.ended()?;
+        let ended = node.exit_status()?;
         if let Some(status) = ended {
             anyhow::ensure!(
                 !status.success(),
                 "exited with code 0, expected a failure; output:\n{}",
-                node.said()
+                node.output()
             );
         }
         let written = node
@@ -158,27 +158,28 @@ async fn never_serves(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> 
             !written.is_done(),
             "the node accepted a write that it should reject"
         );
-        if ended.is_some() || missing(&node.said(), words).is_empty() || Instant::now() > deadline {
-            return said_with(node, words);
+        if ended.is_some() || missing_keywords(&node.output(), words).is_empty() || Instant::now() > deadline
+        {
+            return expect_output(node, words);
         }
         sleep(POLL).await;
     }
 }
 
 /// Returns the output if it contains all these keywords. `a|b` matches either alternative.
-fn said_with(node: &Node, words: &[&str]) -> anyhow::Result<Shown> {
-    let said = node.said();
-    let missing = missing(&said, words);
+fn expect_output(node: &Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
+    let said = node.output();
+    let missing = missing_keywords(&said, words);
     anyhow::ensure!(
         missing.is_empty(),
         "the error message does not mention {missing:?}:\n{}",
         crate::node::tail(&said)
     );
     anyhow::ensure!(!said.contains("panicked"), "the node panicked:\n{said}");
-    Ok(Shown::Said(relevant(&said)))
+    Ok(CaseOutcome::Said(relevant_lines(&said)))
 }
 
-fn missing<'w>(said: &str, words: &[&'w str]) -> Vec<&'w str> {
+fn missing_keywords<'w>(said: &str, words: &[&'w str]) -> Vec<&'w str> {
     let said = said.to_lowercase();
     let named = |word: &str| {
         word.split('|')
@@ -188,7 +189,7 @@ fn missing<'w>(said: &str, words: &[&'w str]) -> Vec<&'w str> {
 }
 
 /// Returns the warning and error lines, or the entire output if there are none.
-fn relevant(said: &str) -> String {
+fn relevant_lines(said: &str) -> String {
     let lines: Vec<&str> = said
         .lines()
         .filter(|line| !line.contains(" INFO ") && !line.trim().is_empty())
@@ -200,20 +201,24 @@ fn relevant(said: &str) -> String {
     })
 }
 
-async fn port_taken(ground: &Ground<'_>, offset: u16, setting: &str) -> anyhow::Result<Shown> {
+async fn port_in_use(
+    ground: &CaseEnvironment<'_>,
+    offset: u16,
+    setting: &str,
+) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 1)?;
     let port = node.spec.http + offset;
     let _taken = TcpListener::bind(("127.0.0.1", port))?;
-    refuses(&mut node, &[&port.to_string(), setting]).await
+    expect_startup_error(&mut node, &[&port.to_string(), setting]).await
 }
 
-async fn folder_locked(ground: &Ground<'_>) -> anyhow::Result<Shown> {
+async fn data_dir_locked(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut first = ground.node("first", 1)?;
     first.start()?;
-    first.wait_until_it_writes(START_PATIENCE).await?;
+    first.wait_until_writable(START_TIMEOUT).await?;
     let mut second = ground.node("second", 1)?;
     second.spec.data = first.spec.data.clone();
-    let shown = refuses(
+    let shown = expect_startup_error(
         &mut second,
         &[
             "in use by process",
@@ -232,33 +237,33 @@ async fn folder_locked(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     Ok(shown)
 }
 
-async fn folder_of_another_node(ground: &Ground<'_>) -> anyhow::Result<Shown> {
+async fn data_dir_of_other_node(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut first = ground.node("first", 1)?;
     first.start()?;
-    first.wait_until_it_writes(START_PATIENCE).await?;
+    first.wait_until_writable(START_TIMEOUT).await?;
     first.terminate(Duration::from_secs(20)).await?;
     let mut second = ground.node("second", 2)?;
     second.spec.data = first.spec.data.clone();
-    let shown = refuses(
+    let shown = expect_startup_error(
         &mut second,
         &["RNACOS_RAFT_NODE_ID|RNACOS_DATA_DIR|RNACOS_CONFIG_DB_DIR", "1"],
     )
     .await?;
     first.start()?;
     first
-        .wait_until_it_writes(START_PATIENCE)
+        .wait_until_writable(START_TIMEOUT)
         .await
         .context("the original node no longer starts with its data directory")?;
     Ok(shown)
 }
 
-async fn folder_of_r_nacos(ground: &Ground<'_>) -> anyhow::Result<Shown> {
+async fn data_dir_of_r_nacos(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 1)?;
     fs::create_dir_all(&node.spec.data)?;
     for name in ["index", "log_1", "snapshot_1"] {
         fs::write(node.spec.data.join(name), format!("{name} of r-nacos"))?;
     }
-    let shown = refuses(
+    let shown = expect_startup_error(
         &mut node,
         &[
             "r-nacos",
@@ -274,19 +279,19 @@ async fn folder_of_r_nacos(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     Ok(shown)
 }
 
-async fn token(ground: &Ground<'_>, of_joiner: Option<&str>) -> anyhow::Result<Shown> {
+async fn token(ground: &CaseEnvironment<'_>, of_joiner: Option<&str>) -> anyhow::Result<CaseOutcome> {
     const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "the-secret-that-the-founder-knows");
     let mut founder = ground.node("founder", 1)?;
     founder.spec.extra.push((TOKEN.0.to_owned(), TOKEN.1.to_owned()));
     founder.start()?;
-    founder.wait_until_it_writes(START_PATIENCE).await?;
+    founder.wait_until_writable(START_TIMEOUT).await?;
     let mut joiner = ground.node("joiner", 2)?;
     joiner.spec.join = Some(founder.spec.advertised.clone());
     joiner
         .spec
         .extra
         .extend(of_joiner.map(|token| (TOKEN.0.to_owned(), token.to_owned())));
-    let shown = never_serves(&mut joiner, &[TOKEN.0]).await?;
+    let shown = expect_unavailable(&mut joiner, &[TOKEN.0]).await?;
     let status = founder
         .raft_status()
         .await
@@ -297,7 +302,7 @@ async fn token(ground: &Ground<'_>, of_joiner: Option<&str>) -> anyhow::Result<S
     );
     for node in [&founder, &joiner] {
         anyhow::ensure!(
-            !node.said().contains(TOKEN.1),
+            !node.output().contains(TOKEN.1),
             "the token appears in the log of node {}",
             node.spec.id
         );
@@ -305,14 +310,14 @@ async fn token(ground: &Ground<'_>, of_joiner: Option<&str>) -> anyhow::Result<S
     Ok(shown)
 }
 
-async fn join_address_unreachable(ground: &Ground<'_>) -> anyhow::Result<Shown> {
+async fn join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 2)?;
     let nobody = format!("127.0.0.1:{}", ports::pairs(2)?[1]);
     node.spec.join = Some(nobody.clone());
-    never_serves(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &nobody]).await
+    expect_unavailable(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &nobody]).await
 }
 
-async fn contradicting_settings(ground: &Ground<'_>) -> anyhow::Result<Shown> {
+async fn conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 2)?;
     node.spec.join = Some("127.0.0.1:1".to_owned());
     node.spec
@@ -322,7 +327,7 @@ async fn contradicting_settings(ground: &Ground<'_>) -> anyhow::Result<Shown> {
         .extra
         .push(("RNACOS_HTTP_WORKERS".to_owned(), "many".to_owned()));
     // Both errors must be reported together, not one per start.
-    refuses(
+    expect_startup_error(
         &mut node,
         &[
             "RNACOS_RAFT_AUTO_INIT",
@@ -348,16 +353,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_looked_for_in_any_case_and_as_alternatives() {
+    fn keywords_match_case_insensitively_with_alternatives() {
         let said = "Port 8848 is taken: set RNACOS_HTTP_PORT";
-        assert!(missing(said, &["8848", "rnacos_http_port", "nothing|PORT"]).is_empty());
-        assert_eq!(missing(said, &["8849", "a|b|port"]), ["8849"]);
+        assert!(missing_keywords(said, &["8848", "rnacos_http_port", "nothing|PORT"]).is_empty());
+        assert_eq!(missing_keywords(said, &["8849", "a|b|port"]), ["8849"]);
     }
 
     #[test]
-    fn information_is_left_out_of_what_is_shown() {
+    fn info_lines_are_omitted_from_output() {
         let said = "2026 INFO started\n2026 ERROR port taken\n";
-        assert_eq!(relevant(said), "2026 ERROR port taken");
-        assert_eq!(relevant("2026 INFO only\n"), "2026 INFO only");
+        assert_eq!(relevant_lines(said), "2026 ERROR port taken");
+        assert_eq!(relevant_lines("2026 INFO only\n"), "2026 INFO only");
     }
 }

@@ -12,16 +12,16 @@ use loadtest::procfs;
 use tokio::time::Instant;
 
 use crate::api::{Client, Outcome};
-use crate::cluster::START_PATIENCE;
+use crate::cluster::START_TIMEOUT;
 use crate::load::Load;
 use crate::node::{Node, Spec};
-use crate::verdict::{Durations, Report, tell};
+use crate::verdict::{Durations, Report, log_progress};
 
 /// Number of writes per start.
 const WRITES: usize = 20;
 
 /// Timeout of a request on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Starts `count` servers sequentially, each in an empty directory and while the load average is above `bound`. Each
 /// must return all acknowledged writes immediately, after SIGKILL, and after SIGTERM.
@@ -39,27 +39,27 @@ pub async fn run(
     let mut right = 0;
     for round in 1..=count {
         if load != "none" && !Load::wait_until_above(bound).await? {
-            report.void(format!("the load average did not rise above {bound}"));
+            report.mark_inconclusive(format!("the load average did not rise above {bound}"));
             break;
         }
         lowest_load = lowest_load.min(procfs::load_average()?);
-        let spec = Spec::lone(
+        let spec = Spec::standalone(
             server.into(),
             1,
             ports::pairs(1)?[0],
             scratch.path().join(format!("start{round}")),
         )?;
         let mut node = Node::new(spec);
-        match one_start(&mut node).await {
+        match check_first_start(&mut node).await {
             Ok((first_write, end)) => {
                 first_writes.add(first_write);
                 ends.add(end);
                 right += 1;
             }
-            Err(error) => report.violate(format!("start {round}: {error:#}")),
+            Err(error) => report.add_violation(format!("start {round}: {error:#}")),
         }
         node.kill()?;
-        tell(format!(
+        log_progress(format!(
             "start {round} of {count}: {right} passed, load average {:.1}",
             procfs::load_average()?
         ));
@@ -72,15 +72,15 @@ pub async fn run(
     report.figure("from start to first acknowledged write", &first_writes);
     report.figure("from SIGTERM to exit", &ends);
     report.figure("lowest load average at a start", format!("{lowest_load:.1}"));
-    report.demand(right > 0, || "no start succeeded".to_owned());
+    report.require(right > 0, || "no start succeeded".to_owned());
     Ok(report)
 }
 
 /// Tests one first start. Returns the time until the first acknowledged write, and the time from SIGTERM to exit.
-async fn one_start(node: &mut Node) -> anyhow::Result<(Duration, Duration)> {
+async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duration)> {
     node.start()?;
-    let taken = node.wait_until_it_writes(START_PATIENCE).await?;
-    let mut client = node.client(PATIENCE);
+    let taken = node.wait_until_writable(START_TIMEOUT).await?;
+    let mut client = node.client(REQUEST_TIMEOUT);
     for number in 0..WRITES {
         let published = client.publish(&format!("first.{number}"), &content(number)).await;
         anyhow::ensure!(published.is_done(), "publish {number}: {published:?}");
@@ -88,15 +88,15 @@ async fn one_start(node: &mut Node) -> anyhow::Result<(Duration, Duration)> {
     read_back(&mut client, "immediately after the write").await?;
     node.kill()?;
     node.start()?;
-    node.wait_until_it_writes(START_PATIENCE).await?;
-    read_back(&mut node.client(PATIENCE), "after kill -9").await?;
+    node.wait_until_writable(START_TIMEOUT).await?;
+    read_back(&mut node.client(REQUEST_TIMEOUT), "after kill -9").await?;
     let asked = Instant::now();
     let ended = node.terminate(Duration::from_secs(30)).await?;
     let end = asked.elapsed();
     anyhow::ensure!(ended.is_some(), "did not exit within 30 s of SIGTERM");
     node.start()?;
-    node.wait_until_it_writes(START_PATIENCE).await?;
-    read_back(&mut node.client(PATIENCE), "after SIGTERM").await?;
+    node.wait_until_writable(START_TIMEOUT).await?;
+    read_back(&mut node.client(REQUEST_TIMEOUT), "after SIGTERM").await?;
     Ok((taken, end))
 }
 

@@ -7,7 +7,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The quarantine directory, to which the server moves files that it cannot use.
-const ASIDE: &str = "aside";
+const QUARANTINE_DIR: &str = "aside";
 
 /// All directories and files of a data directory, keyed by relative path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl Image {
 
     /// Replaces `folder` with this image.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
-        unless_gone(fs::remove_dir_all(folder))?;
+        ignore_not_found(fs::remove_dir_all(folder))?;
         for directory in &self.directories {
             fs::create_dir_all(folder.join(directory))?;
         }
@@ -77,14 +77,19 @@ impl Image {
     /// `aside/`.
     #[must_use]
     pub fn lost_in(&self, later: &Image) -> Vec<PathBuf> {
-        let aside = || later.files.iter().filter(|(path, _)| path.starts_with(ASIDE));
+        let aside = || {
+            later
+                .files
+                .iter()
+                .filter(|(path, _)| path.starts_with(QUARANTINE_DIR))
+        };
         let is_aside = |bytes: &[u8]| aside().any(|(_, copy)| copy.used.starts_with(bytes));
         let is_kept = |path: &Path, used: &[u8]| {
             let in_place = later.files.get(path).map_or(&[][..], |content| &content.used);
             // The tail of a journal may have been truncated and copied to quarantine. There can be zeros on both sides
             // of the truncation point.
             let is_end_aside = |end: &[u8]| {
-                aside().any(|(_, copy)| without_first_zeros(&copy.used).starts_with(without_first_zeros(end)))
+                aside().any(|(_, copy)| trim_leading_zeros(&copy.used).starts_with(trim_leading_zeros(end)))
             };
             in_place.starts_with(used)
                 || is_aside(used)
@@ -98,31 +103,31 @@ impl Image {
     }
 }
 
-fn without_first_zeros(bytes: &[u8]) -> &[u8] {
+fn trim_leading_zeros(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }
 
 /// True for a table file of either database.
 #[must_use]
 pub fn is_table(path: &Path) -> bool {
-    !path.starts_with(ASIDE) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
+    !path.starts_with(QUARANTINE_DIR) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
 }
 
 /// True for a journal of either database.
 #[must_use]
 pub fn is_journal(path: &Path) -> bool {
-    !path.starts_with(ASIDE) && path.extension().is_some_and(|extension| extension == "jnl")
+    !path.starts_with(QUARANTINE_DIR) && path.extension().is_some_and(|extension| extension == "jnl")
 }
 
 /// Returns true if `name` is the name in `aside/` of a journal tail left by an interrupted write.
 #[must_use]
-pub fn is_end_of_journal(name: &str) -> bool {
+pub fn is_journal_tail(name: &str) -> bool {
     name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
 }
 
 /// Returns the names of the direct children of `aside/` in this data directory.
-pub fn names_aside(folder: &Path) -> io::Result<Vec<String>> {
-    let listing = unless_gone(fs::read_dir(folder.join(ASIDE)))?
+pub fn quarantined_names(folder: &Path) -> io::Result<Vec<String>> {
+    let listing = ignore_not_found(fs::read_dir(folder.join(QUARANTINE_DIR)))?
         .into_iter()
         .flatten();
     listing
@@ -140,11 +145,11 @@ pub fn count(folder: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::R
 pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     let (mut found, mut waiting) = (Vec::new(), vec![PathBuf::new()]);
     while let Some(path) = waiting.pop() {
-        let Some(metadata) = unless_gone(fs::symlink_metadata(folder.join(&path)))? else {
+        let Some(metadata) = ignore_not_found(fs::symlink_metadata(folder.join(&path)))? else {
             continue;
         };
         if metadata.is_dir() {
-            for entry in unless_gone(fs::read_dir(folder.join(&path)))?
+            for entry in ignore_not_found(fs::read_dir(folder.join(&path)))?
                 .into_iter()
                 .flatten()
             {
@@ -157,7 +162,7 @@ pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
 }
 
 /// Maps a `NotFound` error to `None`.
-pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub fn ignore_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
@@ -196,21 +201,21 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_written_image_replaces_the_folder_and_is_read_again() {
+    fn image_replaces_directory_and_round_trips() {
         let scratch = loadtest::process::Scratch::new(None, "jepsen-image").expect("scratch");
         let folder = scratch.path().join("db");
         image(&[("aside/1-old", b"old")]).write(&folder).expect("written");
-        assert_eq!(names_aside(&folder).expect("listed"), ["1-old"]);
+        assert_eq!(quarantined_names(&folder).expect("listed"), ["1-old"]);
         let journal = [&b"entries"[..], &[0; 10_000]].concat();
         let wanted = image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
         wanted.write(&folder).expect("written");
         assert_eq!(fs::read(folder.join("wal/0.jnl")).expect("read"), journal);
         assert_eq!(Image::read(&folder).expect("read"), wanted);
-        assert!(names_aside(&folder).expect("listed").is_empty());
+        assert!(quarantined_names(&folder).expect("listed").is_empty());
     }
 
     #[test]
-    fn a_table_is_lost_unless_its_bytes_are_in_place_or_aside() {
+    fn table_is_lost_unless_in_place_or_quarantined() {
         let before = image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
         assert_eq!(lost(&[("state/tables/1", b"rows")]), 0);
@@ -221,7 +226,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_journal_may_grow_and_may_only_be_cut_with_a_copy() {
+    fn journal_may_grow_but_truncation_requires_copy() {
         let before = image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
         assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);

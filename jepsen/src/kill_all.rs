@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use loadtest::process::Scratch;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
-use crate::ledger::{Ledger, Said, Writers};
-use crate::verdict::{Durations, Report, tell};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::ledger::{Ledger, WriteOutcome, Writers};
+use crate::verdict::{Durations, Report, log_progress};
 
 /// Number of writers. Each writes up to [`RATE`] times per second, and waits for each response.
 const WRITERS: usize = 16;
@@ -31,10 +31,10 @@ pub async fn run(
     report.figure("seed", seed);
     let mut cluster = Cluster::on_loopback(server, nodes, scratch.path()).await?;
     let ledger = Arc::new(Ledger::default());
-    let mut dice = Dice::new(seed);
+    let mut dice = SeededRng::new(seed);
     let mut recoveries = Durations::default();
     for round in 1..=rounds {
-        let before = ledger.count(Said::Done);
+        let before = ledger.count(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
         sleep(Duration::from_millis(dice.between(1000, 3000))).await;
         for node in &mut cluster.nodes {
@@ -42,29 +42,29 @@ pub async fn run(
         }
         let killed = Instant::now();
         writers.stop().await;
-        if let Err(error) = cluster.repair(START_PATIENCE).await {
-            report.violate(format!(
+        if let Err(error) = cluster.repair(START_TIMEOUT).await {
+            report.add_violation(format!(
                 "round {round}: the cluster did not recover after kill -9 of all nodes: {error:#}"
             ));
             break;
         }
         recoveries.add(killed.elapsed());
-        let written = ledger.count(Said::Done) - before;
-        tell(format!(
+        let written = ledger.count(WriteOutcome::Done) - before;
+        log_progress(format!(
             "round {round} of {rounds}: {written} acknowledged, recovered after {} ms",
             killed.elapsed().as_millis()
         ));
-        report.demand(written > 0, || {
+        report.require(written > 0, || {
             format!("round {round}: nothing was acknowledged before the kill")
         });
     }
-    if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-        report.violate(format!("after the last round: {error:#}"));
+    if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+        report.add_violation(format!("after the last round: {error:#}"));
     }
     report.figure("rounds", recoveries.count());
     report.figure("from kill to writes on all nodes", &recoveries);
     ledger.check(&cluster.addresses(), &mut report).await;
-    report.demand(recoveries.count() == rounds, || {
+    report.require(recoveries.count() == rounds, || {
         "not all rounds were completed".to_owned()
     });
     Ok(report)

@@ -4,25 +4,25 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use loadtest::process::Scratch;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk_probe::DiskProbe;
-use crate::ledger::{Ledger, Said, Writers, first_acknowledged};
+use crate::ledger::{Ledger, WriteOutcome, Writers, first_acknowledged};
 use crate::node::POLL;
-use crate::verdict::{Durations, Report, tell};
+use crate::verdict::{Durations, Report, log_progress};
 
 /// Guaranteed p99 of the time from the kill until the first acknowledged write.
 pub const FAILOVER_P99: Duration = Duration::from_millis(1500);
 
 /// Longest fsync for which a failover time is still evaluated. A failover requires two persisted votes, so a slower
 /// fsync makes the time meaningless for the server. Such a failover is reported but not evaluated.
-const STALL: Duration = Duration::from_millis(250);
+const DISK_STALL_THRESHOLD: Duration = Duration::from_millis(250);
 
 /// Maximum duration of any failover.
-const FAILOVER_PATIENCE: Duration = Duration::from_secs(30);
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parameters of the scenario.
 #[derive(Debug, Clone, Copy)]
@@ -53,17 +53,17 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let writers = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
-    let mut dice = Dice::new(plan.seed);
+    let mut dice = SeededRng::new(plan.seed);
     let (mut failovers, mut on_a_sound_disk) = (Durations::default(), Durations::default());
     let probe = DiskProbe::start(scratch.path())?;
     for kill in 1..=plan.count {
         // The kill happens at a random time, so that it hits every phase of a batch and of a heartbeat.
         sleep(Duration::from_millis(dice.between(300, 1000))).await;
         wait_for_writes(&ledger, kill * WRITES_PER_KILL).await;
-        let leader = match cluster.wait_for_leader(HEAL_PATIENCE).await {
+        let leader = match cluster.wait_for_leader(HEAL_TIMEOUT).await {
             Ok(leader) => leader,
             Err(error) => {
-                report.violate(format!("before kill {kill}: {error:#}"));
+                report.add_violation(format!("before kill {kill}: {error:#}"));
                 break;
             }
         };
@@ -75,31 +75,31 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
             .enumerate()
             .filter(|(place, _)| *place != leader)
             .collect();
-        match first_acknowledged(&ledger, &survivors, killed, FAILOVER_PATIENCE).await {
+        match first_acknowledged(&ledger, &survivors, killed, FAILOVER_TIMEOUT).await {
             Some(taken) => {
                 let stall = probe.slowest(killed.into_std(), (killed + taken).into_std());
-                tell_kill(kill, plan.count, leader + 1, taken, stall);
+                log_kill(kill, plan.count, leader + 1, taken, stall);
                 failovers.add(taken);
-                if stall < STALL {
+                if stall < DISK_STALL_THRESHOLD {
                     on_a_sound_disk.add(taken);
                 }
             }
-            None => report.violate(format!(
+            None => report.add_violation(format!(
                 "kill {kill}: no write acknowledged within {} s",
-                FAILOVER_PATIENCE.as_secs()
+                FAILOVER_TIMEOUT.as_secs()
             )),
         }
         cluster.nodes[leader].kill()?;
         cluster.nodes[leader].start()?;
-        if let Err(error) = cluster.nodes[leader].wait_until_it_writes(START_PATIENCE).await {
-            report.violate(format!("after kill {kill}: {error:#}"));
+        if let Err(error) = cluster.nodes[leader].wait_until_writable(START_TIMEOUT).await {
+            report.add_violation(format!("after kill {kill}: {error:#}"));
             break;
         }
     }
     writers.stop().await;
-    ledger.settle().await;
-    if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-        report.violate(format!("after the last kill: {error:#}"));
+    ledger.wait_for_pending_writes().await;
+    if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+        report.add_violation(format!("after the last kill: {error:#}"));
     }
     report.figure("leaders killed", failovers.count());
     report.figure("first acknowledged write after a kill", &failovers);
@@ -110,44 +110,44 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     );
     ledger.check(&addresses, &mut report).await;
     if let Some(limit) = plan.failover_p99 {
-        judge_time(&on_a_sound_disk, limit, plan.count, &mut report);
+        check_failover_time(&on_a_sound_disk, limit, plan.count, &mut report);
     }
-    demand_load(
+    check_minimum_load(
         failovers.count(),
         plan.count,
-        ledger.count(Said::Done),
+        ledger.count(WriteOutcome::Done),
         &mut report,
     );
     Ok(report)
 }
 
-fn demand_load(kills: usize, wanted: usize, writes: usize, report: &mut Report) {
-    report.demand(kills == wanted, || format!("only {kills} of {wanted} kills"));
-    report.demand(writes >= wanted * WRITES_PER_KILL, || {
+fn check_minimum_load(kills: usize, wanted: usize, writes: usize, report: &mut Report) {
+    report.require(kills == wanted, || format!("only {kills} of {wanted} kills"));
+    report.require(writes >= wanted * WRITES_PER_KILL, || {
         format!("only {writes} writes were acknowledged: the load is too low")
     });
 }
 
 /// Waits until this many writes are acknowledged. Only slow machines actually have to wait.
 async fn wait_for_writes(ledger: &Ledger, count: usize) {
-    let deadline = Instant::now() + HEAL_PATIENCE;
-    while ledger.count(Said::Done) < count && Instant::now() < deadline {
+    let deadline = Instant::now() + HEAL_TIMEOUT;
+    while ledger.count(WriteOutcome::Done) < count && Instant::now() < deadline {
         sleep(POLL).await;
     }
 }
 
-fn tell_kill(kill: usize, of: usize, node: usize, taken: Duration, stall: Duration) {
+fn log_kill(kill: usize, of: usize, node: usize, taken: Duration, stall: Duration) {
     let (ms, stall_ms) = (taken.as_millis(), stall.as_millis());
-    tell(format!(
+    log_progress(format!(
         "kill {kill} of {of}: node {node}, first write after {ms} ms; slowest disk sync {stall_ms} ms"
     ));
 }
 
-fn judge_time(on_a_sound_disk: &Durations, limit: Duration, kills: usize, report: &mut Report) {
+fn check_failover_time(on_a_sound_disk: &Durations, limit: Duration, kills: usize, report: &mut Report) {
     if on_a_sound_disk.percentile(99) > limit {
-        report.violate(format!("p99 failover time exceeds {} ms", limit.as_millis()));
+        report.add_violation(format!("p99 failover time exceeds {} ms", limit.as_millis()));
     }
-    report.demand(on_a_sound_disk.count() * 2 > kills, || {
+    report.require(on_a_sound_disk.count() * 2 > kills, || {
         format!(
             "the disk stalled during {} of {kills} failovers",
             kills - on_a_sound_disk.count()

@@ -16,23 +16,23 @@ use crate::api::{Client, Outcome};
 use crate::verdict::Report;
 
 /// Timeout of a writer that uses all nodes round-robin. It is short, since one of them may be paused.
-const WRITER_PATIENCE: Duration = Duration::from_secs(2);
+const WRITER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Timeout of a write that measures a failover.
-const PROBE_PATIENCE: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout of a read during the check.
-const READ_PATIENCE: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum follower lag when the check begins.
-const CATCH_UP: Duration = Duration::from_secs(10);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Number of concurrent reads per node during the check.
 const CHECKERS: usize = 16;
 
 /// Outcome of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Said {
+pub enum WriteOutcome {
     /// Acknowledged.
     Done,
     /// Definitely not applied.
@@ -43,9 +43,9 @@ pub enum Said {
 
 /// A write.
 #[derive(Debug, Clone)]
-struct Line {
+struct LedgerEntry {
     number: u64,
-    said: Said,
+    said: WriteOutcome,
     /// Index of the node that received the write.
     node: usize,
 }
@@ -54,7 +54,7 @@ struct Line {
 #[derive(Debug, Default)]
 pub struct Ledger {
     next: AtomicU64,
-    lines: Mutex<Vec<Line>>,
+    lines: Mutex<Vec<LedgerEntry>>,
 }
 
 /// Key and value of a write.
@@ -71,33 +71,33 @@ impl Ledger {
     ///
     /// This is not cancel safe: if the future is dropped, the write may happen without being recorded. A later check
     /// then ignores it, which is correct, since no client received an acknowledgement.
-    pub async fn write(&self, client: &mut Client, node: usize) -> Said {
+    pub async fn write(&self, client: &mut Client, node: usize) -> WriteOutcome {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let said = match client.publish(&key(number), &value(number)).await {
-            Outcome::Done(()) => Said::Done,
-            Outcome::Refused(_) => Said::Refused,
-            Outcome::Unknown(_) => Said::Unknown,
+            Outcome::Done(()) => WriteOutcome::Done,
+            Outcome::Refused(_) => WriteOutcome::Refused,
+            Outcome::Unknown(_) => WriteOutcome::Unknown,
         };
         self.lines
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .push(Line { number, said, node });
+            .push(LedgerEntry { number, said, node });
         said
     }
 
     /// Number of writes with this outcome.
     #[must_use]
-    pub fn count(&self, said: Said) -> usize {
+    pub fn count(&self, said: WriteOutcome) -> usize {
         self.copy().iter().filter(|line| line.said == said).count()
     }
 
-    fn copy(&self) -> Vec<Line> {
+    fn copy(&self) -> Vec<LedgerEntry> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Waits until all started writes are recorded, for slightly longer than a writer's timeout.
-    pub async fn settle(&self) {
-        let deadline = Instant::now() + PROBE_PATIENCE + Duration::from_secs(1);
+    pub async fn wait_for_pending_writes(&self) {
+        let deadline = Instant::now() + PROBE_TIMEOUT + Duration::from_secs(1);
         let begun = self.next.load(Ordering::Relaxed);
         while (self.copy().len() as u64) < begun && Instant::now() < deadline {
             sleep(Duration::from_millis(20)).await;
@@ -113,19 +113,20 @@ impl Ledger {
             "writes",
             format!(
                 "{} acknowledged, {} rejected, {} unknown",
-                of(Said::Done),
-                of(Said::Refused),
-                of(Said::Unknown)
+                of(WriteOutcome::Done),
+                of(WriteOutcome::Refused),
+                of(WriteOutcome::Unknown)
             ),
         );
-        let deadline = Instant::now() + CATCH_UP;
+        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         if let Some(address) = addresses.first() {
-            check_once(&lines, *address, report).await;
+            check_applied_once(&lines, *address, report).await;
         }
         for (place, address) in addresses.iter().enumerate() {
             let checkers: Vec<_> = (0..CHECKERS)
                 .map(|first| {
-                    let part: Vec<Line> = lines.iter().skip(first).step_by(CHECKERS).cloned().collect();
+                    let part: Vec<LedgerEntry> =
+                        lines.iter().skip(first).step_by(CHECKERS).cloned().collect();
                     tokio::spawn(check_part(part, *address, deadline))
                 })
                 .collect();
@@ -133,23 +134,25 @@ impl Ledger {
                 match checker.await {
                     Ok(findings) => findings
                         .into_iter()
-                        .for_each(|what| report.violate(format!("node {}: {what}", place + 1))),
-                    Err(error) => report.void(format!("a checker for node {} failed: {error}", place + 1)),
+                        .for_each(|what| report.add_violation(format!("node {}: {what}", place + 1))),
+                    Err(error) => {
+                        report.mark_inconclusive(format!("a checker for node {} failed: {error}", place + 1))
+                    }
                 }
             }
         }
     }
 }
 
-async fn check_part(lines: Vec<Line>, address: SocketAddr, deadline: Instant) -> Vec<String> {
-    let mut client = Client::new(address, READ_PATIENCE);
+async fn check_part(lines: Vec<LedgerEntry>, address: SocketAddr, deadline: Instant) -> Vec<String> {
+    let mut client = Client::new(address, READ_TIMEOUT);
     let mut findings = Vec::new();
     for line in lines {
         loop {
-            let finding = check_line(&mut client, &line).await;
+            let finding = check_entry(&mut client, &line).await;
             // Retry only writes that are still missing on this node, since they may yet arrive.
             match finding {
-                Some(Finding { waits: true, .. }) if Instant::now() < deadline => {
+                Some(Discrepancy { waits: true, .. }) if Instant::now() < deadline => {
                     sleep(Duration::from_millis(50)).await
                 }
                 Some(finding) => break findings.push(finding.what),
@@ -162,53 +165,53 @@ async fn check_part(lines: Vec<Line>, address: SocketAddr, deadline: Instant) ->
 
 /// Checks that every write was applied at most once, even if a node retried it: the history of its key must have a
 /// single row. Querying one node is sufficient, since all nodes apply the same log.
-async fn check_once(lines: &[Line], address: SocketAddr, report: &mut Report) {
-    let mut client = Client::new(address, READ_PATIENCE);
-    for Line { number, node, .. } in lines {
-        let deadline = Instant::now() + CATCH_UP;
-        let mut times = client.times_written(&key(*number)).await;
+async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: &mut Report) {
+    let mut client = Client::new(address, READ_TIMEOUT);
+    for LedgerEntry { number, node, .. } in lines {
+        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
+        let mut times = client.write_count(&key(*number)).await;
         while !times.is_done() && Instant::now() < deadline {
             sleep(Duration::from_millis(50)).await;
-            times = client.times_written(&key(*number)).await;
+            times = client.write_count(&key(*number)).await;
         }
         match times {
             Outcome::Done(0 | 1) => {}
-            Outcome::Done(times) => report.violate(format!(
+            Outcome::Done(times) => report.add_violation(format!(
                 "write {number}, sent once to node {}, was applied {times} times",
                 node + 1
             )),
             Outcome::Refused(why) | Outcome::Unknown(why) => {
-                report.void(format!("failed to read the history of write {number}: {why}"));
+                report.mark_inconclusive(format!("failed to read the history of write {number}: {why}"));
                 return;
             }
         }
     }
 }
 
-struct Finding {
+struct Discrepancy {
     what: String,
     /// True if the write may still arrive.
     waits: bool,
 }
 
-async fn check_line(client: &mut Client, line: &Line) -> Option<Finding> {
-    let Line { number, said, node } = line;
+async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepancy> {
+    let LedgerEntry { number, said, node } = line;
     let found = client.get(&key(*number), false).await;
     let sent_to = node + 1;
     match (said, found) {
-        (_, Outcome::Done(Some(found))) if found != value(*number) => Some(Finding {
+        (_, Outcome::Done(Some(found))) if found != value(*number) => Some(Discrepancy {
             what: format!("write {number} (sent to node {sent_to}) reads {found:?}"),
             waits: false,
         }),
-        (Said::Refused, Outcome::Done(Some(_))) => Some(Finding {
+        (WriteOutcome::Refused, Outcome::Done(Some(_))) => Some(Discrepancy {
             what: format!("write {number} was rejected by node {sent_to} but was applied"),
             waits: false,
         }),
-        (Said::Done, Outcome::Done(None)) => Some(Finding {
+        (WriteOutcome::Done, Outcome::Done(None)) => Some(Discrepancy {
             what: format!("write {number} was acknowledged by node {sent_to} but is missing"),
             waits: true,
         }),
-        (Said::Done, Outcome::Refused(why) | Outcome::Unknown(why)) => Some(Finding {
+        (WriteOutcome::Done, Outcome::Refused(why) | Outcome::Unknown(why)) => Some(Discrepancy {
             what: format!("failed to read acknowledged write {number}: {why}"),
             waits: true,
         }),
@@ -234,7 +237,7 @@ impl Writers {
                 tokio::spawn(async move {
                     let mut clients: Vec<Client> = addresses
                         .iter()
-                        .map(|address| Client::new(*address, WRITER_PATIENCE))
+                        .map(|address| Client::new(*address, WRITER_TIMEOUT))
                         .collect();
                     let mut due = Instant::now();
                     let mut node = first;
@@ -273,7 +276,7 @@ pub async fn first_acknowledged(
     since: Instant,
     patience: Duration,
 ) -> Option<Duration> {
-    const EVERY: Duration = Duration::from_millis(20);
+    const PROBE_INTERVAL: Duration = Duration::from_millis(20);
     let (answered, mut answers) = tokio::sync::mpsc::channel(1);
     let mut due = Instant::now();
     let deadline = since + patience;
@@ -281,13 +284,13 @@ pub async fn first_acknowledged(
         let (node, address) = nodes[turn % nodes.len()];
         let (ledger, answered) = (Arc::clone(ledger), answered.clone());
         tokio::spawn(async move {
-            let mut client = Client::new(address, PROBE_PATIENCE);
-            if ledger.write(&mut client, node).await == Said::Done {
+            let mut client = Client::new(address, PROBE_TIMEOUT);
+            if ledger.write(&mut client, node).await == WriteOutcome::Done {
                 // Only the first acknowledgement is used. The receiver may have been dropped when the others arrive.
                 let _ = answered.try_send(Instant::now());
             }
         });
-        due += EVERY;
+        due += PROBE_INTERVAL;
         tokio::select! {
             at = answers.recv() => return at.map(|at| at - since),
             () = sleep_until(due) => {}

@@ -10,18 +10,16 @@
 //! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`image`] (an in-memory data
 //! directory). Each scenario is a module that uses them.
 
-pub mod agreement;
 pub mod announcement;
 pub mod api;
 pub mod chaos;
 pub mod cluster;
+pub mod data_dir;
 pub mod degraded;
 pub mod disk;
 pub mod disk_probe;
 pub mod errors;
 pub mod first_starts;
-pub mod folder;
-pub mod given_time;
 pub mod hostile;
 pub mod image;
 pub mod kill_all;
@@ -31,16 +29,18 @@ pub mod load;
 pub mod logins;
 pub mod naming;
 pub mod node;
-pub mod old_crash;
-pub mod old_folders;
+pub mod old_version_crash;
 pub mod pause_leader;
 pub mod power_cut;
-pub mod put_back;
 pub mod quiet_year;
+pub mod restored_copy;
 pub mod scale;
+pub mod scheduled_release;
 pub mod sdk;
 pub mod seeded;
 pub mod small_volume;
+pub mod stale_data_dirs;
+pub mod state_consistency;
 pub mod strace;
 pub mod subscribers;
 pub mod syncs;

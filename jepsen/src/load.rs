@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 /// Maximum time until the load average has reached the limit. The average follows the real load with a time constant
 /// of one minute, so twice the limit reaches it after about 45 s.
-const RAMP_PATIENCE: Duration = Duration::from_secs(240);
+const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Load that continues until this is dropped.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl Load {
 
     /// Waits until the load average is above `bound`. Returns false if this takes more than four minutes.
     pub async fn wait_until_above(bound: f64) -> anyhow::Result<bool> {
-        let deadline = Instant::now() + RAMP_PATIENCE;
+        let deadline = Instant::now() + RAMP_UP_TIMEOUT;
         while procfs::load_average()? <= bound {
             if Instant::now() > deadline {
                 return Ok(false);

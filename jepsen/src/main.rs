@@ -11,11 +11,11 @@ use loadtest::process::Scratch;
 
 use jepsen::chaos::faults::Group;
 use jepsen::chaos::network::{self, Kind};
-use jepsen::verdict::{Report, Verdict, tell};
+use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    announcement, chaos, degraded, errors, first_starts, folder, given_time, hostile, kill_all, leader_kill,
-    logins, naming, old_crash, old_folders, pause_leader, power_cut, put_back, quiet_year, scale, seeded,
-    small_volume, syncs, upgrade,
+    announcement, chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins,
+    naming, old_version_crash, pause_leader, power_cut, quiet_year, restored_copy, scale, scheduled_release,
+    seeded, small_volume, stale_data_dirs, syncs, upgrade,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -134,10 +134,10 @@ enum Scenario {
     /// loss.
     PutBack,
     /// Kill a node of an older version under full load; check that this version opens its data directory intact.
-    OldCrash(old_crash::Plan),
+    OldCrash(old_version_crash::Plan),
     /// Corrupt each file of a data directory and fail each startup system call; check that no data is lost or served
     /// incorrectly.
-    Folder(folder::Plan),
+    Folder(data_dir::Plan),
     /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
     /// faketime).
     QuietYear(quiet_year::Plan),
@@ -257,7 +257,7 @@ struct Naming {
     network: Kind,
     /// Seconds for which the final instance lists must remain stable. The default covers the maximum delay of a late
     /// change.
-    #[arg(long, default_value_t = naming::REST.as_secs())]
+    #[arg(long, default_value_t = naming::STABILITY_PERIOD.as_secs())]
     rest: u64,
     /// Output directory for record.json and report.json, with one subdirectory per seed.
     #[arg(long, default_value = "target/naming")]
@@ -339,16 +339,16 @@ struct Rounds {
 }
 
 fn main() -> ExitCode {
-    match carry_out() {
+    match try_main() {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            tell(format!("failed to run the scenario: {error:#}"));
+            log_progress(format!("failed to run the scenario: {error:#}"));
             ExitCode::from(3)
         }
     }
 }
 
-fn carry_out() -> anyhow::Result<u8> {
+fn try_main() -> anyhow::Result<u8> {
     let mut arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         // clap would exit with code 2, which this tool uses for an inconclusive run.
@@ -380,7 +380,7 @@ fn carry_out() -> anyhow::Result<u8> {
     let passed = outcome.as_ref().is_ok_and(|report| report.exit_code() == 0);
     if arguments.keep || !passed {
         scratch.keep();
-        tell(format!(
+        log_progress(format!(
             "data directories and logs are kept in {}",
             scratch.path().display()
         ));
@@ -388,7 +388,7 @@ fn carry_out() -> anyhow::Result<u8> {
     let report = outcome?;
     report.print()?;
     if arguments.json {
-        tell(serde_json::to_string(&report)?);
+        log_progress(serde_json::to_string(&report)?);
     }
     Ok(report.exit_code())
 }
@@ -414,13 +414,13 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
             seed,
         } => {
             let clocks = Duration::from_secs_f64(clocks);
-            let plan = given_time::Plan {
+            let plan = scheduled_release::Plan {
                 count,
                 clocks,
                 library,
                 seed,
             };
-            given_time::run(server, scratch, plan).await
+            scheduled_release::run(server, scratch, plan).await
         }
         Scenario::KillAll(Rounds { rounds, nodes, seed }) => {
             kill_all::run(server, scratch, nodes, rounds, seed).await
@@ -433,28 +433,28 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
             pause_leader::run(server, scratch, rounds, Duration::from_secs_f64(seconds)).await
         }
         Scenario::Scale { writers, rate } => scale::run(server, scratch, writers, rate).await,
-        Scenario::Upgrade(upgrade) => replace_nodes(server, scratch, upgrade).await,
+        Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::Logins { from, patience } => {
-            let from = older(&from)?;
+            let from = older_binary(&from)?;
             logins::run(server, scratch, &logins::Plan { from, patience }).await
         }
-        Scenario::OldFolders => old_folders::run(server, scratch).await,
-        Scenario::PutBack => put_back::run(server, scratch).await,
+        Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
+        Scenario::PutBack => restored_copy::run(server, scratch).await,
         Scenario::OldCrash(mut plan) => {
-            plan.from = older(&plan.from)?;
-            old_crash::run(server, scratch, &plan).await
+            plan.from = older_binary(&plan.from)?;
+            old_version_crash::run(server, scratch, &plan).await
         }
-        Scenario::Folder(plan) => folder::run(server, scratch, &plan).await,
+        Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
         Scenario::QuietYear(plan) => quiet_year::run(server, scratch, &plan).await,
         Scenario::Syncs => syncs::run(server, scratch).await,
         Scenario::Chaos(chaos) => chaos_runs(server, scratch, chaos).await,
-        Scenario::Seeded(seeded) => look_for_bugs(server, scratch, seeded).await,
-        Scenario::Hostile(hostile) => strangers(server, scratch, hostile).await,
+        Scenario::Seeded(seeded) => run_seeded_bugs(server, scratch, seeded).await,
+        Scenario::Hostile(hostile) => run_hostile(server, scratch, hostile).await,
         Scenario::Errors { only } => errors::run(server, scratch, &only).await,
     }
 }
 
-fn older(from: &std::path::Path) -> anyhow::Result<PathBuf> {
+fn older_binary(from: &std::path::Path) -> anyhow::Result<PathBuf> {
     std::fs::canonicalize(from)
         .with_context(|| format!("{}: specify the older server binary with --from", from.display()))
 }
@@ -475,13 +475,13 @@ async fn kill_leaders(
     leader_kill::run(server, scratch, plan).await
 }
 
-async fn replace_nodes(
+async fn run_upgrade(
     server: &std::path::Path,
     scratch: &Scratch,
     upgrade: Upgrade,
 ) -> anyhow::Result<Report> {
     let plan = upgrade::Plan {
-        from: older(&upgrade.from)?,
+        from: older_binary(&upgrade.from)?,
         writers: upgrade.writers,
         rate: upgrade.rate,
         clients: upgrade.clients,
@@ -491,7 +491,11 @@ async fn replace_nodes(
     upgrade::run(server, scratch, &plan).await
 }
 
-async fn strangers(server: &std::path::Path, scratch: &Scratch, hostile: Hostile) -> anyhow::Result<Report> {
+async fn run_hostile(
+    server: &std::path::Path,
+    scratch: &Scratch,
+    hostile: Hostile,
+) -> anyhow::Result<Report> {
     if let Some(case) = hostile.case {
         let plan = hostile::overload::Plan {
             case,
@@ -512,7 +516,7 @@ async fn strangers(server: &std::path::Path, scratch: &Scratch, hostile: Hostile
     hostile::run(server, scratch, &plan).await
 }
 
-async fn look_for_bugs(
+async fn run_seeded_bugs(
     server: &std::path::Path,
     scratch: &Scratch,
     seeded: Seeded,
@@ -551,7 +555,7 @@ impl Runs {
     /// Records the report of a run. Returns the final report after the first run that did not pass, or after the last
     /// requested run. An inconclusive run is retried while retries remain. The final report ends with a table of all
     /// runs.
-    fn ends_with(&mut self, report: Report, figure: &str) -> anyhow::Result<Option<Report>> {
+    fn record_run(&mut self, report: Report, figure: &str) -> anyhow::Result<Option<Report>> {
         let (seed, verdict) = (self.seed, report.verdict());
         self.table
             .push(format!("{seed}: {verdict}, {}", report.figure_of(figure)));
@@ -562,7 +566,7 @@ impl Runs {
         }
         if self.passed >= self.wanted {
             if self.table.len() > 1 {
-                self.table.iter().for_each(tell);
+                self.table.iter().for_each(log_progress);
             }
             return Ok(Some(report));
         }
@@ -586,18 +590,18 @@ async fn naming_runs(
             nodes: arguments.nodes,
             faults: arguments.faults.iter().copied().flatten().collect(),
             network: arguments.network,
-            limits: chaos::Limits::times(arguments.patience),
+            limits: chaos::ChaosTimeouts::scaled_by(arguments.patience),
             patience: arguments.patience,
             rest: Duration::from_secs(arguments.rest),
             environment: Vec::new(),
         };
-        tell(format!("naming: seed {seed}"));
+        log_progress(format!("naming: seed {seed}"));
         let directory = scratch.path().join(format!("seed-{seed}"));
         let output = arguments.output.join(format!("seed-{seed}"));
         let report = naming::run(server, &directory, &output, &plan)
             .await
             .with_context(|| format!("seed {seed}"))?;
-        if let Some(report) = runs.ends_with(report, "registrations")? {
+        if let Some(report) = runs.record_run(report, "registrations")? {
             return Ok(report);
         }
     }
@@ -615,15 +619,15 @@ async fn chaos_runs(server: &std::path::Path, scratch: &Scratch, chaos: Chaos) -
             network: chaos.network,
             write_timeout: None,
             environment: Vec::new(),
-            limits: chaos::Limits::times(chaos.patience),
+            limits: chaos::ChaosTimeouts::scaled_by(chaos.patience),
         };
-        tell(format!("chaos: seed {seed}"));
+        log_progress(format!("chaos: seed {seed}"));
         let directory = scratch.path().join(format!("seed-{seed}"));
         let output = chaos.output.join(format!("seed-{seed}"));
         let report = chaos::run(server, &directory, &output, &plan)
             .await
             .with_context(|| format!("seed {seed}"))?;
-        if let Some(report) = runs.ends_with(report, "operations")? {
+        if let Some(report) = runs.record_run(report, "operations")? {
             return Ok(report);
         }
     }
@@ -639,7 +643,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_commands_of_the_manual_are_understood() {
+    fn documented_commands_parse() {
         let program = Arguments::command();
         let subcommands: Vec<&str> = program.get_subcommands().map(clap::Command::get_name).collect();
         for arguments in loadtest::manual::commands("jepsen", &subcommands) {

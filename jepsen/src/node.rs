@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::api::{Client, Outcome, RaftStatus};
 
 /// Time limit for a paused process to finish its syncs.
-const STOP_WITHIN: Duration = Duration::from_secs(60);
+const PAUSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polling interval when waiting for a condition.
 pub const POLL: Duration = Duration::from_millis(20);
@@ -49,7 +49,7 @@ pub struct Spec {
 
 impl Spec {
     /// Creates `directory` and a spec for a single node on loopback.
-    pub fn lone(server: PathBuf, id: u64, http: u16, directory: PathBuf) -> io::Result<Self> {
+    pub fn standalone(server: PathBuf, id: u64, http: u16, directory: PathBuf) -> io::Result<Self> {
         std::fs::create_dir_all(&directory)?;
         let grpc = http + loadtest::ports::GRPC_OFFSET;
         Ok(Self {
@@ -138,7 +138,7 @@ impl Node {
 
     /// Starts the process. Does not wait until the node is ready.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        anyhow::ensure!(!self.runs(), "node {} is already running", self.spec.id);
+        anyhow::ensure!(!self.is_running(), "node {} is already running", self.spec.id);
         let child = self
             .spec
             .program()
@@ -151,15 +151,15 @@ impl Node {
     }
 
     /// True if the process exists, paused or not.
-    pub fn runs(&mut self) -> bool {
+    pub fn is_running(&mut self) -> bool {
         self.child
             .as_mut()
-            .is_some_and(|child| matches!(child.ended(), Ok(None)))
+            .is_some_and(|child| matches!(child.exit_status(), Ok(None)))
     }
 
     /// True if the process exists and is not paused.
-    pub fn serves(&mut self) -> bool {
-        !self.paused && self.runs()
+    pub fn is_serving(&mut self) -> bool {
+        !self.paused && self.is_running()
     }
 
     /// Process ID; `None` if the node is not started.
@@ -188,7 +188,7 @@ impl Node {
     }
 
     /// Sends SIGTERM without waiting for the process to exit. Does nothing if the node is not running.
-    pub fn ask_to_end(&mut self) -> anyhow::Result<()> {
+    pub fn send_sigterm(&mut self) -> anyhow::Result<()> {
         self.resume()?;
         if let Some(child) = &mut self.child {
             child.signal(Signal::TERM)?;
@@ -198,10 +198,10 @@ impl Node {
 
     /// Waits for the process to exit after SIGTERM, and kills it after `patience`. Returns the exit status if it exited
     /// on its own.
-    pub async fn wait_for_end(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
+    pub async fn wait_for_exit(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + patience;
         loop {
-            if let Some(status) = self.ended()? {
+            if let Some(status) = self.exit_status()? {
                 self.child = None;
                 return Ok(Some(status));
             }
@@ -213,10 +213,10 @@ impl Node {
         }
     }
 
-    /// Sends SIGTERM, then continues like [`Self::wait_for_end`].
+    /// Sends SIGTERM, then continues like [`Self::wait_for_exit`].
     pub async fn terminate(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
-        self.ask_to_end()?;
-        self.wait_for_end(patience).await
+        self.send_sigterm()?;
+        self.wait_for_exit(patience).await
     }
 
     /// Pauses the process with SIGSTOP.
@@ -229,10 +229,10 @@ impl Node {
     }
 
     /// Calls `work` while no thread of the process is in a system call.
-    pub async fn hold_for(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    pub async fn while_paused(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
         let was_paused = self.paused;
         self.pause()?;
-        let deadline = Instant::now() + STOP_WITHIN;
+        let deadline = Instant::now() + PAUSE_TIMEOUT;
         while self.pid().is_some_and(has_running_thread) {
             anyhow::ensure!(Instant::now() < deadline, "a thread did not stop in time");
             sleep(Duration::from_millis(1)).await;
@@ -260,13 +260,15 @@ impl Node {
 
     /// Output of the process since its last start.
     #[must_use]
-    pub fn said(&self) -> String {
-        self.child.as_ref().map(Child::said).unwrap_or_default()
+    pub fn output(&self) -> String {
+        self.child.as_ref().map(Child::output).unwrap_or_default()
     }
 
     /// Returns the exit status if the process has exited on its own.
-    pub fn ended(&mut self) -> anyhow::Result<Option<ExitStatus>> {
-        self.child.as_mut().map_or(Ok(None), |child| Ok(child.ended()?))
+    pub fn exit_status(&mut self) -> anyhow::Result<Option<ExitStatus>> {
+        self.child
+            .as_mut()
+            .map_or(Ok(None), |child| Ok(child.exit_status()?))
     }
 
     /// Returns the Raft status, or `None` if the node does not respond within a second.
@@ -276,17 +278,17 @@ impl Node {
 
     /// Waits until the node acknowledges a publish. Returns an error with the node's output if it exits, or after
     /// `patience`.
-    pub async fn wait_until_it_writes(&mut self, patience: Duration) -> anyhow::Result<Duration> {
+    pub async fn wait_until_writable(&mut self, patience: Duration) -> anyhow::Result<Duration> {
         let begun = Instant::now();
         let mut client = self.client(Duration::from_secs(3));
         let mut last = String::new();
         while begun.elapsed() < patience {
-            if let Some(status) = self.ended()? {
+            if let Some(status) = self.exit_status()? {
                 anyhow::bail!(
                     "node {} exited ({}); output:\n{}",
                     self.spec.id,
                     describe(status),
-                    tail(&self.said())
+                    tail(&self.output())
                 );
             }
             match client
@@ -298,7 +300,7 @@ impl Node {
             }
             sleep(POLL).await;
         }
-        let said = tail(&self.said());
+        let said = tail(&self.output());
         anyhow::bail!(
             "node {} accepted no write within {} s ({last}); output:\n{said}",
             self.spec.id,
@@ -333,9 +335,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn further_variables_win() {
+    fn extra_variables_override_defaults() {
         let scratch = loadtest::process::Scratch::new(None, "jepsen-node").expect("scratch");
-        let mut spec = Spec::lone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
+        let mut spec =
+            Spec::standalone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
         let value = |spec: &Spec, name: &str| {
             spec.environment()
                 .into_iter()

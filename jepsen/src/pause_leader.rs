@@ -12,12 +12,12 @@ use loadtest::process::Scratch;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
-use crate::ledger::{Ledger, Said, Writers, first_acknowledged};
-use crate::verdict::{Report, tell};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::ledger::{Ledger, WriteOutcome, Writers, first_acknowledged};
+use crate::verdict::{Report, log_progress};
 
 /// Number of writes queued on the paused leader. Each uses its own connection, opened before the pause.
-const QUEUED: usize = 32;
+const QUEUED_WRITES: usize = 32;
 
 /// Number of clients that write to all nodes during the whole test.
 const WRITERS: usize = 16;
@@ -29,7 +29,7 @@ const QUEUED_READS: usize = 8;
 const REGISTER: &str = "pause.register";
 
 /// Timeout of a queued request: longer than the longest pause.
-const PATIENCE: Duration = Duration::from_secs(90);
+const QUEUED_REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Maximum duration of a pause. A pause lasts until a new leader has accepted a write, even if a shorter one was
 /// requested.
@@ -53,15 +53,15 @@ pub async fn run(server: &Path, scratch: &Scratch, rounds: usize, pause: Duratio
     let writers = Writers::start(&ledger, &addresses, WRITERS, 50.0);
     let mut tally = Tally::default();
     for round in 1..=rounds {
-        if let Err(error) = one_round(&mut cluster, &ledger, round, pause, &mut tally, &mut report).await {
-            report.violate(format!("round {round}: {error:#}"));
+        if let Err(error) = run_round(&mut cluster, &ledger, round, pause, &mut tally, &mut report).await {
+            report.add_violation(format!("round {round}: {error:#}"));
             break;
         }
-        tell(format!("round {round} of {rounds}: {tally:?}"));
+        log_progress(format!("round {round} of {rounds}: {tally:?}"));
     }
     writers.stop().await;
-    ledger.settle().await;
-    check_twice(&mut cluster, &ledger, &mut report).await?;
+    ledger.wait_for_pending_writes().await;
+    check_before_and_after_restart(&mut cluster, &ledger, &mut report).await?;
     report.figure(
         "new leader while the old one was paused",
         format!("{} of {rounds}", tally.new_leaders),
@@ -72,32 +72,36 @@ pub async fn run(server: &Path, scratch: &Scratch, rounds: usize, pause: Duratio
     );
     report.figure("queued writes not acknowledged", tally.refused_late);
     report.figure("queued linearizable reads served", tally.fresh_reads);
-    report.demand(tally.new_leaders == rounds, || {
+    report.require(tally.new_leaders == rounds, || {
         "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
     let answered = tally.acknowledged_late + tally.refused_late;
-    report.demand(answered > 0, || "no queued write received a response".to_owned());
+    report.require(answered > 0, || "no queued write received a response".to_owned());
     Ok(report)
 }
 
 /// Checks all writes now, and again after all nodes were restarted.
-async fn check_twice(cluster: &mut Cluster, ledger: &Arc<Ledger>, report: &mut Report) -> anyhow::Result<()> {
+async fn check_before_and_after_restart(
+    cluster: &mut Cluster,
+    ledger: &Arc<Ledger>,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     for when in ["after the last pause", "after restarting all nodes"] {
-        if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-            report.violate(format!("{when}: {error:#}"));
+        if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+            report.add_violation(format!("{when}: {error:#}"));
         }
         ledger.check(&cluster.addresses(), report).await;
         if when == "after the last pause" {
             for node in &mut cluster.nodes {
                 node.kill()?;
             }
-            cluster.repair(START_PATIENCE).await?;
+            cluster.repair(START_TIMEOUT).await?;
         }
     }
     Ok(())
 }
 
-async fn one_round(
+async fn run_round(
     cluster: &mut Cluster,
     ledger: &Arc<Ledger>,
     round: usize,
@@ -105,7 +109,7 @@ async fn one_round(
     tally: &mut Tally,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let leader = cluster.wait_for_leader(HEAL_PATIENCE).await?;
+    let leader = cluster.wait_for_leader(HEAL_TIMEOUT).await?;
     let address = cluster.nodes[leader].spec.address();
     let survivors: Vec<_> = cluster
         .addresses()
@@ -114,12 +118,12 @@ async fn one_round(
         .filter(|(place, _)| *place != leader)
         .collect();
     let mut clients = Vec::new();
-    for _ in 0..QUEUED + QUEUED_READS {
-        let mut client = Client::new(address, PATIENCE);
+    for _ in 0..QUEUED_WRITES + QUEUED_READS {
+        let mut client = Client::new(address, QUEUED_REQUEST_TIMEOUT);
         client.connect().await?;
         clients.push(client);
     }
-    let readers = clients.split_off(QUEUED);
+    let readers = clients.split_off(QUEUED_WRITES);
 
     cluster.nodes[leader].pause()?;
     let paused = Instant::now();
@@ -137,7 +141,7 @@ async fn one_round(
         tally.new_leaders += 1;
     }
     // The register is written through the new leader. Only then are the reads sent to the old one.
-    let mut other = Client::new(survivors[0].1, PATIENCE);
+    let mut other = Client::new(survivors[0].1, QUEUED_REQUEST_TIMEOUT);
     let register = format!("round {round}");
     let set = other.publish(REGISTER, &register).await.is_done();
     let reads: Vec<_> = readers
@@ -149,13 +153,13 @@ async fn one_round(
 
     for write in queued {
         match write.await? {
-            Said::Done => tally.acknowledged_late += 1,
-            Said::Refused | Said::Unknown => tally.refused_late += 1,
+            WriteOutcome::Done => tally.acknowledged_late += 1,
+            WriteOutcome::Refused | WriteOutcome::Unknown => tally.refused_late += 1,
         }
     }
     for read in reads {
         match read.await? {
-            Outcome::Done(found) if set && found.as_deref() != Some(&register) => report.violate(format!(
+            Outcome::Done(found) if set && found.as_deref() != Some(&register) => report.add_violation(format!(
                 "round {round}: a linearizable read, sent to the paused leader after {register:?} was acknowledged, \
                  returned {found:?}"
             )),
@@ -163,6 +167,6 @@ async fn one_round(
             Outcome::Refused(_) | Outcome::Unknown(_) => {}
         }
     }
-    cluster.nodes[leader].wait_until_it_writes(HEAL_PATIENCE).await?;
+    cluster.nodes[leader].wait_until_writable(HEAL_TIMEOUT).await?;
     Ok(())
 }

@@ -4,14 +4,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use loadtest::process::Scratch;
 use tokio::time::sleep;
 
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk::Disk;
-use crate::ledger::{Ledger, Said, Writers};
-use crate::verdict::{Report, tell};
+use crate::ledger::{Ledger, WriteOutcome, Writers};
+use crate::verdict::{Report, log_progress};
 
 /// Number of writers.
 const WRITERS: usize = 16;
@@ -37,7 +37,7 @@ pub async fn run(
         match Disk::new(scratch.path(), &format!("disk{place}")) {
             Ok(disk) => disks.push(disk),
             Err(error) => {
-                report.void(format!(
+                report.mark_inconclusive(format!(
                     "failed to mount a disk image (requires root and loop devices): {error:#}"
                 ));
                 return Ok(report);
@@ -51,35 +51,35 @@ pub async fn run(
     // Declared after the disks, so that the processes exit before the disks are unmounted.
     let mut cluster = Cluster::form(specs).await?;
     let ledger = Arc::new(Ledger::default());
-    let mut dice = Dice::new(seed);
+    let mut dice = SeededRng::new(seed);
     let mut cuts = 0;
     for round in 1..=rounds {
-        let before = ledger.count(Said::Done);
+        let before = ledger.count(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
         sleep(Duration::from_millis(dice.between(1000, 3000))).await;
         cut(&mut cluster, &mut disks, round % 2 == 1).await?;
         writers.stop().await;
         cuts += 1;
-        if let Err(error) = cluster.repair(START_PATIENCE).await {
-            report.violate(format!(
+        if let Err(error) = cluster.repair(START_TIMEOUT).await {
+            report.add_violation(format!(
                 "round {round}: the cluster did not recover after the power cut: {error:#}"
             ));
             break;
         }
-        let written = ledger.count(Said::Done) - before;
-        tell(format!(
+        let written = ledger.count(WriteOutcome::Done) - before;
+        log_progress(format!(
             "power cut {round} of {rounds}: {written} writes acknowledged before it"
         ));
-        report.demand(written > 0, || {
+        report.require(written > 0, || {
             format!("round {round}: nothing was acknowledged before the power cut")
         });
     }
-    if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-        report.violate(format!("after the last power cut: {error:#}"));
+    if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+        report.add_violation(format!("after the last power cut: {error:#}"));
     }
     ledger.check(&cluster.addresses(), &mut report).await;
     report.figure("power cuts of all nodes", cuts);
-    report.demand(cuts == rounds, || "not all power cuts were completed".to_owned());
+    report.require(cuts == rounds, || "not all power cuts were completed".to_owned());
     drop(cluster);
     Ok(report)
 }
@@ -91,7 +91,7 @@ async fn cut(cluster: &mut Cluster, disks: &mut [Disk], processes_first: bool) -
         }
     }
     for (node, disk) in cluster.nodes.iter_mut().zip(disks.iter()) {
-        node.hold_for(|| disk.cut()).await?;
+        node.while_paused(|| disk.cut()).await?;
     }
     if !processes_first {
         // This is long enough for a server that ignores failed syncs to acknowledge a write.

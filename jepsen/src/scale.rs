@@ -10,49 +10,49 @@ use anyhow::{Context as _, ensure};
 use loadtest::process::Scratch;
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, Writers};
 use crate::node::Node;
-use crate::verdict::{Durations, Report, tell};
+use crate::verdict::{Durations, Report, log_progress};
 
 /// Largest number of nodes, and the number that remains at the end.
-const MOST: usize = 5;
-const STAY: usize = 3;
+const NODES_MAX: usize = 5;
+const FINAL_NODES: usize = 3;
 
 /// Maximum time until a removed node detects its removal and exits.
-const FINDS_OUT: Duration = Duration::from_secs(30);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Guaranteed time within which an idle node exits after SIGTERM, including the leadership transfer.
-const STOPS_WITHIN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs all steps once.
 pub async fn run(server: &Path, scratch: &Scratch, writers: usize, rate: f64) -> anyhow::Result<Report> {
     let mut report = Report::new("scale");
-    let specs = Cluster::specs(server, MOST, scratch.path())?;
+    let specs = Cluster::specs(server, NODES_MAX, scratch.path())?;
     let mut cluster = Cluster {
         nodes: specs.into_iter().map(Node::new).collect(),
     };
     start(&mut cluster.nodes[0]).await?;
     // Nodes that are not started yet refuse connections. That is a definite failure, so the writers can use all
     // addresses.
-    let addresses = cluster.addresses()[..STAY].to_vec();
+    let addresses = cluster.addresses()[..FINAL_NODES].to_vec();
     let ledger = Arc::new(Ledger::default());
     let load = Writers::start(&ledger, &addresses, writers, rate);
     for node in &mut cluster.nodes[1..] {
         start(node).await?;
     }
-    tell(format!("{MOST} nodes"));
-    leave(server, &mut cluster, &mut report).await?;
-    restart_all(&mut cluster, &mut report).await?;
-    lose_a_disk(server, &mut cluster, &mut report).await?;
+    log_progress(format!("{NODES_MAX} nodes"));
+    scale_down(server, &mut cluster, &mut report).await?;
+    rolling_restart(&mut cluster, &mut report).await?;
+    replace_lost_disk(server, &mut cluster, &mut report).await?;
     load.stop().await;
-    ledger.settle().await;
-    if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-        report.violate(format!("at the end: {error:#}"));
+    ledger.wait_for_pending_writes().await;
+    if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+        report.add_violation(format!("at the end: {error:#}"));
     }
-    let status = operator(server, &cluster.nodes[0], &["status"]).await?;
-    report.demand(status.status.code() == Some(0), || {
-        format!("`rnacos cluster status` at the end: {}", said(&status))
+    let status = run_cluster_command(server, &cluster.nodes[0], &["status"]).await?;
+    report.require(status.status.code() == Some(0), || {
+        format!("`rnacos cluster status` at the end: {}", output_text(&status))
     });
     ledger.check(&addresses, &mut report).await;
     Ok(report)
@@ -60,22 +60,26 @@ pub async fn run(server: &Path, scratch: &Scratch, writers: usize, rate: f64) ->
 
 async fn start(node: &mut Node) -> anyhow::Result<()> {
     node.start()?;
-    node.wait_until_it_writes(START_PATIENCE).await?;
+    node.wait_until_writable(START_TIMEOUT).await?;
     Ok(())
 }
 
 /// Scales the cluster from five to three nodes. The two removed nodes must log their removal and exit.
-async fn leave(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
+async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let mut removals = Durations::default();
-    while cluster.nodes.len() > STAY {
+    while cluster.nodes.len() > FINAL_NODES {
         let id = cluster.nodes.len();
         let began = Instant::now();
-        let output = operator(server, &cluster.nodes[0], &["remove", &id.to_string()]).await?;
+        let output = run_cluster_command(server, &cluster.nodes[0], &["remove", &id.to_string()]).await?;
         removals.add(began.elapsed());
-        ensure!(output.status.code() == Some(0), "remove {id}: {}", said(&output));
+        ensure!(
+            output.status.code() == Some(0),
+            "remove {id}: {}",
+            output_text(&output)
+        );
         let mut gone = cluster.nodes.pop().context("no node left to remove")?;
         let ended = wait_for_exit(&mut gone).await?;
-        report.demand(
+        report.require(
             ended.code == Some(1) && ended.said.contains("was removed from the cluster"),
             || {
                 format!(
@@ -86,40 +90,40 @@ async fn leave(server: &Path, cluster: &mut Cluster, report: &mut Report) -> any
         );
     }
     report.figure("removal of a node", &removals);
-    tell(format!("{STAY} nodes"));
+    log_progress(format!("{FINAL_NODES} nodes"));
     Ok(())
 }
 
 /// Performs a rolling restart with SIGTERM, restarting each node after the previous one responds.
-async fn restart_all(cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
+async fn rolling_restart(cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let mut stops = Durations::default();
     for place in 0..cluster.nodes.len() {
         let node = &mut cluster.nodes[place];
         let began = Instant::now();
-        let status = node.terminate(FINDS_OUT).await?;
+        let status = node.terminate(REMOVAL_TIMEOUT).await?;
         stops.add(began.elapsed());
-        report.demand(status.is_some_and(|status| status.success()), || {
+        report.require(status.is_some_and(|status| status.success()), || {
             format!("node {} after SIGTERM: {status:?}", place + 1)
         });
         start(node).await?;
     }
     report.figure("from SIGTERM to exit", &stops);
-    report.demand(stops.max() < STOPS_WITHIN, || {
-        format!("a shutdown took more than {} ms", STOPS_WITHIN.as_millis())
+    report.require(stops.max() < SHUTDOWN_TIMEOUT, || {
+        format!("a shutdown took more than {} ms", SHUTDOWN_TIMEOUT.as_millis())
     });
-    tell("completed a rolling restart");
+    log_progress("completed a rolling restart");
     Ok(())
 }
 
 /// The last node loses its disk. It is rejected until it is removed from the cluster, and then joins as a new member.
-async fn lose_a_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
+async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let place = cluster.nodes.len() - 1;
     let id = (place + 1).to_string();
     cluster.nodes[place].kill()?;
     std::fs::remove_dir_all(&cluster.nodes[place].spec.data)?;
     cluster.nodes[place].start()?;
     let refused = wait_for_exit(&mut cluster.nodes[place]).await?;
-    report.demand(
+    report.require(
         refused.said.contains(&format!("rnacos cluster remove {id}")),
         || {
             format!(
@@ -128,42 +132,50 @@ async fn lose_a_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) 
             )
         },
     );
-    let output = operator(server, &cluster.nodes[0], &["remove", &id]).await?;
-    ensure!(output.status.code() == Some(0), "remove {id}: {}", said(&output));
+    let output = run_cluster_command(server, &cluster.nodes[0], &["remove", &id]).await?;
+    ensure!(
+        output.status.code() == Some(0),
+        "remove {id}: {}",
+        output_text(&output)
+    );
     start(&mut cluster.nodes[place]).await?;
-    tell(format!("node {id} lost its disk and has rejoined"));
+    log_progress(format!("node {id} lost its disk and has rejoined"));
     Ok(())
 }
 
 /// Exit status of a process that exited on its own.
-struct Ended {
+struct ProcessExit {
     code: Option<i32>,
     said: String,
 }
 
-async fn wait_for_exit(node: &mut Node) -> anyhow::Result<Ended> {
-    let deadline = Instant::now() + FINDS_OUT;
+async fn wait_for_exit(node: &mut Node) -> anyhow::Result<ProcessExit> {
+    let deadline = Instant::now() + REMOVAL_TIMEOUT;
     loop {
-        let said = node.said();
-        if let Some(status) = node.ended()? {
+        let said = node.output();
+        if let Some(status) = node.exit_status()? {
             // The last lines of output may arrive after the process has exited.
-            let said = if node.said().is_empty() { said } else { node.said() };
-            node.wait_for_end(Duration::ZERO).await?;
-            return Ok(Ended {
+            let said = if node.output().is_empty() {
+                said
+            } else {
+                node.output()
+            };
+            node.wait_for_exit(Duration::ZERO).await?;
+            return Ok(ProcessExit {
                 code: status.code(),
                 said,
             });
         }
         if Instant::now() > deadline {
             node.kill()?;
-            return Ok(Ended { code: None, said });
+            return Ok(ProcessExit { code: None, said });
         }
         tokio::time::sleep(crate::node::POLL).await;
     }
 }
 
 /// Runs `rnacos cluster …` through this node.
-async fn operator(server: &Path, node: &Node, arguments: &[&str]) -> anyhow::Result<Output> {
+async fn run_cluster_command(server: &Path, node: &Node, arguments: &[&str]) -> anyhow::Result<Output> {
     let mut command = std::process::Command::new(server);
     command
         .arg("cluster")
@@ -174,7 +186,7 @@ async fn operator(server: &Path, node: &Node, arguments: &[&str]) -> anyhow::Res
     Ok(tokio::task::spawn_blocking(move || command.output()).await??)
 }
 
-fn said(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     format!(
         "status {:?}: {}{}",
         output.status.code(),

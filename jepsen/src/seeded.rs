@@ -11,11 +11,11 @@ use loadtest::process::Scratch;
 
 use crate::chaos::faults::Group;
 use crate::chaos::network::Kind;
-use crate::chaos::{self, Limits};
-use crate::cluster::{Cluster, START_PATIENCE};
+use crate::chaos::{self, ChaosTimeouts};
+use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::naming;
 use crate::node::Node;
-use crate::verdict::{Report, Verdict, tell};
+use crate::verdict::{Report, Verdict, log_progress};
 
 /// A bug, its effect, and the faults that reveal it.
 #[derive(Debug, Clone, Copy)]
@@ -25,14 +25,14 @@ pub struct Bug {
     /// Description of the wrong behaviour.
     pub what: &'static str,
     /// Scenario that must find the bug.
-    pub finder: Finder,
+    pub finder: DetectingScenario,
     /// Faults that reveal the bug. Runs are limited to these to save time; ordinary runs include them, too.
     pub faults: &'static [Group],
 }
 
 /// Scenario that finds a bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Finder {
+pub enum DetectingScenario {
     /// Configs: [`chaos`].
     Chaos,
     /// Instances: [`naming`].
@@ -44,61 +44,61 @@ pub const BUGS: [Bug; 9] = [
     Bug {
         name: "stale-read",
         what: "a node serves linearizable reads from local state, without contacting the leader",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "lost-ack",
         what: "a leader acknowledges entries that are appended but not committed",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "double-apply",
         what: "a retried operation is applied twice",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "unsynced-ack",
         what: "followers acknowledge, and a leader counts its own copy, before fsync",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Power],
     },
     Bug {
         name: "applied-apart",
         what: "a node stores a different publish time than the other nodes: only the state digests reveal it",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill],
     },
     Bug {
         name: "no-grace",
         what: "the instances of a failed node are dropped immediately",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[Group::Kill],
     },
     Bug {
         name: "empty-at-once",
         what: "a starting node serves instance lists before it has loaded any instances",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[Group::Kill],
     },
     Bug {
         name: "not-deregistered",
         what: "deregistration reports success but does nothing",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[],
     },
     Bug {
         name: "never-told",
         what: "subscribers are not notified of changes",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[],
     },
 ];
 
 /// Message that a server with seeded bugs prints at its start.
-const CONFESSION: &str = "built with seeded bugs";
+const SEEDED_BUGS_BANNER: &str = "built with seeded bugs";
 
 /// Parameters of the search.
 #[derive(Debug, Clone)]
@@ -119,15 +119,15 @@ pub struct Plan {
 pub async fn run(server: &Path, scratch: &Scratch, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("seeded");
     report.figure("first seed", plan.first_seed);
-    demand_a_wrong_server(server, scratch).await?;
+    require_seeded_build(server, scratch).await?;
     let wanted = |bug: &&Bug| plan.only.is_empty() || plan.only.iter().any(|only| only == bug.name);
     for bug in BUGS.iter().filter(wanted) {
-        look_for(bug, server, scratch, output, plan, &mut report).await?;
+        detect_bug(bug, server, scratch, output, plan, &mut report).await?;
     }
     Ok(report)
 }
 
-async fn look_for(
+async fn detect_bug(
     bug: &Bug,
     server: &Path,
     scratch: &Scratch,
@@ -137,9 +137,9 @@ async fn look_for(
 ) -> anyhow::Result<()> {
     for run in 1..=plan.runs {
         let seed = plan.first_seed + run - 1;
-        tell(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.what));
+        log_progress(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.what));
         let name = format!("{}-{seed}", bug.name);
-        let found = one(
+        let found = run_once(
             bug,
             server,
             &scratch.path().join(&name),
@@ -155,7 +155,7 @@ async fn look_for(
                 return Ok(());
             }
             Verdict::Void if found.figure_of("disks").starts_with("none") => {
-                report.void(format!(
+                report.mark_inconclusive(format!(
                     "{}: power cuts cannot be simulated on this host",
                     bug.name
                 ));
@@ -164,7 +164,7 @@ async fn look_for(
             Verdict::Void | Verdict::Passed => {}
         }
     }
-    report.violate(format!(
+    report.add_violation(format!(
         "{} was not found in {} runs starting at seed {}",
         bug.name, plan.runs, plan.first_seed
     ));
@@ -172,7 +172,7 @@ async fn look_for(
 }
 
 /// Performs one run against a server with the bug.
-async fn one(
+async fn run_once(
     bug: &Bug,
     server: &Path,
     directory: &Path,
@@ -181,14 +181,14 @@ async fn one(
     seed: u64,
 ) -> anyhow::Result<Report> {
     let environment = vec![("SEEDED_BUG".to_owned(), bug.name.to_owned())];
-    if bug.finder == Finder::Naming {
+    if bug.finder == DetectingScenario::Naming {
         let one = naming::Plan {
             seed,
             duration: plan.duration,
             nodes: 3,
             faults: bug.faults.to_vec(),
             network: plan.network,
-            limits: Limits::default(),
+            limits: ChaosTimeouts::default(),
             patience: 1,
             rest: Duration::ZERO,
             environment,
@@ -205,21 +205,21 @@ async fn one(
         // a write twice.
         write_timeout: Some(chaos::LONG_WRITE_TIMEOUT),
         environment,
-        limits: Limits::default(),
+        limits: ChaosTimeouts::default(),
     };
     chaos::run(server, directory, output, &one).await
 }
 
 /// Checks that the server was built with seeded bugs. An ordinary server would pass every run, which would prove
 /// nothing.
-async fn demand_a_wrong_server(server: &Path, scratch: &Scratch) -> anyhow::Result<()> {
+async fn require_seeded_build(server: &Path, scratch: &Scratch) -> anyhow::Result<()> {
     let specs = Cluster::specs(server, 1, &scratch.path().join("confession"))?;
     for spec in specs {
         let mut node = Node::new(spec);
         node.start()?;
-        node.wait_until_it_writes(START_PATIENCE).await?;
+        node.wait_until_writable(START_TIMEOUT).await?;
         anyhow::ensure!(
-            node.said().contains(CONFESSION),
+            node.output().contains(SEEDED_BUGS_BANNER),
             "{} has no seeded bugs: build the server with --features seeded-bugs, in a separate target directory",
             server.display()
         );

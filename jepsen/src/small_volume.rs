@@ -13,19 +13,19 @@ use loadtest::process::Scratch;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
-use crate::cluster::{HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk::SmallVolume;
 use crate::node::{Node, Spec};
-use crate::verdict::{Report, tell};
+use crate::verdict::{Report, log_progress};
 
 /// Length of a config's content, excluding its number.
 const CONTENT_BYTES: usize = 100_000;
 
 /// Timeout of a request, which may have to wait for a compaction on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Maximum time after the last delete until writes are accepted again.
-const FREED_WITHIN: Duration = Duration::from_secs(60);
+const RECLAIM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Fills and empties a volume of each size (in MiB) `rounds` times.
 pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize) -> anyhow::Result<Report> {
@@ -35,13 +35,13 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
         let volume = match SmallVolume::mount(directory.join("volume"), size << 20) {
             Ok(volume) => volume,
             Err(error) => {
-                report.void(format!("failed to mount a tmpfs (requires root): {error:#}"));
+                report.mark_inconclusive(format!("failed to mount a tmpfs (requires root): {error:#}"));
                 return Ok(report);
             }
         };
         let mut nodes = Vec::new();
         for (id, http) in (1..).zip(ports::pairs(2)?) {
-            let spec = Spec::lone(server.into(), id, http, directory.join(format!("node{id}")))?;
+            let spec = Spec::standalone(server.into(), id, http, directory.join(format!("node{id}")))?;
             nodes.push(Node::new(spec));
         }
         nodes[0].spec.data = volume.path().join("db");
@@ -60,7 +60,7 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
                     configs.join(", "),
                 );
             }
-            Err(error) => report.violate(format!("{size} MiB: {error:#}")),
+            Err(error) => report.add_violation(format!("{size} MiB: {error:#}")),
         }
     }
     Ok(report)
@@ -73,22 +73,22 @@ async fn fill_and_empty(
 ) -> anyhow::Result<Vec<usize>> {
     let mut fitted = Vec::new();
     nodes[0].start()?;
-    nodes[0].wait_until_it_writes(START_PATIENCE).await?;
+    nodes[0].wait_until_writable(START_TIMEOUT).await?;
     for round in 1..=rounds {
-        let mut client = nodes[0].client(PATIENCE);
+        let mut client = nodes[0].client(REQUEST_TIMEOUT);
         let count = fill(&mut client, round).await?;
         anyhow::ensure!(count > 0, "round {round}: no config could be written");
-        tell(format!(
+        log_progress(format!(
             "round {round} of {rounds}: {count} configs, then {} MiB are free",
             volume.free_bytes()? >> 20
         ));
         if round.is_multiple_of(2) {
-            nodes[0].terminate(PATIENCE).await?;
+            nodes[0].terminate(REQUEST_TIMEOUT).await?;
         } else {
             nodes[0].kill()?;
         }
         nodes[0].start()?;
-        let mut client = nodes[0].client(PATIENCE);
+        let mut client = nodes[0].client(REQUEST_TIMEOUT);
         check(&mut client, round, count).await?;
         if round == rounds {
             // The log no longer begins with the first entry, so the new node needs a snapshot.
@@ -102,23 +102,31 @@ async fn fill_and_empty(
                 "round {round}, delete {number} of {count}: {removed:?}"
             );
         }
-        wait_for_room(&mut client, round).await?;
-        until_nothing_is_freed(volume).await?;
-        anyhow::ensure!(nodes[0].runs(), "the node has exited: {}", nodes[0].said());
+        wait_until_writable(&mut client, round).await?;
+        wait_for_stable_free_space(volume).await?;
+        anyhow::ensure!(
+            nodes[0].is_running(),
+            "the node has exited: {}",
+            nodes[0].output()
+        );
         fitted.push(count);
     }
     // History is dropped only to free space for writes. If there is no space for a snapshot, the node must report this,
     // and continue once the volume has grown.
-    if nodes[0].said().contains("failed to write snapshot; will retry") {
-        let said = nodes[0].said();
+    if nodes[0].output().contains("failed to write snapshot; will retry") {
+        let said = nodes[0].output();
         anyhow::ensure!(
             said.contains("free up space on the volume"),
             "the log does not mention the cause: {said}"
         );
         volume.grow(1 << 30)?;
     }
-    nodes[1].wait_until_it_writes(HEAL_PATIENCE).await?;
-    anyhow::ensure!(nodes[1].runs(), "the second node has exited: {}", nodes[1].said());
+    nodes[1].wait_until_writable(HEAL_TIMEOUT).await?;
+    anyhow::ensure!(
+        nodes[1].is_running(),
+        "the second node has exited: {}",
+        nodes[1].output()
+    );
     Ok(fitted)
 }
 
@@ -151,7 +159,7 @@ async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Resul
             if read == Outcome::Done(Some(content(round, number))) {
                 break;
             }
-            let is_starting = !read.is_done() && begun.elapsed() < START_PATIENCE;
+            let is_starting = !read.is_done() && begun.elapsed() < START_TIMEOUT;
             anyhow::ensure!(
                 is_starting,
                 "round {round}: config {number} does not match what was written: {}",
@@ -165,10 +173,10 @@ async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Resul
 
 /// Waits until the free space stops growing. Compactions keep releasing space for several seconds after the last
 /// delete.
-async fn until_nothing_is_freed(volume: &SmallVolume) -> anyhow::Result<()> {
+async fn wait_for_stable_free_space(volume: &SmallVolume) -> anyhow::Result<()> {
     let begun = Instant::now();
     let mut free = volume.free_bytes()?;
-    while begun.elapsed() < FREED_WITHIN {
+    while begun.elapsed() < RECLAIM_TIMEOUT {
         sleep(Duration::from_secs(3)).await;
         let now = volume.free_bytes()?;
         if now <= free {
@@ -179,7 +187,7 @@ async fn until_nothing_is_freed(volume: &SmallVolume) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn wait_for_room(client: &mut Client, round: usize) -> anyhow::Result<()> {
+async fn wait_until_writable(client: &mut Client, round: usize) -> anyhow::Result<()> {
     let begun = Instant::now();
     loop {
         let written = client.publish("small.again", "1").await;
@@ -187,7 +195,7 @@ async fn wait_for_room(client: &mut Client, round: usize) -> anyhow::Result<()> 
             return Ok(());
         }
         anyhow::ensure!(
-            begun.elapsed() < FREED_WITHIN,
+            begun.elapsed() < RECLAIM_TIMEOUT,
             "round {round}: writes are still rejected after all configs were deleted: {written:?}"
         );
         sleep(Duration::from_millis(200)).await;

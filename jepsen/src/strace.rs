@@ -55,7 +55,7 @@ pub fn wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsString> {
 ///
 /// strace runs detached (`-D`) instead of as the server's parent, so the process that exits is the server itself.
 #[must_use]
-pub fn beside(options: &[&str], output: &Path) -> Vec<OsString> {
+pub fn detached_wrapper(options: &[&str], output: &Path) -> Vec<OsString> {
     let always = [
         "strace",
         "-D",
@@ -77,7 +77,13 @@ pub fn beside(options: &[&str], output: &Path) -> Vec<OsString> {
 /// Returns a wrapper command that makes a system call fail with `error`, such as `EIO`. In each thread, the failing
 /// call is occurrence `number` of `call` among the calls that use `path`.
 #[must_use]
-pub fn failing(call: &str, path: Option<&Path>, number: u32, error: &str, output: &Path) -> Vec<OsString> {
+pub fn fault_injection_wrapper(
+    call: &str,
+    path: Option<&Path>,
+    number: u32,
+    error: &str,
+    output: &Path,
+) -> Vec<OsString> {
     let (trace, inject) = (
         format!("trace={call}"),
         format!("inject={call}:error={error}:when={number}"),
@@ -88,12 +94,12 @@ pub fn failing(call: &str, path: Option<&Path>, number: u32, error: &str, output
     if let Some(path) = &path {
         options.extend(["-P", path.trim_end_matches('/')]);
     }
-    beside(&options, output)
+    detached_wrapper(&options, output)
 }
 
-/// Returns true if this output of [`failing`] shows that an error was injected.
+/// Returns true if this output of [`fault_injection_wrapper`] shows that an error was injected.
 #[must_use]
-pub fn has_failed(text: &str) -> bool {
+pub fn was_injected(text: &str) -> bool {
     text.contains("(INJECTED)")
 }
 
@@ -152,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_and_interrupted_calls_are_read() {
+    fn complete_and_interrupted_calls_are_parsed() {
         let text = "\
 71 1700000000.100000 fdatasync(12</x/wal/0.jnl> <unfinished ...>
 72 1700000000.100100 writev(9<TCP:[127.0.0.1:1->127.0.0.1:2]>, [{iov_base=\"HTTP/1.1 200 OK (x) = y\", iov_len=9}], 1) = 9 <0.000050>

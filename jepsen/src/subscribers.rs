@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{OnPush, Sdk, beside, silent, understood};
+use loadtest::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, parse_success};
 use loadtest::naming::{GROUP, REGISTER, Registration};
 use proto::nacos::Message as _;
 use proto::nacos::naming::{
@@ -20,13 +20,13 @@ use crate::node::POLL;
 use crate::verdict::Report;
 
 /// Number of instances of each service.
-const OF_SERVICE: u32 = 10;
+const INSTANCES_PER_SERVICE: u32 = 10;
 /// Pause between two health checks of a connection.
-const CHECKED_EVERY: Duration = Duration::from_secs(1);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of a call.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum time until all clients have registered, and until all lists are complete at the end.
-const ALL_WITHIN: Duration = Duration::from_secs(60);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The running clients.
 pub struct Subscribers {
@@ -75,7 +75,7 @@ impl Subscribers {
         let begun = Instant::now();
         while shared.registered.load(Relaxed) < clients.len() {
             anyhow::ensure!(
-                begun.elapsed() < ALL_WITHIN,
+                begun.elapsed() < CONVERGENCE_TIMEOUT,
                 "only {} of {count} gRPC clients registered",
                 shared.registered.load(Relaxed)
             );
@@ -90,12 +90,12 @@ impl Subscribers {
         if self.clients.is_empty() {
             return;
         }
-        let services = (self.clients.len() as u32).div_ceil(OF_SERVICE);
+        let services = (self.clients.len() as u32).div_ceil(INSTANCES_PER_SERVICE);
         for address in &self.shared.addresses {
             let begun = Instant::now();
             while let Err(why) = all_listed(*address, self.clients.len(), services).await {
-                if begun.elapsed() > ALL_WITHIN {
-                    report.violate(format!("{address} at the end: {why}"));
+                if begun.elapsed() > CONVERGENCE_TIMEOUT {
+                    report.add_violation(format!("{address} at the end: {why}"));
                     break;
                 }
                 sleep(POLL).await;
@@ -106,14 +106,14 @@ impl Subscribers {
             client.abort();
         }
         let wrong = std::mem::take(&mut *self.shared.wrong.lock().unwrap_or_else(PoisonError::into_inner));
-        wrong.into_iter().for_each(|what| report.violate(what));
+        wrong.into_iter().for_each(|what| report.add_violation(what));
         report.figure("lists received by gRPC clients", self.shared.lists.load(Relaxed));
         report.figure("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
     }
 }
 
 fn service_of(client: u32) -> String {
-    format!("upgrade.{}", client / OF_SERVICE)
+    format!("upgrade.{}", client / INSTANCES_PER_SERVICE)
 }
 
 fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
@@ -126,13 +126,13 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
 }
 
 async fn all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result<(), String> {
-    let opened = timeout(ANSWERED_WITHIN, Sdk::open(beside(address), silent())).await;
+    let opened = timeout(CALL_TIMEOUT, Sdk::open(grpc_address(address), ignore_pushes())).await;
     let mut sdk = opened
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
     let mut found = 0;
     for number in 0..services {
-        found += subscribe(&mut sdk, &service_of(number * OF_SERVICE)).await?;
+        found += subscribe(&mut sdk, &service_of(number * INSTANCES_PER_SERVICE)).await?;
     }
     if found == wanted {
         Ok(())
@@ -143,11 +143,11 @@ async fn all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result
 
 /// Subscribes and returns the number of instances in the response.
 async fn subscribe(sdk: &mut Sdk, service: &str) -> Result<usize, String> {
-    let answer = timeout(ANSWERED_WITHIN, sdk.ask(&subscription(service))).await;
+    let answer = timeout(CALL_TIMEOUT, sdk.send_request(&subscription(service))).await;
     let answer = answer
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
-    let list = understood::<SubscribeServiceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
+    let list = parse_success::<SubscribeServiceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
     Ok(list.service_info.map_or(0, |info| info.hosts.len()))
 }
 
@@ -167,8 +167,8 @@ async fn run(shared: Arc<Shared>, number: u32) {
         counter.fetch_add(1, Relaxed);
         is_first = false;
         loop {
-            sleep(CHECKED_EVERY).await;
-            let answer = timeout(ANSWERED_WITHIN, sdk.ask(&HealthCheckRequest::default())).await;
+            sleep(HEALTH_CHECK_INTERVAL).await;
+            let answer = timeout(CALL_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
             if !matches!(answer, Ok(Ok(_))) || !sdk.usable() {
                 break;
             }
@@ -186,8 +186,8 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
         }
     });
     let opened = timeout(
-        ANSWERED_WITHIN,
-        Sdk::open(beside(shared.addresses[node]), on_push),
+        CALL_TIMEOUT,
+        Sdk::open(grpc_address(shared.addresses[node]), on_push),
     )
     .await;
     let mut sdk = opened
@@ -199,11 +199,15 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
         instance: number,
         metadata: "",
     };
-    let answer = timeout(ANSWERED_WITHIN, sdk.ask(&registration.message(REGISTER, &[]))).await;
+    let answer = timeout(
+        CALL_TIMEOUT,
+        sdk.send_request(&registration.message(REGISTER, &[])),
+    )
+    .await;
     let answer = answer
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
-    understood::<InstanceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
+    parse_success::<InstanceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
     let hosts = subscribe(&mut sdk, &service).await?;
     shared.check_list(number, hosts, "subscribing");
     Ok(sdk)

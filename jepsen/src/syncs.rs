@@ -5,16 +5,16 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use loadtest::process::Scratch;
-use loadtest::run::{Check, Plan, Work};
+use loadtest::run::{Check, Plan, Workload};
 use tokio::time::sleep;
 
 use crate::api::{Client, Outcome};
 use crate::cluster::Cluster;
 use crate::strace::{self, Call};
-use crate::verdict::{Report, tell};
+use crate::verdict::{Report, log_progress};
 
 /// Number of writes that are traced one by one.
-const FOLLOWED: usize = 30;
+const TRACED_WRITES: usize = 30;
 
 /// Traced system calls: syncs, and those that write to files or send to clients.
 const CALLS: &str = "fdatasync,fsync,write,pwrite64,writev,sendto,sendmsg";
@@ -23,20 +23,20 @@ const CALLS: &str = "fdatasync,fsync,write,pwrite64,writev,sendto,sendmsg";
 const CLIENTS: [usize; 3] = [1, 32, 256];
 
 /// Duration of each measurement.
-const COUNTING: Duration = Duration::from_secs(3);
+const MEASUREMENT_DURATION: Duration = Duration::from_secs(3);
 
 /// Traces single writes through a cluster of three nodes. Then counts syncs under load with one node and with three.
 pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     let mut report = Report::new("syncs");
     if !strace::available() {
-        report.void("strace is unavailable (not installed, or tracing is not permitted)");
+        report.mark_inconclusive("strace is unavailable (not installed, or tracing is not permitted)");
         return Ok(report);
     }
-    follow(server, scratch, &mut report)
+    trace_writes(server, scratch, &mut report)
         .await
         .context("failed to trace single writes")?;
     for nodes in [1, 3] {
-        count(server, scratch, nodes, &mut report)
+        count_writes_per_sync(server, scratch, nodes, &mut report)
             .await
             .with_context(|| format!("failed to count syncs (nodes: {nodes})"))?;
     }
@@ -44,7 +44,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
 }
 
 /// Starts nodes under strace, each with its own directory. Also returns the strace output files.
-async fn traced(
+async fn start_traced_cluster(
     server: &Path,
     directory: &Path,
     nodes: usize,
@@ -77,15 +77,15 @@ fn is_log_sync(call: &&Call) -> bool {
     matches!(call.name.as_str(), "fdatasync" | "fsync") && call.succeeded && call.arguments.contains("/wal/")
 }
 
-fn is_answer(call: &&Call) -> bool {
+fn is_response(call: &&Call) -> bool {
     call.arguments.contains("HTTP/1.1 200")
 }
 
-async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow::Result<()> {
-    let (cluster, files) = traced(server, &scratch.path().join("follow"), 3, CALLS).await?;
+async fn trace_writes(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow::Result<()> {
+    let (cluster, files) = start_traced_cluster(server, &scratch.path().join("follow"), 3, CALLS).await?;
     let addresses = cluster.addresses();
     let mut writes = Vec::new();
-    for number in 0..FOLLOWED {
+    for number in 0..TRACED_WRITES {
         let node = number % addresses.len();
         let mut client = Client::new(addresses[node], Duration::from_secs(10));
         let sent = now();
@@ -107,10 +107,10 @@ async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow
     for (node, sent, received) in &writes {
         let answer = calls[*node]
             .iter()
-            .filter(is_answer)
+            .filter(is_response)
             .find(|call| call.entered >= *sent && call.entered <= *received);
         let Some(answer) = answer else {
-            report.void(format!(
+            report.mark_inconclusive(format!(
                 "the response sent by node {} is not in its trace",
                 node + 1
             ));
@@ -124,7 +124,7 @@ async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow
         if synced * 2 > calls.len() {
             on_majority += 1;
         } else {
-            report.violate(format!(
+            report.add_violation(format!(
                 "a write was acknowledged by node {} when only {synced} of 3 nodes had synced",
                 node + 1
             ));
@@ -134,19 +134,27 @@ async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow
         "writes acknowledged after a sync on a majority",
         format!("{on_majority} of {}", writes.len()),
     );
-    report.demand(writes.len() == FOLLOWED, || {
-        format!("only {} of {FOLLOWED} writes were acknowledged", writes.len())
+    report.require(writes.len() == TRACED_WRITES, || {
+        format!(
+            "only {} of {TRACED_WRITES} writes were acknowledged",
+            writes.len()
+        )
     });
-    tell(format!(
+    log_progress(format!(
         "traced {} writes; at least {fewest} nodes had synced before each acknowledgement",
         writes.len()
     ));
     Ok(())
 }
 
-async fn count(server: &Path, scratch: &Scratch, nodes: usize, report: &mut Report) -> anyhow::Result<()> {
+async fn count_writes_per_sync(
+    server: &Path,
+    scratch: &Scratch,
+    nodes: usize,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let directory = scratch.path().join(format!("count{nodes}"));
-    let (mut cluster, files) = traced(server, &directory, nodes, "fdatasync,fsync").await?;
+    let (mut cluster, files) = start_traced_cluster(server, &directory, nodes, "fdatasync,fsync").await?;
     let leader = cluster.leader().await.context("no leader")?;
     let mut runs = Vec::new();
     for clients in CLIENTS {
@@ -158,14 +166,14 @@ async fn count(server: &Path, scratch: &Scratch, nodes: usize, report: &mut Repo
     let calls = read_calls(&files[leader])?;
     for (clients, figures, from, to) in runs {
         let syncs = log_syncs(&calls, from, to);
-        report.demand(figures.operations > 0 && syncs > 0, || {
+        report.require(figures.operations > 0 && syncs > 0, || {
             format!(
                 "{clients} clients: {} writes, {syncs} syncs in the trace",
                 figures.operations
             )
         });
         if figures.errors.total() > 0 {
-            report.violate(format!("{clients} clients: {:?}", figures.errors));
+            report.add_violation(format!("{clients} clients: {:?}", figures.errors));
         }
         #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
         let share = figures.operations as f64 / syncs.max(1) as f64;
@@ -182,9 +190,9 @@ fn load(cluster: &Cluster, clients: usize) -> Plan {
     Plan {
         name: "syncs".to_owned(),
         addresses: cluster.addresses().iter().map(ToString::to_string).collect(),
-        work: Work::Write,
+        work: Workload::Write,
         connections: clients,
-        duration: COUNTING,
+        duration: MEASUREMENT_DURATION,
         warm_up: Duration::ZERO,
         size: 256,
         keys: 1000,

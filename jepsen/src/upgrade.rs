@@ -2,7 +2,7 @@
 //! to the older version, which is possible while the feature level is pinned, and finally upgrades again.
 //!
 //! Like SDKs, the clients try the next node after an error or a timeout. Individual requests may therefore fail, but a
-//! request that is retried for [`RETRIED_FOR`] must succeed.
+//! request that is retried for [`RETRY_WINDOW`] must succeed.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -17,31 +17,31 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
-use crate::ledger::{Ledger, Said, Writers};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::ledger::{Ledger, WriteOutcome, Writers};
 use crate::node::{Node, POLL};
 use crate::subscribers::Subscribers;
-use crate::verdict::{Durations, Report, tell};
+use crate::verdict::{Durations, Report, log_progress};
 
 /// Time within which a request must succeed if it is retried on the next node after each failure.
-pub const RETRIED_FOR: Duration = Duration::from_millis(2_500);
+pub const RETRY_WINDOW: Duration = Duration::from_millis(2_500);
 
 /// Maximum time until every listener is notified of a change.
-const TOLD_WITHIN: Duration = Duration::from_secs(5);
+const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum time from SIGTERM until a node exits. It may serve requests until then.
-const ENDS_WITHIN: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
 const NODES: usize = 3;
 /// Data ID of the config that the listeners watch. Its content is the number of its last change.
 const WATCHED: &str = "upgrade.watched";
 /// Interval between two changes of this config.
-const CHANGED_EVERY: Duration = Duration::from_millis(300);
+const CHANGE_INTERVAL: Duration = Duration::from_millis(300);
 /// Maximum time for which the server holds a poll. It is shorter than in SDKs, so that polls also begin and end
 /// during a replacement.
-const HOLD: Duration = Duration::from_secs(10);
+const POLL_HOLD_TIME: Duration = Duration::from_secs(10);
 /// Setting that pins the feature level of the cluster, so that a rollback remains possible.
-const HOLD_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
+const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
 
 /// Parameters of the scenario.
 #[derive(Debug, Clone)]
@@ -67,11 +67,11 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let load = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
-    let users = Users::start(&addresses, plan.patience);
+    let users = RetryingClients::start(&addresses, plan.patience);
     let subscribers = Subscribers::start(&addresses, plan.clients).await?;
     let mut replacements = Durations::default();
     let ways = [
-        ("new, feature level held", server, Some(HOLD_LEVEL)),
+        ("new, feature level held", server, Some(PINNED_FEATURE_LEVEL)),
         ("downgraded to the older version", plan.from.as_path(), None),
         ("new", server, None),
     ];
@@ -80,27 +80,27 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
             sleep(plan.between).await;
             let begun = Instant::now();
             if let Err(error) = replace(node, binary, setting).await {
-                report.violate(format!("{name}: {error:#}"));
+                report.add_violation(format!("{name}: {error:#}"));
                 return Ok(report);
             }
             replacements.add(begun.elapsed());
-            tell(format!(
+            log_progress(format!(
                 "node {}: {name} after {} ms, {} writes acknowledged so far",
                 node.spec.id,
                 begun.elapsed().as_millis(),
-                ledger.count(Said::Done)
+                ledger.count(WriteOutcome::Done)
             ));
         }
     }
     load.stop().await;
     users.stop(&mut report).await;
     subscribers.stop(&mut report).await;
-    ledger.settle().await;
-    if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-        report.violate(format!("at the end: {error:#}"));
+    ledger.wait_for_pending_writes().await;
+    if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+        report.add_violation(format!("at the end: {error:#}"));
     }
     report.figure("replacement of a node", &replacements);
-    report.demand(ledger.count(Said::Done) >= replacements.count(), || {
+    report.require(ledger.count(WriteOutcome::Done) >= replacements.count(), || {
         "fewer than one write per node replacement was acknowledged".to_owned()
     });
     ledger.check(&addresses, &mut report).await;
@@ -114,31 +114,31 @@ pub(crate) async fn replace(
     binary: &Path,
     setting: Option<(&str, &str)>,
 ) -> anyhow::Result<()> {
-    let status = node.terminate(ENDS_WITHIN).await?;
+    let status = node.terminate(SHUTDOWN_TIMEOUT).await?;
     anyhow::ensure!(
         status.is_some(),
         "node {} did not exit within {} s of SIGTERM",
         node.spec.id,
-        ENDS_WITHIN.as_secs()
+        SHUTDOWN_TIMEOUT.as_secs()
     );
     node.spec.server = binary.to_owned();
     let setting = setting.map(|(name, value)| (name.to_owned(), value.to_owned()));
     node.spec.extra = setting.into_iter().collect();
     node.start()?;
-    node.wait_until_it_writes(START_PATIENCE).await?;
+    node.wait_until_writable(START_TIMEOUT).await?;
     Ok(())
 }
 
 /// Results of the clients.
 #[derive(Debug, Default)]
-struct Notes {
+struct ClientResults {
     answers: Durations,
     told: Durations,
     wrong: Vec<String>,
 }
 
-impl Notes {
-    fn add(notes: &Mutex<Notes>, note: impl FnOnce(&mut Notes)) {
+impl ClientResults {
+    fn add(notes: &Mutex<ClientResults>, note: impl FnOnce(&mut ClientResults)) {
         note(&mut notes.lock().unwrap_or_else(PoisonError::into_inner));
     }
 }
@@ -147,9 +147,9 @@ impl Notes {
 type Changes = Mutex<BTreeMap<u64, Instant>>;
 
 /// Clients and listeners that retry failed requests on the next node.
-struct Users {
+struct RetryingClients {
     stop: Arc<AtomicBool>,
-    notes: Arc<Mutex<Notes>>,
+    notes: Arc<Mutex<ClientResults>>,
     changes: Arc<Changes>,
     heard: Vec<Arc<AtomicU64>>,
     patience: u32,
@@ -157,13 +157,16 @@ struct Users {
     listeners: Vec<JoinHandle<()>>,
 }
 
-impl Users {
-    fn start(addresses: &[SocketAddr], patience: u32) -> Users {
-        let (stop, notes) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Notes>>::default());
+impl RetryingClients {
+    fn start(addresses: &[SocketAddr], patience: u32) -> RetryingClients {
+        let (stop, notes) = (
+            Arc::<AtomicBool>::default(),
+            Arc::<Mutex<ClientResults>>::default(),
+        );
         let changes = Arc::<Changes>::default();
-        let changer = Changer {
-            clients: clients(addresses, RETRIED_FOR * patience),
-            patience: RETRIED_FOR * patience,
+        let changer = ConfigPublisher {
+            clients: clients(addresses, RETRY_WINDOW * patience),
+            patience: RETRY_WINDOW * patience,
             notes: Arc::clone(&notes),
             changes: Arc::clone(&changes),
             stop: Arc::clone(&stop),
@@ -171,16 +174,16 @@ impl Users {
         let heard: Vec<Arc<AtomicU64>> = addresses.iter().map(|_| Arc::default()).collect();
         let listeners = heard.iter().enumerate().map(|(first, heard)| {
             let listener = Listener {
-                clients: clients(addresses, HOLD + RETRIED_FOR),
+                clients: clients(addresses, POLL_HOLD_TIME + RETRY_WINDOW),
                 node: first,
                 heard: Arc::clone(heard),
-                told_within: TOLD_WITHIN * patience,
+                told_within: NOTIFICATION_TIMEOUT * patience,
                 notes: Arc::clone(&notes),
                 changes: Arc::clone(&changes),
             };
             tokio::spawn(listener.run())
         });
-        Users {
+        RetryingClients {
             listeners: listeners.collect(),
             changer: tokio::spawn(changer.run()),
             stop,
@@ -195,13 +198,13 @@ impl Users {
     async fn stop(self, report: &mut Report) {
         self.stop.store(true, Ordering::Relaxed);
         if let Err(error) = self.changer.await {
-            report.void(format!("the writing client failed: {error}"));
+            report.mark_inconclusive(format!("the writing client failed: {error}"));
         }
         let last = {
             let changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
             changes.keys().next_back().copied().unwrap_or(0)
         };
-        let deadline = Instant::now() + TOLD_WITHIN * self.patience;
+        let deadline = Instant::now() + NOTIFICATION_TIMEOUT * self.patience;
         let knows = |heard: &Arc<AtomicU64>| heard.load(Ordering::Relaxed) >= last;
         while !self.heard.iter().all(knows) && Instant::now() < deadline {
             sleep(POLL).await;
@@ -209,7 +212,7 @@ impl Users {
         for (number, heard) in self.heard.iter().enumerate() {
             if !knows(heard) {
                 let heard = heard.load(Ordering::Relaxed);
-                report.violate(format!(
+                report.add_violation(format!(
                     "listener {number} is at change {heard}, but the last change was {last}"
                 ));
             }
@@ -218,11 +221,14 @@ impl Users {
             listener.abort();
         }
         let notes = std::mem::take(&mut *self.notes.lock().unwrap_or_else(PoisonError::into_inner));
-        notes.wrong.into_iter().for_each(|what| report.violate(what));
+        notes
+            .wrong
+            .into_iter()
+            .for_each(|what| report.add_violation(what));
         report.figure("write and read latency, including retries", &notes.answers);
         report.figure("from a change to its listeners", &notes.told);
-        report.demand(last > 0, || "no change was acknowledged".to_owned());
-        report.demand(notes.told.count() > 0, || {
+        report.require(last > 0, || "no change was acknowledged".to_owned());
+        report.require(notes.told.count() > 0, || {
             "no listener was notified of a change".to_owned()
         });
     }
@@ -234,15 +240,15 @@ fn clients(addresses: &[SocketAddr], patience: Duration) -> Vec<Client> {
 }
 
 /// Repeatedly publishes [`WATCHED`] and reads it back, each on the first node that responds.
-struct Changer {
+struct ConfigPublisher {
     clients: Vec<Client>,
     patience: Duration,
-    notes: Arc<Mutex<Notes>>,
+    notes: Arc<Mutex<ClientResults>>,
     changes: Arc<Changes>,
     stop: Arc<AtomicBool>,
 }
 
-impl Changer {
+impl ConfigPublisher {
     async fn run(mut self) {
         for number in 1_u64.. {
             // One more round after the end checks the nodes in their final state.
@@ -251,13 +257,17 @@ impl Changer {
             if is_last {
                 return;
             }
-            sleep(CHANGED_EVERY).await;
+            sleep(CHANGE_INTERVAL).await;
         }
     }
 
     async fn change(&mut self, number: u64) {
         let (content, begun) = (number.to_string(), Instant::now());
-        if self.answered(Ask::Write(&content)).await.is_none() {
+        if self
+            .request_with_failover(ConfigRequest::Write(&content))
+            .await
+            .is_none()
+        {
             return;
         }
         let acknowledged = Instant::now();
@@ -265,8 +275,8 @@ impl Changer {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .insert(number, acknowledged);
-        let read = self.answered(Ask::Read).await;
-        Notes::add(&self.notes, |notes| {
+        let read = self.request_with_failover(ConfigRequest::Read).await;
+        ClientResults::add(&self.notes, |notes| {
             notes.answers.add(acknowledged - begun);
             if read.as_ref().is_some_and(|read| read.as_ref() != Some(&content)) {
                 notes
@@ -277,14 +287,14 @@ impl Changer {
     }
 
     /// Tries each node until one responds. Records an error if none responds in time.
-    async fn answered(&mut self, ask: Ask<'_>) -> Option<Option<String>> {
+    async fn request_with_failover(&mut self, ask: ConfigRequest<'_>) -> Option<Option<String>> {
         let (begun, mut last) = (Instant::now(), String::new());
         while begun.elapsed() < self.patience {
             let client = &mut self.clients[0];
             let asked = async {
                 match ask {
-                    Ask::Write(content) => client.publish(WATCHED, content).await.map(|()| None),
-                    Ask::Read => client.get(WATCHED, true).await,
+                    ConfigRequest::Write(content) => client.publish(WATCHED, content).await.map(|()| None),
+                    ConfigRequest::Read => client.get(WATCHED, true).await,
                 }
             };
             match tokio::time::timeout_at(begun + self.patience, asked).await {
@@ -296,7 +306,7 @@ impl Changer {
             sleep(POLL).await;
         }
         let ms = self.patience.as_millis();
-        Notes::add(&self.notes, |notes| {
+        ClientResults::add(&self.notes, |notes| {
             notes
                 .wrong
                 .push(format!("{ask:?} was retried for {ms} ms and failed: {last}"));
@@ -306,7 +316,7 @@ impl Changer {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Ask<'a> {
+enum ConfigRequest<'a> {
     Write(&'a str),
     Read,
 }
@@ -317,7 +327,7 @@ struct Listener {
     node: usize,
     heard: Arc<AtomicU64>,
     told_within: Duration,
-    notes: Arc<Mutex<Notes>>,
+    notes: Arc<Mutex<ClientResults>>,
     changes: Arc<Changes>,
 }
 
@@ -326,7 +336,9 @@ impl Listener {
         let mut has: Option<String> = None;
         loop {
             let client = &mut self.clients[self.node];
-            let told = client.poll([(WATCHED, has.as_deref())].into_iter(), HOLD).await;
+            let told = client
+                .poll([(WATCHED, has.as_deref())].into_iter(), POLL_HOLD_TIME)
+                .await;
             let read = match told {
                 Outcome::Done(keys) if keys.is_empty() => continue,
                 Outcome::Done(_) => client.get(WATCHED, false).await,
@@ -335,7 +347,7 @@ impl Listener {
             match read {
                 Outcome::Done(content) => {
                     let number = content.as_deref().and_then(|text| text.parse().ok());
-                    self.note(number.unwrap_or(0));
+                    self.record_notification(number.unwrap_or(0));
                     has = content;
                 }
                 Outcome::Refused(_) | Outcome::Unknown(_) => {
@@ -348,7 +360,7 @@ impl Listener {
 
     /// Records that this listener has received a change. The delay is measured from the oldest change that it had not
     /// yet received.
-    fn note(&self, number: u64) {
+    fn record_notification(&self, number: u64) {
         let before = self.heard.fetch_max(number, Ordering::Relaxed);
         let oldest = {
             let changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -359,7 +371,7 @@ impl Listener {
                 .map(|(number, at)| (*number, at.elapsed()))
         };
         let Some((change, took)) = oldest else { return };
-        Notes::add(&self.notes, |notes| {
+        ClientResults::add(&self.notes, |notes| {
             notes.told.add(took);
             if took > self.told_within {
                 let ms = took.as_millis();

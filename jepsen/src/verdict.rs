@@ -38,7 +38,7 @@ pub struct Report {
 }
 
 /// Maximum number of violations that are printed; additional ones are only counted.
-const SHOWN_MAX: usize = 20;
+const PRINTED_VIOLATIONS_MAX: usize = 20;
 
 impl Report {
     /// Creates a report without findings, which counts as passed.
@@ -67,19 +67,19 @@ impl Report {
     }
 
     /// Records a violation.
-    pub fn violate(&mut self, what: impl Into<String>) {
+    pub fn add_violation(&mut self, what: impl Into<String>) {
         self.violations.push(what.into());
     }
 
     /// Marks the run as inconclusive, with the reason.
-    pub fn void(&mut self, why: impl Into<String>) {
+    pub fn mark_inconclusive(&mut self, why: impl Into<String>) {
         self.voids.push(why.into());
     }
 
     /// Marks the run as inconclusive if the condition is false.
-    pub fn demand(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+    pub fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
-            self.void(otherwise());
+            self.mark_inconclusive(otherwise());
         }
     }
 
@@ -117,11 +117,15 @@ impl Report {
         for (name, value) in &self.figures {
             writeln!(out, "  {name}: {value}")?;
         }
-        for violation in self.violations.iter().take(SHOWN_MAX) {
+        for violation in self.violations.iter().take(PRINTED_VIOLATIONS_MAX) {
             writeln!(out, "  VIOLATION: {violation}")?;
         }
-        if self.violations.len() > SHOWN_MAX {
-            writeln!(out, "  VIOLATION: {} more", self.violations.len() - SHOWN_MAX)?;
+        if self.violations.len() > PRINTED_VIOLATIONS_MAX {
+            writeln!(
+                out,
+                "  VIOLATION: {} more",
+                self.violations.len() - PRINTED_VIOLATIONS_MAX
+            )?;
         }
         for void in &self.voids {
             writeln!(out, "  VOID: {void}")?;
@@ -131,7 +135,7 @@ impl Report {
 }
 
 /// Prints a progress line to stderr. Errors are ignored, since stderr may be closed.
-pub fn tell(line: impl fmt::Display) {
+pub fn log_progress(line: impl fmt::Display) {
     let _ = writeln!(io::stderr(), "{line}");
 }
 
@@ -187,19 +191,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn void_fails_and_violation_outweighs_it() {
+    fn inconclusive_run_fails_and_violation_takes_precedence() {
         let mut report = Report::new("test");
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Passed, 0));
-        report.demand(true, || "not said".into());
+        report.require(true, || "not said".into());
         assert_eq!(report.verdict(), Verdict::Passed);
-        report.demand(false, || "no leader was killed".into());
+        report.require(false, || "no leader was killed".into());
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Void, 2));
-        report.violate("lost");
+        report.add_violation("lost");
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Violated, 1));
     }
 
     #[test]
-    fn percentiles_are_nearest_ranks() {
+    fn percentiles_use_nearest_rank() {
         let mut durations = Durations::default();
         assert_eq!(durations.percentile(99), Duration::ZERO);
         for ms in (1..=50).rev() {

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Time limit for a call, and for the registration.
-const PATIENCE: Duration = Duration::from_secs(15);
+const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 // Frame types.
 const DATA: u8 = 0;
@@ -53,13 +53,13 @@ impl Client {
             ..Default::default()
         };
         client
-            .begin("/BiRequestStream/requestBiStream", &setup, 0)
+            .open_stream("/BiRequestStream/requestBiStream", &setup, 0)
             .await?;
         let known = async {
             while !client.is_known().await? {}
             anyhow::Ok(())
         };
-        timeout(PATIENCE, known).await.context("not registered")??;
+        timeout(CALL_TIMEOUT, known).await.context("not registered")??;
         Ok(client)
     }
 
@@ -70,15 +70,20 @@ impl Client {
 
     /// Sends a request, and returns whether it succeeded.
     async fn call(&mut self, request: &impl nacos::Message) -> anyhow::Result<bool> {
-        let stream = self.begin("/Request/request", request, END_STREAM).await?;
-        let answer = timeout(PATIENCE, self.answer(stream))
+        let stream = self.open_stream("/Request/request", request, END_STREAM).await?;
+        let answer = timeout(CALL_TIMEOUT, self.read_response(stream))
             .await
             .context("no answer")??;
         Ok(answer.read::<Ack<'_>>()?.result_code == SUCCESS)
     }
 
     /// Opens a stream with one message, and returns the stream ID.
-    async fn begin(&mut self, path: &str, message: &impl nacos::Message, flags: u8) -> anyhow::Result<u32> {
+    async fn open_stream(
+        &mut self,
+        path: &str,
+        message: &impl nacos::Message,
+        flags: u8,
+    ) -> anyhow::Result<u32> {
         let stream = self.next_stream;
         self.next_stream += 2;
         // HPACK static table entries (RFC 7541): POST and http; then `:path`, `:authority` and `content-type` with
@@ -101,7 +106,7 @@ impl Client {
     }
 
     /// Reads frames until this stream ends.
-    async fn answer(&mut self, awaited: u32) -> anyhow::Result<Payload> {
+    async fn read_response(&mut self, awaited: u32) -> anyhow::Result<Payload> {
         let mut decoder = FrameDecoder::default();
         loop {
             let mut head = [0; 9];

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use engine::listener::{self, Limits, WireKind};
+use engine::listener::{self, ConnectionStreamKind, Limits};
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
 use loadtest::procfs;
@@ -29,7 +29,7 @@ use self::client::Client;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-const CHECK_EVERY: Duration = Duration::from_secs(5);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Duration of the measurement. The node scans for unresponsive clients several times during it.
 const MEASURED: Duration = Duration::from_secs(30);
 /// Maximum number of bytes in flight in each direction of a pipe.
@@ -86,15 +86,15 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     for number in 0..count {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
         let remote = (std::net::Ipv4Addr::from((10 << 24) + number), 40_000);
-        port.attend(remote.into(), local, WireKind::Memory(theirs));
+        port.spawn_connection(remote.into(), local, ConnectionStreamKind::Memory(theirs));
         let client = Client::registered(ours).await;
         let client = client.with_context(|| format!("connection {number}"))?;
-        let first_check = Instant::now() + CHECK_EVERY * number / count;
+        let first_check = Instant::now() + HEALTH_CHECK_INTERVAL * number / count;
         clients.spawn(check_health(client, first_check, Arc::clone(&checks)));
     }
     let connecting = begun.elapsed();
 
-    sleep(2 * CHECK_EVERY).await;
+    sleep(2 * HEALTH_CHECK_INTERVAL).await;
     let (before, checks_before) = (procfs::usage(&process)?, checks.load(Relaxed));
     tokio::select! {
         () = sleep(MEASURED) => {}
@@ -127,6 +127,6 @@ async fn check_health(mut client: Client, mut due: Instant, checks: Arc<AtomicU6
             Ok(false) => return anyhow::anyhow!("the node has forgotten the client"),
             Err(error) => return error,
         };
-        due += CHECK_EVERY;
+        due += HEALTH_CHECK_INTERVAL;
     }
 }

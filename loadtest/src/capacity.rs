@@ -19,14 +19,14 @@ use proto::nacos::{Message, Payload};
 use serde::Serialize;
 use tokio::time::timeout;
 
-use crate::grpc::{Manner, OnPush, Sdk, beside, silent, understood, wait_until_open};
+use crate::grpc::{ClientOptions, OnPush, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::naming::{GROUP, REGISTER, Registration};
 use crate::procfs::{self, Usage};
 
 /// Timeout of a request.
-const PATIENCE: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of clients that connect or send a request at the same time.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// A capacity test case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
@@ -112,43 +112,43 @@ impl CapacityPlan {
         })
     }
 
-    fn manner(&self) -> Manner {
-        Manner {
+    fn client_options(&self) -> ClientOptions {
+        ClientOptions {
             offers_gzip: self.offers_gzip,
-            ..Manner::JAVA
+            ..ClientOptions::JAVA
         }
     }
 
-    async fn open_as(&self, manner: Manner, on_push: OnPush) -> anyhow::Result<Sdk> {
-        let opened = Sdk::open_as(manner, beside(self.address), on_push);
-        Ok(timeout(PATIENCE, opened).await.context("connect")??)
+    async fn open_as(&self, manner: ClientOptions, on_push: OnPush) -> anyhow::Result<Sdk> {
+        let opened = Sdk::open_as(manner, grpc_address(self.address), on_push);
+        Ok(timeout(REQUEST_TIMEOUT, opened).await.context("connect")??)
     }
 
     async fn open(&self) -> anyhow::Result<Sdk> {
-        self.open_as(self.manner(), silent()).await
+        self.open_as(self.client_options(), ignore_pushes()).await
     }
 
     async fn open_many(&self, count: usize) -> anyhow::Result<Vec<Sdk>> {
         stream::iter(0..count)
             .map(|_| self.open())
-            .buffered(AT_ONCE)
+            .buffered(CONCURRENCY)
             .try_collect()
             .await
     }
 }
 
 /// Runs `work` for each client, with limited concurrency. `work` also gets the index of the client.
-async fn with_each(
+async fn for_each_client(
     clients: &mut [Sdk],
     work: impl AsyncFn(usize, &mut Sdk) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let all = stream::iter(clients.iter_mut().enumerate().map(Ok));
-    all.try_for_each_concurrent(AT_ONCE, |(number, client)| work(number, client))
+    all.try_for_each_concurrent(CONCURRENCY, |(number, client)| work(number, client))
         .await
 }
 
-async fn ask(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
-    Ok(timeout(PATIENCE, client.ask(request))
+async fn send_request(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+    Ok(timeout(REQUEST_TIMEOUT, client.send_request(request))
         .await
         .context("request timed out")??)
 }
@@ -164,7 +164,7 @@ async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow
         config_listen_contexts: names.map(context).collect(),
         ..Default::default()
     };
-    understood::<ConfigChangeBatchListenResponse<'_>>(&ask(client, &request).await?)?;
+    parse_success::<ConfigChangeBatchListenResponse<'_>>(&send_request(client, &request).await?)?;
     Ok(())
 }
 
@@ -202,7 +202,7 @@ pub(crate) async fn register(
         instances: instances.collect(),
         ..Default::default()
     };
-    understood::<BatchInstanceResponse<'_>>(&ask(client, &request).await?)?;
+    parse_success::<BatchInstanceResponse<'_>>(&send_request(client, &request).await?)?;
     Ok(())
 }
 
@@ -211,7 +211,7 @@ fn mib(bytes: u64) -> f64 {
 }
 
 /// Returns the growth of resident memory per item, in bytes.
-fn bytes_each(before: Usage, after: Usage, count: usize) -> f64 {
+fn bytes_per_item(before: Usage, after: Usage, count: usize) -> f64 {
     (after.rss_bytes as f64 - before.rss_bytes as f64) / count.max(1) as f64
 }
 

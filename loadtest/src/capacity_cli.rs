@@ -8,7 +8,7 @@ use loadtest::capacity::{self, CapacityPlan, Case};
 use loadtest::ports;
 use loadtest::process::Scratch;
 
-use crate::{lone_node, say, serving};
+use crate::{print_line, single_node, start_and_wait};
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArguments {
@@ -73,14 +73,14 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
 
 async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
     let (scratch, port) = (Scratch::new(None, "loadtest-capacity")?, ports::pairs(1)?[0]);
-    let mut program = lone_node(&arguments.server, port, &scratch)?;
+    let mut program = single_node(&arguments.server, port, &scratch)?;
     let memory = arguments
         .memory
         .clone()
         .map(|memory| ("RNACOS_MEMORY".to_owned(), memory));
     program.environment.extend(memory);
     let address = format!("127.0.0.1:{port}");
-    let server = serving(&program, &address).await?;
+    let server = start_and_wait(&program, &address).await?;
     let plan = CapacityPlan {
         address: address.parse()?,
         pids: vec![server.pid()],
@@ -91,8 +91,8 @@ async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyho
         offers_gzip: !arguments.plain,
     };
     let figures = Box::pin(capacity::run(case, &plan)).await;
-    let figures = figures.with_context(|| format!("{case:?} failed; server output:\n{}", server.said()))?;
-    Ok(say(&if arguments.json {
+    let figures = figures.with_context(|| format!("{case:?} failed; server output:\n{}", server.output()))?;
+    Ok(print_line(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {
         figures.to_string()

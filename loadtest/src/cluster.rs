@@ -10,17 +10,17 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use serde::Serialize;
 
+use crate::cpu_quota::CpuQuota;
 use crate::metrics::{metric_sum, metrics_text};
-use crate::peers::wait_until_it_serves;
+use crate::peers::wait_until_serving;
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::procfs;
 use crate::relay::Relay;
-use crate::run::{Check, Plan, Work, run};
-use crate::share::Share;
+use crate::run::{Check, Plan, Workload, run};
 
 /// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.
-const BUSY: f64 = 0.9;
+const SATURATION_THRESHOLD: f64 = 0.9;
 /// Duration of the load before each measurement.
 const WARM_UP: Duration = Duration::from_millis(500);
 
@@ -42,7 +42,7 @@ pub struct ClusterPlan {
     /// Client counts, each measured separately. Each node gets the same number of clients.
     pub clients: Vec<usize>,
     /// Kind of request that the clients send.
-    pub work: Work,
+    pub work: Workload,
 }
 
 /// Cost of one write on one node. CPU times are in µs.
@@ -62,7 +62,7 @@ pub struct NodeCost {
 
 /// Result of one measurement.
 #[derive(Debug, Clone, Serialize)]
-pub struct Turn {
+pub struct ClusterMeasurement {
     /// Writes acknowledged per second.
     pub per_second: f64,
     /// Median latency, in milliseconds.
@@ -75,7 +75,7 @@ pub struct Turn {
     pub errors: u64,
 }
 
-impl Turn {
+impl ClusterMeasurement {
     fn cpu_us(&self) -> f64 {
         self.nodes.iter().map(|node| node.cpu_us).sum()
     }
@@ -90,7 +90,7 @@ impl Turn {
 
 /// Results of a single node and a cluster under the same load.
 #[derive(Debug, Clone, Serialize)]
-pub struct Compared {
+pub struct ClusterComparison {
     /// Server binary.
     pub server: PathBuf,
     /// Number of clients in both setups.
@@ -98,9 +98,9 @@ pub struct Compared {
     /// One-way delay between nodes, in milliseconds.
     pub delay_ms: f64,
     /// Measurements of the single node.
-    pub one: Vec<Turn>,
+    pub one: Vec<ClusterMeasurement>,
     /// Measurements of the cluster.
-    pub cluster: Vec<Turn>,
+    pub cluster: Vec<ClusterMeasurement>,
 }
 
 /// The running servers of a single node or a cluster.
@@ -109,7 +109,7 @@ struct Servers {
     children: Vec<Child>,
     _relays: Vec<Relay>,
     /// Must be declared after `children`: a cgroup can be removed only after its processes have exited.
-    shares: Vec<Share>,
+    shares: Vec<CpuQuota>,
 }
 
 /// Counters of a node since its start.
@@ -168,16 +168,20 @@ impl Servers {
                 output: directory.join("output.log"),
                 directory,
             };
-            let share = plan.share.map(Share::new).transpose()?;
+            let share = plan.share.map(CpuQuota::new).transpose()?;
             let program = match &share {
-                Some(share) => share.around(program),
+                Some(share) => share.wrap_program(program),
                 None => program,
             };
             servers.shares.extend(share);
             let mut child = program.start()?;
             let address = format!("127.0.0.1:{http}");
-            wait_until_it_serves(&address, Check::Content, || {
-                anyhow::ensure!(child.ended()?.is_none(), "a node exited: {}", child.said());
+            wait_until_serving(&address, Check::Content, || {
+                anyhow::ensure!(
+                    child.exit_status()?.is_none(),
+                    "a node exited: {}",
+                    child.output()
+                );
                 Ok(())
             })
             .await?;
@@ -201,7 +205,12 @@ impl Servers {
         Ok(totals)
     }
 
-    async fn turn(&self, plan: &ClusterPlan, clients: usize, seed: u64) -> anyhow::Result<Turn> {
+    async fn measure(
+        &self,
+        plan: &ClusterPlan,
+        clients: usize,
+        seed: u64,
+    ) -> anyhow::Result<ClusterMeasurement> {
         let (before, begun) = (self.totals().await?, Instant::now());
         let figures = run(Plan {
             name: String::new(),
@@ -243,7 +252,7 @@ impl Servers {
         nodes.sort_by_key(|(follows, _)| *follows);
         #[expect(clippy::cast_precision_loss, reason = "µs of one request")]
         let p50_ms = figures.latency_us.p50 as f64 / 1e3;
-        Ok(Turn {
+        Ok(ClusterMeasurement {
             per_second: figures.per_second,
             p50_ms,
             nodes: nodes.into_iter().map(|(_, cost)| cost).collect(),
@@ -293,7 +302,7 @@ fn lane_sum(metrics: &str, lane: &str) -> f64 {
 }
 
 /// Measures each server alternately as a single node and as a cluster. The results are sorted by number of clients.
-pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<Compared>> {
+pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<ClusterComparison>> {
     let mut running = Vec::new();
     for (number, server) in plan.servers.iter().enumerate() {
         let folder = folder.join(number.to_string());
@@ -305,7 +314,7 @@ pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<Co
     for clients in &plan.clients {
         let mut results: Vec<_> = running
             .iter()
-            .map(|(server, ..)| Compared {
+            .map(|(server, ..)| ClusterComparison {
                 server: server.to_path_buf(),
                 clients: *clients,
                 delay_ms: plan.delay.as_secs_f64() * 1e3,
@@ -315,8 +324,10 @@ pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<Co
             .collect();
         for round in 0..plan.rounds as u64 {
             for ((_, one, cluster), compared) in running.iter().zip(&mut results) {
-                compared.one.push(one.turn(plan, *clients, round).await?);
-                compared.cluster.push(cluster.turn(plan, *clients, round).await?);
+                compared.one.push(one.measure(plan, *clients, round).await?);
+                compared
+                    .cluster
+                    .push(cluster.measure(plan, *clients, round).await?);
             }
         }
         all.extend(results);
@@ -324,13 +335,13 @@ pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<Co
     Ok(all)
 }
 
-fn median(turns: &[Turn], of: impl Fn(&Turn) -> f64) -> f64 {
+fn median(turns: &[ClusterMeasurement], of: impl Fn(&ClusterMeasurement) -> f64) -> f64 {
     let mut values: Vec<f64> = turns.iter().map(of).collect();
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or(0.0)
 }
 
-impl Compared {
+impl ClusterComparison {
     /// Number of wrong and missing responses in all measurements.
     #[must_use]
     pub fn errors(&self) -> u64 {
@@ -339,8 +350,8 @@ impl Compared {
 
     /// Returns the write throughput relative to `other`, for the single node and for the cluster.
     #[must_use]
-    pub fn beside(&self, other: &Compared) -> (f64, f64) {
-        let ratio = |own: &[Turn], others: &[Turn]| {
+    pub fn throughput_ratios(&self, other: &ClusterComparison) -> (f64, f64) {
+        let ratio = |own: &[ClusterMeasurement], others: &[ClusterMeasurement]| {
             median(own, |turn| turn.per_second) / median(others, |turn| turn.per_second)
         };
         (ratio(&self.one, &other.one), ratio(&self.cluster, &other.cluster))
@@ -381,17 +392,17 @@ impl Compared {
     }
 }
 
-impl fmt::Display for Compared {
+impl fmt::Display for ClusterComparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (one_cpu, one_rate) = (
-            median(&self.one, Turn::cpu_us),
+            median(&self.one, ClusterMeasurement::cpu_us),
             median(&self.one, |turn| turn.per_second),
         );
         let rate = median(&self.cluster, |turn| turn.per_second);
         let (cpu, leader, follower) = (
-            median(&self.cluster, Turn::cpu_us),
+            median(&self.cluster, ClusterMeasurement::cpu_us),
             median(&self.cluster, |turn| turn.nodes[0].cpu_us),
-            median(&self.cluster, Turn::follower_us),
+            median(&self.cluster, ClusterMeasurement::follower_us),
         );
         write!(
             f,
@@ -409,7 +420,7 @@ impl fmt::Display for Compared {
         )?;
         for (who, turns) in [("one node", &self.one), ("the cluster", &self.cluster)] {
             let busiest = median(turns, |turn| turn.busiest);
-            if busiest > 0.0 && busiest < BUSY {
+            if busiest > 0.0 && busiest < SATURATION_THRESHOLD {
                 let percent = busiest * 100.0;
                 write!(
                     f,

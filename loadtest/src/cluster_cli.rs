@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use loadtest::cluster::{ClusterPlan, Compared, compare};
+use loadtest::cluster::{ClusterComparison, ClusterPlan, compare};
 use loadtest::process::Scratch;
-use loadtest::work::Work;
+use loadtest::work::Workload;
 
-use crate::say;
+use crate::print_line;
 
 #[derive(Debug, Args)]
 pub(super) struct ClusterArguments {
@@ -31,8 +31,8 @@ pub(super) struct ClusterArguments {
     #[arg(long, value_delimiter = ',', default_values_t = [0.0])]
     delay: Vec<f64>,
     /// Workload: write, grpc-write, register or grpc-register.
-    #[arg(long, value_enum, default_value_t = Work::Write)]
-    work: Work,
+    #[arg(long, value_enum, default_value_t = Workload::Write)]
+    work: Workload,
     /// Number of measurements per setup.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
@@ -66,23 +66,23 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
             work: arguments.work,
         };
         let results = compare(&plan, scratch.path()).await?;
-        errors += results.iter().map(Compared::errors).sum::<u64>();
+        errors += results.iter().map(ClusterComparison::errors).sum::<u64>();
         for same_clients in results.chunks(servers.len()) {
             for compared in same_clients {
                 if arguments.json {
-                    say(&serde_json::to_string(compared)?)?;
+                    print_line(&serde_json::to_string(compared)?)?;
                     continue;
                 }
-                say(&format!("{}: {compared}", compared.server.display()))?;
+                print_line(&format!("{}: {compared}", compared.server.display()))?;
                 if arguments.profile {
-                    say(&compared.profile())?;
+                    print_line(&compared.profile())?;
                 }
             }
             if let [server, other] = same_clients
                 && !arguments.json
             {
-                let (one, cluster) = server.beside(other);
-                say(&format!(
+                let (one, cluster) = server.throughput_ratios(other);
+                print_line(&format!(
                     "      compared with {}: write throughput is {one:.2} times on one node, {cluster:.2} times on \
                      the cluster",
                     other.server.display()

@@ -16,14 +16,14 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::Company;
-use crate::content::Dice;
+use crate::content::SeededRng;
 use crate::figures::Latency;
 use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
 /// Time limit for all instance lists to converge.
-const PATIENCE: Duration = Duration::from_secs(300);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Interval at which convergence is checked.
 const POLL: Duration = Duration::from_millis(10);
 
@@ -93,35 +93,35 @@ pub async fn run(
     let company = Arc::new(Company::new(plan.applications, &nodes));
     let mut phases = Vec::new();
 
-    let measure = Measure::begin(&company, &plan.pids)?;
+    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
     // Dropping this stops the applications.
     let mut running = JoinSet::new();
     for number in 0..plan.applications {
-        running.spawn(application::live(Arc::clone(&company), number));
+        running.spawn(application::run_application(Arc::clone(&company), number));
     }
-    phases.push(measure.end("arrive", until_right(&company).await)?);
+    phases.push(measure.end("arrive", wait_for_convergence(&company).await)?);
 
-    let measure = Measure::begin(&company, &plan.pids)?;
+    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
     sleep(plan.phase).await;
-    phases.push(measure.end("idle", until_right(&company).await)?);
+    phases.push(measure.end("idle", wait_for_convergence(&company).await)?);
 
-    let measure = Measure::begin(&company, &plan.pids)?;
-    let (begun, mut dice) = (Instant::now(), Dice::new(1));
+    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
+    let (begun, mut dice) = (Instant::now(), SeededRng::new(1));
     for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
         sleep_until(begun + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
         company.change(dice.below(plan.applications));
     }
-    phases.push(measure.end("change", until_right(&company).await)?);
+    phases.push(measure.end("change", wait_for_convergence(&company).await)?);
 
     if let Some(kill) = kill.filter(|_| nodes.len() >= 3) {
         let lost = nodes.len() - 1;
-        let measure = Measure::begin(&company, plan.pids.get(..lost).unwrap_or_default())?;
-        company.lose(lost);
+        let measure = PhaseMeasurement::begin(&company, plan.pids.get(..lost).unwrap_or_default())?;
+        company.mark_node_lost(lost);
         kill(lost)?;
         let watched_until = Instant::now() + plan.after_loss;
-        let right_after = until_right(&company).await;
+        let right_after = wait_for_convergence(&company).await;
         sleep_until(watched_until).await;
-        let is_still_right = right_after.is_some() && until_right(&company).await.is_some();
+        let is_still_right = right_after.is_some() && wait_for_convergence(&company).await.is_some();
         phases.push(measure.end("lose a node", right_after.filter(|_| is_still_right))?);
     }
     Ok(CompanyFigures {
@@ -132,11 +132,11 @@ pub async fn run(
 }
 
 /// Waits until every application is connected and has the correct lists. Returns how long that took.
-async fn until_right(company: &Company) -> Option<Duration> {
+async fn wait_for_convergence(company: &Company) -> Option<Duration> {
     let (begun, mut from) = (Instant::now(), 0);
-    while begun.elapsed() < PATIENCE {
+    while begun.elapsed() < CONVERGENCE_TIMEOUT {
         // Waiting for the applications sequentially is cheap. At the end, all are checked together.
-        match company.first_wrong(from) {
+        match company.first_unconverged(from) {
             None if from == 0 => return Some(begun.elapsed()),
             None => from = 0,
             Some(wrong) => {
@@ -149,14 +149,14 @@ async fn until_right(company: &Company) -> Option<Duration> {
 }
 
 /// A phase that is being measured.
-struct Measure<'a> {
+struct PhaseMeasurement<'a> {
     company: &'a Company,
     pids: &'a [u32],
     before: Usage,
     begun: Instant,
 }
 
-impl<'a> Measure<'a> {
+impl<'a> PhaseMeasurement<'a> {
     fn begin(company: &'a Company, pids: &'a [u32]) -> anyhow::Result<Self> {
         Ok(Self {
             company,
@@ -169,7 +169,7 @@ impl<'a> Measure<'a> {
     fn end(self, name: &'static str, right_after: Option<Duration>) -> anyhow::Result<Phase> {
         let (used, tally) = (
             procfs::usage(self.pids)?.since(self.before),
-            self.company.take_tally(),
+            self.company.take_stats(),
         );
         Ok(Phase {
             name,
@@ -189,7 +189,7 @@ impl<'a> Measure<'a> {
 impl CompanyFigures {
     /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
     #[must_use]
-    pub fn is_well(&self) -> bool {
+    pub fn is_ok(&self) -> bool {
         let is_well =
             |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
         self.phases.iter().all(is_well)

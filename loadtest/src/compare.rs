@@ -14,9 +14,9 @@ use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
 use crate::figures::Figures;
-use crate::peers::{Peer, Running};
+use crate::peers::{Peer, RunningServer};
 use crate::process::Scratch;
-use crate::run::{Plan, Work, run};
+use crate::run::{Plan, Workload, run};
 
 /// A comparison, as described in the file.
 #[derive(Debug, Clone, Deserialize)]
@@ -36,7 +36,7 @@ pub struct Comparison {
     pub connections: Vec<usize>,
     /// Workloads, each measured separately.
     #[serde(default = "default_work")]
-    pub work: Vec<Work>,
+    pub work: Vec<Workload>,
     /// Content size in bytes.
     #[serde(default = "default_size")]
     pub size: usize,
@@ -59,8 +59,8 @@ fn default_warm_up() -> f64 {
 fn default_connections() -> Vec<usize> {
     vec![32]
 }
-fn default_work() -> Vec<Work> {
-    vec![Work::Write, Work::Read]
+fn default_work() -> Vec<Workload> {
+    vec![Workload::Write, Workload::Read]
 }
 fn default_size() -> usize {
     1024
@@ -118,7 +118,7 @@ impl Comparison {
     }
 
     /// Removes all peers but these; keeps all if `names` is empty. Fails if a name does not exist.
-    pub fn keep(&mut self, names: &[String]) -> anyhow::Result<()> {
+    pub fn retain_peers(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             anyhow::ensure!(
                 self.peers.iter().any(|peer| peer.name == *name),
@@ -136,7 +136,8 @@ impl Comparison {
     pub async fn run(&self, scratch: &Scratch, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {
-            let started = Running::start(peer, &scratch.path().join(format!("peer{}", number + 1))).await;
+            let started =
+                RunningServer::start(peer, &scratch.path().join(format!("peer{}", number + 1))).await;
             running.push(started.with_context(|| format!("failed to start {}", peer.name))?);
             tell(&format!("{} is ready and serves acknowledged writes", peer.name));
         }
@@ -148,7 +149,7 @@ impl Comparison {
                         let figures = run(self.plan(peer, *work, *connections, round)).await?;
                         tell(&figures.line());
                         runs.push(figures);
-                        peer.still_alive()?;
+                        peer.check_alive()?;
                     }
                 }
             }
@@ -157,7 +158,7 @@ impl Comparison {
         Ok(Report { runs, rows })
     }
 
-    fn plan(&self, running: &Running, work: Work, connections: usize, round: usize) -> Plan {
+    fn plan(&self, running: &RunningServer, work: Workload, connections: usize, round: usize) -> Plan {
         Plan {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
@@ -252,13 +253,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_field_is_an_error() {
+    fn unknown_field_is_rejected() {
         let wrong = r#"{"peers": [], "round": 3}"#;
         assert!(serde_json::from_str::<Comparison>(wrong).is_err());
     }
 
     #[test]
-    fn the_median_is_the_middle_of_the_sorted_values() {
+    fn median_is_middle_of_sorted_values() {
         assert!((median(&mut [3.0, 1.0, 2.0]) - 2.0).abs() < f64::EPSILON);
         assert!(median(&mut []).abs() < f64::EPSILON);
     }

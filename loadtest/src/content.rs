@@ -11,9 +11,9 @@ const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 
 /// A small PRNG (splitmix64). The same seed yields the same sequence on every machine.
 #[derive(Debug, Clone)]
-pub struct Dice(u64);
+pub struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     /// Creates a generator with this seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
@@ -21,7 +21,7 @@ impl Dice {
     }
 
     /// Returns the next 64 random bits.
-    pub fn roll(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         mix(self.0)
     }
@@ -29,17 +29,17 @@ impl Dice {
     /// Returns a number below `bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: usize) -> usize {
         let bound = bound.max(1) as u64;
-        usize::try_from(self.roll() % bound).unwrap_or(0)
+        usize::try_from(self.next_u64() % bound).unwrap_or(0)
     }
 
     /// Returns a number in `from..to`, or `from` if the range is empty.
     pub fn between(&mut self, from: u64, to: u64) -> u64 {
-        from + self.roll() % to.saturating_sub(from).max(1)
+        from + self.next_u64() % to.saturating_sub(from).max(1)
     }
 
     /// Returns true with a probability of `percent`.
     pub fn chance(&mut self, percent: u64) -> bool {
-        self.roll() % 100 < percent
+        self.next_u64() % 100 < percent
     }
 
     /// Returns one of the given values, or `None` if there are none.
@@ -58,17 +58,17 @@ fn mix(value: u64) -> u64 {
 
 /// Generates and verifies contents of one size.
 #[derive(Debug)]
-pub struct Contents {
+pub struct ContentGenerator {
     seed: u64,
     size: usize,
     pool: Vec<u8>,
 }
 
-impl Contents {
+impl ContentGenerator {
     /// Contents of `size` bytes each. The minimum is the length of their header, about 40 bytes.
     #[must_use]
     pub fn new(seed: u64, size: usize) -> Self {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let pool = (0..POOL_BYTES + size)
             .map(|_| ALPHABET[dice.below(ALPHABET.len())])
             .collect();
@@ -106,15 +106,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_content_is_known_again_and_only_that_one() {
-        let contents = Contents::new(7, 1024);
+    fn content_matches_only_its_key_and_version() {
+        let contents = ContentGenerator::new(7, 1024);
         let mut body = Vec::new();
         contents.write(3, 9, &mut body);
         assert_eq!(body.len(), 1024);
         assert!(contents.matches(3, 9, &body));
         assert!(!contents.matches(3, 8, &body));
         assert!(!contents.matches(4, 9, &body));
-        assert!(!Contents::new(8, 1024).matches(3, 9, &body));
+        assert!(!ContentGenerator::new(8, 1024).matches(3, 9, &body));
         body[700] ^= 1;
         assert!(!contents.matches(3, 9, &body));
     }

@@ -13,18 +13,18 @@ use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode}
 use hickory_proto::rr::{Name, RecordType};
 
 use crate::capacity::register;
-use crate::grpc::{Sdk, beside, silent};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes};
 use crate::naming::{GROUP, ip};
 use crate::procfs;
 
 /// Time after which a datagram counts as lost.
-const PATIENCE: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of connections that register the instances.
 const CONNECTIONS: usize = 16;
 /// A prime stride that visits all services in an order unrelated to the server's memory layout.
 const STEP: usize = 1_000_003;
 /// Receive buffer size, sufficient for any response in this test.
-const ANSWER_BYTES_MAX: usize = 512;
+const RESPONSE_BYTES_MAX: usize = 512;
 
 /// Runs a UDP echo server. Like the DNS server, it runs as one task on the runtime's workers.
 pub async fn echo(port: u16) -> anyhow::Result<()> {
@@ -43,7 +43,7 @@ pub async fn echo(port: u16) -> anyhow::Result<()> {
 /// connections are open.
 pub async fn fill(address: SocketAddr, services: usize, each: usize) -> anyhow::Result<Vec<Sdk>> {
     let filling = (0..CONNECTIONS).map(async |connection| {
-        let mut sdk = Sdk::open(beside(address), silent()).await?;
+        let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
         for service in (connection..services).step_by(CONNECTIONS) {
             register(&mut sdk, &name(service), service * each..(service + 1) * each, "").await?;
         }
@@ -58,7 +58,7 @@ fn name(service: usize) -> String {
 
 /// Queries one server for the addresses of all its services, round-robin.
 #[derive(Debug)]
-pub struct Asker {
+pub struct DnsLoadClient {
     socket: UdpSocket,
     pid: u32,
     /// The encoded query for each service.
@@ -71,7 +71,7 @@ pub struct Asker {
 
 /// Result of one measurement.
 #[derive(Debug)]
-pub struct Turn {
+pub struct DnsMeasurement {
     /// Number of queries.
     pub questions: usize,
     /// CPU time of the server.
@@ -82,16 +82,16 @@ pub struct Turn {
     pub latency_us: Histogram<u64>,
 }
 
-impl Asker {
+impl DnsLoadClient {
     /// Creates a client. `pid` is the process that listens on this loopback port.
-    pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<Asker> {
+    pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<DnsLoadClient> {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         socket.connect((Ipv4Addr::LOCALHOST, port))?;
-        socket.set_read_timeout(Some(PATIENCE))?;
-        Ok(Asker {
+        socket.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+        Ok(DnsLoadClient {
             socket,
             pid,
-            questions: (0..services).map(question).collect::<anyhow::Result<_>>()?,
+            questions: (0..services).map(encode_query).collect::<anyhow::Result<_>>()?,
             each,
             last: 0,
         })
@@ -103,8 +103,8 @@ impl Asker {
     }
 
     /// Sends about `count` queries, `burst` at a time. Fails if a response is wrong or missing. This call blocks.
-    pub fn ask(&mut self, count: usize, burst: usize) -> anyhow::Result<Turn> {
-        let mut answers = vec![([0; ANSWER_BYTES_MAX], 0); burst];
+    pub fn measure(&mut self, count: usize, burst: usize) -> anyhow::Result<DnsMeasurement> {
+        let mut answers = vec![([0; RESPONSE_BYTES_MAX], 0); burst];
         let (mut latency_us, mut asked) = (Histogram::new(3)?, Vec::new());
         let (bursts, before, began) = (count.div_ceil(burst), self.cpu()?, Instant::now());
         for _ in 0..bursts {
@@ -123,7 +123,7 @@ impl Asker {
                 self.check(*service, &buffer[..*length])?;
             }
         }
-        Ok(Turn {
+        Ok(DnsMeasurement {
             questions: bursts * burst,
             cpu: self.cpu()?.saturating_sub(before),
             elapsed: began.elapsed(),
@@ -152,7 +152,7 @@ impl Asker {
 }
 
 /// Encodes a query with EDNS, as resolvers send it.
-fn question(service: usize) -> anyhow::Result<Vec<u8>> {
+fn encode_query(service: usize) -> anyhow::Result<Vec<u8>> {
     let mut message = Message::new(service as u16, MessageType::Query, OpCode::Query);
     let name = Name::from_ascii(format!("{}.{GROUP}.nacos.", name(service)))?;
     message.add_query(Query::query(name, RecordType::A));

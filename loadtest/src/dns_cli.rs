@@ -7,18 +7,18 @@ use anyhow::Context as _;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use hdrhistogram::Histogram;
-use loadtest::dns::{self, Asker, Turn};
+use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
 use loadtest::grpc::Sdk;
 use loadtest::ports;
 use loadtest::process::{Child, Program, Scratch};
 use tokio::time::sleep;
 
-use crate::{lone_node, say, serving};
+use crate::{print_line, single_node, start_and_wait};
 
 /// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
 const IDLE: Duration = Duration::from_secs(10);
 /// Maximum time until a server starts to respond.
-const START_WITHIN: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
     RangedU64ValueParser::new().range(1..=most)
@@ -55,9 +55,9 @@ pub(super) struct EchoArguments {
 }
 
 /// A running server. The fields are dropped in this order.
-struct Side {
+struct MeasuredServer {
     title: String,
-    asker: Asker,
+    asker: DnsLoadClient,
     /// Fraction of a CPU that the server uses while idle.
     idle: f64,
     _clients: Vec<Sdk>,
@@ -79,13 +79,13 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
         side.idle = side.asker.cpu()?.saturating_sub(before).div_duration_f64(IDLE);
     }
     for burst in &arguments.burst {
-        say(&format!("bursts of {burst}:"))?;
+        print_line(&format!("bursts of {burst}:"))?;
         compare(&mut sides, &arguments, *burst)?;
     }
     Ok(())
 }
 
-async fn start_echo(port: u16) -> anyhow::Result<Side> {
+async fn start_echo(port: u16) -> anyhow::Result<MeasuredServer> {
     let scratch = Scratch::new(None, "loadtest-echo")?;
     let program = Program {
         path: std::env::current_exe()?,
@@ -95,9 +95,9 @@ async fn start_echo(port: u16) -> anyhow::Result<Side> {
         output: scratch.path().join("output.log"),
     };
     let server = program.start()?;
-    let mut asker = Asker::new(port, server.pid(), 1_000, None)?;
-    until_it_answers(&mut asker).await?;
-    Ok(Side {
+    let mut asker = DnsLoadClient::new(port, server.pid(), 1_000, None)?;
+    wait_until_ready(&mut asker).await?;
+    Ok(MeasuredServer {
         title: "UDP echo".to_owned(),
         asker,
         idle: 0.0,
@@ -112,24 +112,24 @@ async fn start_node(
     services: usize,
     port: u16,
     dns_port: u16,
-) -> anyhow::Result<Side> {
+) -> anyhow::Result<MeasuredServer> {
     let scratch = Scratch::new(None, "loadtest-dns")?;
-    let mut program = lone_node(&arguments.server, port, &scratch)?;
+    let mut program = single_node(&arguments.server, port, &scratch)?;
     program
         .environment
         .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
     let address = format!("127.0.0.1:{port}");
-    let server = serving(&program, &address).await?;
+    let server = start_and_wait(&program, &address).await?;
     let clients = dns::fill(address.parse()?, services, arguments.instances).await?;
-    let mut asker = Asker::new(dns_port, server.pid(), services, Some(arguments.instances))?;
-    until_it_answers(&mut asker).await?;
-    let first = asker.ask(services, 32)?;
+    let mut asker = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
+    wait_until_ready(&mut asker).await?;
+    let first = asker.measure(services, 32)?;
     let title = format!("{services} services");
     let first_us = cpu_us(&first, 0.0);
-    say(&format!(
+    print_line(&format!(
         "{title}: the first query for each service costs {first_us:.2} µs of CPU"
     ))?;
-    Ok(Side {
+    Ok(MeasuredServer {
         title,
         asker,
         idle: 0.0,
@@ -139,10 +139,10 @@ async fn start_node(
     })
 }
 
-async fn until_it_answers(asker: &mut Asker) -> anyhow::Result<()> {
-    let deadline = Instant::now() + START_WITHIN;
+async fn wait_until_ready(asker: &mut DnsLoadClient) -> anyhow::Result<()> {
+    let deadline = Instant::now() + START_TIMEOUT;
     loop {
-        match asker.ask(1, 1) {
+        match asker.measure(1, 1) {
             Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(100)).await,
             result => return result.map(drop),
         }
@@ -151,21 +151,21 @@ async fn until_it_answers(asker: &mut Asker) -> anyhow::Result<()> {
 
 /// Measures the servers alternately, and compares each with the echo server in the same round, so that load spikes
 /// affect both.
-fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow::Result<()> {
+fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize) -> anyhow::Result<()> {
     let mut costs_us = vec![Vec::new(); sides.len()];
     let mut latencies_us = vec![Histogram::<u64>::new(3)?; sides.len()];
     for _ in 0..arguments.turns {
         for (number, side) in sides.iter_mut().enumerate() {
-            let turn = side.asker.ask(arguments.questions, burst);
+            let turn = side.asker.measure(arguments.questions, burst);
             let turn =
-                turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.said()))?;
+                turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.output()))?;
             costs_us[number].push(cpu_us(&turn, side.idle));
             latencies_us[number].add(turn.latency_us)?;
         }
     }
     for ((side, own), latency_us) in sides.iter().zip(&costs_us).zip(&latencies_us) {
         let ratios = own.iter().zip(&costs_us[0]).map(|(own, echo)| own / echo);
-        say(&format!(
+        print_line(&format!(
             "  {:>16}: {:.2} µs of CPU per query, {:.2} × the echo; a burst takes {} µs, p99 {} µs; idle {:.1} % of \
              a core",
             side.title,
@@ -180,7 +180,7 @@ fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow
 }
 
 /// Returns the CPU time per query, excluding the server's idle usage.
-fn cpu_us(turn: &Turn, idle: f64) -> f64 {
+fn cpu_us(turn: &DnsMeasurement, idle: f64) -> f64 {
     (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.questions as f64
 }
 

@@ -24,7 +24,7 @@ use crate::sessions::open_many;
 pub mod config;
 
 /// Time after which a client counts as missing. Nacos repeats a push after three seconds.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
@@ -69,7 +69,7 @@ pub struct FanoutFigures {
 }
 
 /// Returns true if the push is about the change with this number.
-pub(crate) type Tells = Arc<dyn Fn(&Payload, u32) -> bool + Send + Sync>;
+pub(crate) type PushMatcher = Arc<dyn Fn(&Payload, u32) -> bool + Send + Sync>;
 
 /// A config or service whose changes are pushed to clients.
 pub(crate) trait Subject {
@@ -77,7 +77,7 @@ pub(crate) trait Subject {
     const PAUSE: Duration;
 
     /// Returns the function that recognises the pushes about a change.
-    fn tells(&self) -> Tells;
+    fn push_matcher(&self) -> PushMatcher;
 
     /// Makes a client listen to changes from now on.
     async fn join(&self, client: &mut Sdk) -> anyhow::Result<()>;
@@ -87,9 +87,9 @@ pub(crate) trait Subject {
 }
 
 /// Data shared by the push handlers of all clients.
-struct Board {
+struct PushTracker {
     epoch: Instant,
-    tells: Tells,
+    tells: PushMatcher,
     /// Number of the current change. Each client keeps the number of the last change of which it was notified.
     round: AtomicU32,
     told: AtomicU64,
@@ -105,9 +105,9 @@ struct Slot {
     at_us: AtomicU64,
 }
 
-impl Board {
-    fn new(tells: Tells, wanted: usize) -> Board {
-        Board {
+impl PushTracker {
+    fn new(tells: PushMatcher, wanted: usize) -> PushTracker {
+        PushTracker {
             epoch: Instant::now(),
             tells,
             round: AtomicU32::new(0),
@@ -122,7 +122,7 @@ impl Board {
         u64::try_from(self.epoch.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn take(&self, slot: &Slot, push: &Payload) {
+    fn record_push(&self, slot: &Slot, push: &Payload) {
         // The time is taken first, so that it does not include reading the push.
         let now_us = self.now_us();
         let round = self.round.load(Ordering::Acquire);
@@ -146,19 +146,21 @@ pub(crate) async fn measure<S: Subject>(
     http: &[SocketAddr],
     mut subject: S,
 ) -> anyhow::Result<FanoutFigures> {
-    let board = Arc::new(Board::new(subject.tells(), plan.clients));
+    let board = Arc::new(PushTracker::new(subject.push_matcher(), plan.clients));
     let before = rss(plan)?;
     let slots: Arc<Vec<Slot>> = Arc::new((0..plan.clients).map(|_| Slot::default()).collect());
     // These are kept until the end, since a closed connection is no longer notified.
-    let _clients = joined(plan, http, &subject, &board, &slots).await?;
+    let _clients = connect_clients(plan, http, &subject, &board, &slots).await?;
     let held = rss(plan)?;
     sleep(S::PAUSE).await;
 
     // The first change is not measured. It creates the object, and fills caches.
-    Collected::new().change(&board, &slots, &mut subject, 1).await?;
+    FanoutSamples::new()
+        .change(&board, &slots, &mut subject, 1)
+        .await?;
     board.repeated.store(0, Ordering::Relaxed);
     let cpu = procfs::usage(&plan.pids)?.cpu;
-    let mut collected = Collected::new();
+    let mut collected = FanoutSamples::new();
     for number in 0..plan.publishes {
         collected.change(&board, &slots, &mut subject, number + 2).await?;
     }
@@ -187,18 +189,18 @@ fn rss(plan: &FanoutPlan) -> anyhow::Result<u64> {
     Ok(procfs::usage(&plan.pids)?.rss_bytes)
 }
 
-async fn joined<S: Subject>(
+async fn connect_clients<S: Subject>(
     plan: &FanoutPlan,
     http: &[SocketAddr],
     subject: &S,
-    board: &Arc<Board>,
+    board: &Arc<PushTracker>,
     slots: &Arc<Vec<Slot>>,
 ) -> anyhow::Result<Vec<Sdk>> {
     let on_push = |number: usize| -> OnPush {
         let (board, slots) = (Arc::clone(board), Arc::clone(slots));
         Arc::new(move |push: &Payload| {
             if let Some(slot) = slots.get(number) {
-                board.take(slot, push);
+                board.record_push(slot, push);
             }
         })
     };
@@ -210,14 +212,14 @@ async fn joined<S: Subject>(
 }
 
 /// Results collected so far.
-struct Collected {
+struct FanoutSamples {
     changed: hdrhistogram::Histogram<u64>,
     told: hdrhistogram::Histogram<u64>,
     last: hdrhistogram::Histogram<u64>,
     missing: u64,
 }
 
-impl Collected {
+impl FanoutSamples {
     fn new() -> Self {
         Self {
             changed: histogram(),
@@ -230,7 +232,7 @@ impl Collected {
     /// Applies one change, waits until all clients are notified, and pauses.
     async fn change<S: Subject>(
         &mut self,
-        board: &Board,
+        board: &PushTracker,
         slots: &[Slot],
         subject: &mut S,
         number: u32,
@@ -242,7 +244,7 @@ impl Collected {
         subject.change(number).await?;
         record(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
         // After a timeout the missing clients are counted below.
-        let _ = timeout(PATIENCE, board.all_told.notified()).await;
+        let _ = timeout(NOTIFICATION_TIMEOUT, board.all_told.notified()).await;
         let mut last_us = 0;
         for slot in slots {
             if slot.round.load(Ordering::Acquire) != number {
@@ -291,8 +293,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_counts_once_for_a_change_and_only_for_what_tells_of_it() {
-        let board = Board::new(
+    fn client_counts_once_per_change_and_only_matching_pushes() {
+        let board = PushTracker::new(
             Arc::new(|push, _| push.type_name() == ConfigChangeNotifyRequest::TYPE),
             2,
         );
@@ -307,13 +309,13 @@ mod tests {
         let read = |bytes| Payload::decode(bytes).expect("a payload");
         let ours = read(proto::nacos::payload(&ConfigChangeNotifyRequest::default()));
         let others = read(proto::nacos::payload(&NotifySubscriberRequest::default()));
-        board.take(&slot, &others);
+        board.record_push(&slot, &others);
         assert_eq!(counts(), (0, 0));
-        board.take(&slot, &ours);
-        board.take(&slot, &ours);
+        board.record_push(&slot, &ours);
+        board.record_push(&slot, &ours);
         assert_eq!(counts(), (1, 1));
         board.round.store(2, Ordering::Relaxed);
-        board.take(&slot, &ours);
+        board.record_push(&slot, &ours);
         assert_eq!(counts(), (2, 1));
     }
 }

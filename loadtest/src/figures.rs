@@ -127,7 +127,7 @@ pub struct Figures {
 
 /// Counters at the beginning and at the end of the measured part.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Spent {
+pub struct ResourceUsage {
     /// Resources used by the servers, if their process IDs are known.
     pub server: Option<Usage>,
     /// Resources used by this process.
@@ -138,7 +138,7 @@ pub struct Spent {
 
 impl Figures {
     /// Computes the results per operation.
-    pub fn account(&mut self, spent: Spent) {
+    pub fn compute_per_operation(&mut self, spent: ResourceUsage) {
         #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
         let (operations, mib) = (self.operations.max(1) as f64, |bytes: u64| {
             bytes as f64 / f64::from(1 << 20)

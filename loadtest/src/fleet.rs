@@ -20,20 +20,20 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{Sdk, beside, silent, understood};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success};
 use crate::http::Connection;
 use crate::logins::{login, publish, read_request};
-use crate::sessions::{FILES_BESIDES, allow_files};
+use crate::sessions::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
 
 /// Time limit for an application to log in and read its config.
-const PATIENCE: Duration = Duration::from_secs(30);
+const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of connections of the reader, and reads per second of each.
-const LINES: u32 = 16;
-const READS: f64 = 100.0;
+const READER_CONNECTIONS: u32 = 16;
+const READS_PER_SECOND: f64 = 100.0;
 
 /// How long the reader continues after the last application has its config.
-const AFTER: Duration = Duration::from_millis(200);
+const READER_COOL_DOWN: Duration = Duration::from_millis(200);
 
 /// Accounts of one type, such as LDAP accounts.
 #[derive(Debug, Clone)]
@@ -94,7 +94,7 @@ impl fmt::Display for FleetFigures {
 /// # Errors
 /// Fails if an application does not get its config, or a read fails.
 pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
-    allow_files(2 * plan.clients as u64 + FILES_BESIDES)?;
+    raise_open_file_limit(2 * plan.clients as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let admin = login(plan.address, "nacos", &plan.password).await?;
     publish(plan.address, &admin).await?;
     let mut found: Vec<_> = plan.accounts.iter().map(|_| (histogram(), Vec::new())).collect();
@@ -105,9 +105,9 @@ pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
                 continue;
             };
             let is_over = Arc::new(AtomicBool::new(false));
-            let reading = read_aside(plan.address, read_request(&admin), Arc::clone(&is_over));
-            let arrived = arrive(plan, account).await;
-            tokio::time::sleep(AFTER).await;
+            let reading = spawn_reader(plan.address, read_request(&admin), Arc::clone(&is_over));
+            let arrived = start_fleet(plan, account).await;
+            tokio::time::sleep(READER_COOL_DOWN).await;
             is_over.store(true, Ordering::Relaxed);
             reads.add(reading.await??)?;
             times.push(arrived.with_context(|| format!("account {} ({})", account.0, kind.kind))?);
@@ -128,13 +128,13 @@ pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
 }
 
 /// All applications start at the same moment. Returns the time until the last one has its config.
-async fn arrive(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<Duration> {
+async fn start_fleet(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     let mut starting = JoinSet::new();
     for _ in 0..plan.clients {
         let (address, (user, password)) = (plan.address, account.clone());
         starting.spawn(async move {
-            let started = timeout(PATIENCE, start(address, &user, &password)).await;
+            let started = timeout(APPLICATION_TIMEOUT, start(address, &user, &password)).await;
             started.context("request timed out")?
         });
     }
@@ -148,7 +148,7 @@ async fn arrive(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<
 
 async fn start(address: SocketAddr, user: &str, password: &str) -> anyhow::Result<Sdk> {
     let token = login(address, user, password).await?;
-    let mut sdk = Sdk::open(beside(address), silent()).await?;
+    let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
     let request = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),
@@ -157,12 +157,12 @@ async fn start(address: SocketAddr, user: &str, password: &str) -> anyhow::Resul
     let answer = sdk
         .call(request_frame(&request, &[("accessToken", &token)], ""))
         .await?;
-    understood::<ConfigQueryResponse<'_>>(&answer)?;
+    parse_success::<ConfigQueryResponse<'_>>(&answer)?;
     Ok(sdk)
 }
 
 /// Runs [`read`] on a dedicated thread, so that reads are not delayed by the applications in this process.
-fn read_aside(
+fn spawn_reader(
     address: SocketAddr,
     request: Vec<u8>,
     is_over: Arc<AtomicBool>,
@@ -183,13 +183,13 @@ async fn read(
 ) -> anyhow::Result<Histogram<u64>> {
     let begin = Instant::now();
     let mut lines = JoinSet::new();
-    for line in 0..LINES {
+    for line in 0..READER_CONNECTIONS {
         let (request, is_over) = (request.clone(), Arc::clone(&is_over));
         lines.spawn(async move {
             let mut connection = Connection::open(address).await?;
-            let (mut times, mut number) = (histogram(), f64::from(line) / f64::from(LINES));
+            let (mut times, mut number) = (histogram(), f64::from(line) / f64::from(READER_CONNECTIONS));
             while !is_over.load(Ordering::Relaxed) {
-                let due = begin + Duration::from_secs_f64(number / READS);
+                let due = begin + Duration::from_secs_f64(number / READS_PER_SECOND);
                 sleep_until(due).await;
                 let answer = connection.exchange(&request).await?;
                 anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());

@@ -28,7 +28,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-use crate::floor_grpc::{self, Answers};
+use crate::floor_grpc::{self, EncodedResponses};
 use crate::naming::{INSTANCE, list_json};
 use crate::ports::GRPC_OFFSET;
 use crate::run::CONFIGS;
@@ -43,7 +43,7 @@ const QUEUE_MAX: usize = 64 << 10;
 pub(crate) const INSTANCES: u32 = 10;
 
 /// Response to heartbeats.
-const BEAT: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
+const HEARTBEAT_RESPONSE: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
 
 /// A write that is not on disk yet.
 struct Write {
@@ -93,7 +93,11 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
         syncs,
     });
 
-    let answers = Arc::new(Answers::new(Arc::clone(&floor), plan.content_bytes, plan.pushes));
+    let answers = Arc::new(EncodedResponses::new(
+        Arc::clone(&floor),
+        plan.content_bytes,
+        plan.pushes,
+    ));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
     tokio::spawn(floor_grpc::serve(grpc, answers));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
@@ -102,7 +106,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
         stream.set_nodelay(true)?;
         let floor = Arc::clone(&floor);
         tokio::spawn(async move {
-            let service = service_fn(move |request| answer(Arc::clone(&floor), request));
+            let service = service_fn(move |request| handle_request(Arc::clone(&floor), request));
             // An error here means that the client has disconnected, which is normal.
             let _ = hyper::server::conn::http1::Builder::new()
                 .pipeline_flush(true)
@@ -139,12 +143,15 @@ fn write_log(mut file: File, queue: &mpsc::Receiver<Write>, sync: bool, syncs: &
     }
 }
 
-async fn answer(floor: Arc<Floor>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn handle_request(
+    floor: Arc<Floor>,
+    request: Request<Incoming>,
+) -> Result<Response<Full<Bytes>>, Infallible> {
     let path_is_configs = request.uri().path() == CONFIGS;
     if let Some(below) = request.uri().path().strip_prefix(INSTANCE) {
         return Ok(match (request.method().clone(), below) {
             (Method::GET, "/list") => text(StatusCode::OK, floor.list.clone()),
-            (Method::PUT, "/beat") => text(StatusCode::OK, Bytes::from_static(BEAT)),
+            (Method::PUT, "/beat") => text(StatusCode::OK, Bytes::from_static(HEARTBEAT_RESPONSE)),
             (Method::POST, "") => match request.into_body().collect().await {
                 Ok(_) => text(StatusCode::OK, Bytes::from_static(b"ok")),
                 Err(_) => text(StatusCode::BAD_REQUEST, Bytes::new()),

@@ -26,11 +26,11 @@ use proto::nacos::{self, Message as _, Payload, Response as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::floor::{Floor, INSTANCES};
-use crate::floor_push::{self, Outlet, Services};
+use crate::floor_push::{self, PushStream, Services};
 use crate::naming::{GROUP, PORT, REGISTER, ip};
 
 /// The pre-encoded responses.
-pub(crate) struct Answers {
+pub(crate) struct EncodedResponses {
     floor: Arc<Floor>,
     /// `None` if pushes are disabled.
     services: Option<Services>,
@@ -44,7 +44,7 @@ pub(crate) struct Answers {
     unknown: Bytes,
 }
 
-impl Answers {
+impl EncodedResponses {
     /// Encodes the responses. Each config has `content_bytes` bytes of content.
     pub(crate) fn new(floor: Arc<Floor>, content_bytes: usize, pushes: bool) -> Self {
         let check = ServerCheckResponse {
@@ -100,7 +100,7 @@ fn service() -> ServiceInfo<'static> {
 }
 
 /// Serves until the process exits.
-pub(crate) async fn serve(listener: TcpListener, answers: Arc<Answers>) -> anyhow::Result<()> {
+pub(crate) async fn serve(listener: TcpListener, answers: Arc<EncodedResponses>) -> anyhow::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
@@ -110,13 +110,13 @@ pub(crate) async fn serve(listener: TcpListener, answers: Arc<Answers>) -> anyho
     }
 }
 
-async fn connection(stream: TcpStream, answers: Arc<Answers>) -> Result<(), h2::Error> {
+async fn connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> Result<(), h2::Error> {
     let mut connection = h2::server::Builder::new()
         .initial_window_size(1 << 20)
         .initial_connection_window_size(1 << 20)
         .handshake::<_, Bytes>(stream)
         .await?;
-    let outlet = Arc::<Outlet>::default();
+    let outlet = Arc::<PushStream>::default();
     while let Some(accepted) = connection.accept().await {
         let (request, respond) = accepted?;
         let (answers, outlet) = (Arc::clone(&answers), Arc::clone(&outlet));
@@ -128,8 +128,8 @@ async fn connection(stream: TcpStream, answers: Arc<Answers>) -> Result<(), h2::
 async fn call(
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
-    answers: &Answers,
-    outlet: &Arc<Outlet>,
+    answers: &EncodedResponses,
+    outlet: &Arc<PushStream>,
 ) -> Result<(), h2::Error> {
     let is_unary = request.uri().path() == "/Request/request";
     let mut head = Response::new(());
@@ -149,7 +149,7 @@ async fn call(
         decoder.push(chunk);
         while let Ok(Some(frame)) = decoder.next_frame() {
             if is_unary {
-                answer = Some(answer_to(frame.message, answers, outlet).await);
+                answer = Some(response_for(frame.message, answers, outlet).await);
             }
         }
     }
@@ -169,7 +169,7 @@ async fn call(
     out.send_trailers(trailers)
 }
 
-async fn answer_to(message: Bytes, answers: &Answers, outlet: &Arc<Outlet>) -> Bytes {
+async fn response_for(message: Bytes, answers: &EncodedResponses, outlet: &Arc<PushStream>) -> Bytes {
     let Ok(payload) = Payload::decode(message) else {
         return answers.unknown.clone();
     };
@@ -177,7 +177,7 @@ async fn answer_to(message: Bytes, answers: &Answers, outlet: &Arc<Outlet>) -> B
         let answer = match payload.type_name() {
             InstanceRequest::TYPE => services.register(&payload).map(|()| answers.registered.clone()),
             SubscribeServiceRequest::TYPE => services.subscribe(&payload, outlet),
-            ConfigBatchListenRequest::TYPE => Some(floor_push::listened()),
+            ConfigBatchListenRequest::TYPE => Some(floor_push::listen_response()),
             _ => None,
         };
         if let Some(answer) = answer {
@@ -206,18 +206,18 @@ async fn answer_to(message: Bytes, answers: &Answers, outlet: &Arc<Outlet>) -> B
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::content::Contents;
-    use crate::grpc::{Sdk, beside};
-    use crate::grpc_work::{Expected, Line};
-    use crate::run::{Check, Work};
+    use crate::content::ContentGenerator;
+    use crate::grpc::{Sdk, grpc_address};
+    use crate::grpc_work::{Expected, GrpcConnection};
+    use crate::run::{Check, Workload};
 
     #[tokio::test]
-    async fn every_kind_of_work_is_answered_and_a_wrong_content_is_seen() {
+    async fn all_workloads_succeed_and_wrong_content_is_detected() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let address = listener.local_addr().expect("bound");
-        let answers = Arc::new(Answers::new(Arc::new(Floor::for_test()), 100, false));
+        let answers = Arc::new(EncodedResponses::new(Arc::new(Floor::for_test()), 100, false));
         tokio::spawn(serve(listener, answers));
-        let contents = Contents::new(1, 100);
+        let contents = ContentGenerator::new(1, 100);
         let expected = |check, size| Expected {
             contents: &contents,
             key: 1,
@@ -225,24 +225,32 @@ mod tests {
             check,
             size,
         };
-        let mut line = Line::new(address, Work::GrpcBeat);
-        for work in [Work::GrpcBeat, Work::GrpcRead, Work::GrpcWrite, Work::GrpcBeat] {
+        let mut line = GrpcConnection::new(address, Workload::GrpcBeat);
+        for work in [
+            Workload::GrpcBeat,
+            Workload::GrpcRead,
+            Workload::GrpcWrite,
+            Workload::GrpcBeat,
+        ] {
             let outcome = line
-                .once(work, "a", b"content", expected(Check::Length, 100))
+                .send_once(work, "a", b"content", expected(Check::Length, 100))
                 .await;
             assert!(outcome.is_ok(), "{work:?}");
         }
         let short = line
-            .once(Work::GrpcRead, "a", b"", expected(Check::Length, 99))
+            .send_once(Workload::GrpcRead, "a", b"", expected(Check::Length, 99))
             .await;
         assert!(short.is_err());
         let other = line
-            .once(Work::GrpcRead, "a", b"", expected(Check::Content, 100))
+            .send_once(Workload::GrpcRead, "a", b"", expected(Check::Content, 100))
             .await;
         assert!(other.is_err());
         let sdk = Sdk::open(address, Arc::new(|_| {})).await.expect("registers");
         assert_eq!(sdk.connection_id(), "1_127.0.0.1_1");
         assert!(sdk.usable());
-        assert_eq!(beside("127.0.0.1:8848".parse().expect("an address")).port(), 9848);
+        assert_eq!(
+            grpc_address("127.0.0.1:8848".parse().expect("an address")).port(),
+            9848
+        );
     }
 }

@@ -19,7 +19,7 @@ use crate::locked;
 use crate::naming::GROUP;
 
 /// The stream on which a client gets pushes, once it has opened it.
-pub(crate) type Outlet = Mutex<Option<SendStream<Bytes>>>;
+pub(crate) type PushStream = Mutex<Option<SendStream<Bytes>>>;
 
 /// All services, by their names.
 #[derive(Default)]
@@ -32,7 +32,7 @@ struct Service {
     changes: i64,
     /// The response to a subscription.
     answer: Bytes,
-    subscribers: Vec<Arc<Outlet>>,
+    subscribers: Vec<Arc<PushStream>>,
 }
 
 impl Services {
@@ -52,7 +52,7 @@ impl Services {
     }
 
     /// Adds a subscriber, and returns the response. Returns `None` if the request cannot be decoded.
-    pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<Outlet>) -> Option<Bytes> {
+    pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<PushStream>) -> Option<Bytes> {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
         let mut services = locked(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
@@ -65,7 +65,7 @@ impl Services {
 }
 
 /// Returns the response to a config listen request.
-pub(crate) fn listened() -> Bytes {
+pub(crate) fn listen_response() -> Bytes {
     nacos::frame(&ConfigChangeBatchListenResponse::ok())
 }
 
@@ -107,7 +107,7 @@ mod tests {
     use crate::company::{CompanyPlan, run};
 
     #[tokio::test]
-    async fn a_small_company_gets_the_right_lists() {
+    async fn small_company_workload_gets_correct_lists() {
         let port = crate::ports::pairs(1).expect("a free port")[0];
         let folder = crate::process::Scratch::new(None, "floor").expect("a folder");
         let plan = CompanyPlan {
@@ -127,6 +127,6 @@ mod tests {
             ended = crate::floor::serve(port, folder.path(), pushing) => panic!("{ended:?}"),
             figures = Box::pin(run(&plan, None::<fn(usize) -> anyhow::Result<()>>)) => figures.expect("runs"),
         };
-        assert!(figures.is_well() && figures.phases[2].lists > 0, "{figures}");
+        assert!(figures.is_ok() && figures.phases[2].lists > 0, "{figures}");
     }
 }

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use loadtest::follow::moving::{self, MovingPlan};
+use loadtest::follow::migration::{self, MigrationPlan};
 use loadtest::follow::{self, FollowPlan, Server};
 
-use crate::say;
+use crate::print_line;
 
 #[derive(Debug, Args)]
 pub(crate) struct FollowArguments {
@@ -78,7 +78,7 @@ pub(crate) async fn run(arguments: FollowArguments) -> anyhow::Result<()> {
         rest: Duration::from_secs_f64(arguments.rest),
     })
     .await?;
-    say(&if arguments.json {
+    print_line(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {
         figures.to_string()
@@ -91,8 +91,8 @@ pub(crate) async fn run(arguments: FollowArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) async fn moving(arguments: MovingArguments) -> anyhow::Result<()> {
-    let found = moving::run(&MovingPlan {
+pub(crate) async fn run_migration(arguments: MovingArguments) -> anyhow::Result<()> {
+    let found = migration::run(&MigrationPlan {
         server: arguments.server,
         r_nacos: arguments.r_nacos,
         services: arguments.services,
@@ -100,12 +100,12 @@ pub(crate) async fn moving(arguments: MovingArguments) -> anyhow::Result<()> {
         is_alone: arguments.alone,
     })
     .await?;
-    say(&if arguments.json {
+    print_line(&if arguments.json {
         serde_json::to_string(&found)?
     } else {
         found.to_string()
     })?;
-    let is_whole = arguments.alone || found.is_whole();
+    let is_whole = arguments.alone || found.is_complete();
     anyhow::ensure!(
         is_whole,
         "a subscriber missed a live instance, or r-nacos was incomplete for over 30 s"

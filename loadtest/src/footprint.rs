@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use crate::content::Contents;
+use crate::content::ContentGenerator;
 use crate::procfs;
 use crate::run::{Plan, resolve};
 use crate::stored::{publish_all, read_back};
@@ -45,14 +45,14 @@ pub struct Footprint {
     /// Configs that were not returned as published.
     pub unreadable: u64,
     /// Measurements of the empty server; known if the harness has started it.
-    pub empty: Option<Start>,
+    pub empty: Option<StartupFigures>,
     /// Measurements after a restart with the same data directory; known if the harness has started the server.
-    pub again: Option<Start>,
+    pub again: Option<StartupFigures>,
 }
 
 /// Measurements of one server start.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct Start {
+pub struct StartupFigures {
     /// Time from the start of the process until it returned acknowledged data, in seconds.
     pub seconds: f64,
     /// Resident memory some seconds later.
@@ -67,7 +67,7 @@ pub struct Start {
 /// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
 pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Result<Footprint> {
     let addresses = resolve(&plan.addresses)?;
-    let contents = Contents::new(plan.seed, plan.size);
+    let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;
     let started = Instant::now();
     publish_all(plan, &addresses, &contents).await?;
@@ -98,22 +98,27 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
 }
 
 /// Measures a server that took `seconds` from its start to its first response.
-pub async fn measure_start(plan: &Plan, folder: &Path, seconds: f64, filled: bool) -> anyhow::Result<Start> {
-    let mut start = Start {
+pub async fn measure_start(
+    plan: &Plan,
+    folder: &Path,
+    seconds: f64,
+    filled: bool,
+) -> anyhow::Result<StartupFigures> {
+    let mut start = StartupFigures {
         seconds,
         rss_mib: mib(procfs::usage(&plan.pids)?.rss_bytes),
         disk_mib: mib(disk_bytes(folder)?),
         unreadable: 0,
     };
     if filled {
-        let contents = Contents::new(plan.seed, plan.size);
+        let contents = ContentGenerator::new(plan.seed, plan.size);
         start.unreadable = unreadable(plan, &contents).await?;
     }
     Ok(start)
 }
 
 /// Number of configs that are not returned as published.
-async fn unreadable(plan: &Plan, contents: &Contents) -> anyhow::Result<u64> {
+async fn unreadable(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
     let errors = read_back(plan, &resolve(&plan.addresses)?, contents, &published).await?;
     Ok(errors.lost)
@@ -122,7 +127,7 @@ async fn unreadable(plan: &Plan, contents: &Contents) -> anyhow::Result<u64> {
 impl Footprint {
     /// Number of configs that were not returned, in all checks.
     #[must_use]
-    pub fn wrong(&self) -> u64 {
+    pub fn total_unreadable(&self) -> u64 {
         self.unreadable + self.again.map_or(0, |start| start.unreadable)
     }
 
@@ -188,7 +193,7 @@ mod tests {
     use crate::process::Scratch;
 
     #[test]
-    fn blocks_of_all_files_are_counted_and_holes_are_not() {
+    fn disk_usage_counts_blocks_but_not_holes() {
         let scratch = Scratch::new(None, "loadtest-footprint").expect("scratch");
         fs::create_dir(scratch.path().join("in")).expect("a folder");
         fs::write(scratch.path().join("in/full"), vec![7; 256 << 10]).expect("a file");

@@ -15,10 +15,10 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::content::{Contents, Dice};
+use crate::content::{ContentGenerator, SeededRng};
 use crate::http::{Connection, encode, write_request};
 use crate::procfs;
-use crate::run::{CONFIGS, GROUP, PATIENCE, Plan, data_id, resolve};
+use crate::run::{CONFIGS, GROUP, Plan, REQUEST_TIMEOUT, data_id, resolve};
 use crate::stored::publish;
 
 /// Maximum growth of a cost between the first step and the last ones. Smaller changes are noise.
@@ -39,18 +39,18 @@ const PAGE: u32 = 100;
 
 /// A measurement ends when the server has used this much CPU time (twenty kernel clock ticks), or after this number of
 /// requests.
-const READING: Duration = Duration::from_millis(200);
-const QUESTIONS_MAX: u32 = 10_000;
+const SAMPLE_CPU_TIME: Duration = Duration::from_millis(200);
+const REQUESTS_MAX: u32 = 10_000;
 
 /// Number of concurrent connections, and of requests per connection between two CPU time samples. For a single request,
 /// waking idle cores costs up to four times as much as the response.
-const AT_ONCE: u32 = 16;
-const IN_SEQUENCE: u32 = 8;
+const CONCURRENCY: u32 = 16;
+const REQUESTS_PER_BATCH: u32 = 8;
 
 /// Number of samples for a write and for a read; the minimum is used. The reads are interleaved, so that a few busy
 /// seconds do not spoil all samples of one read.
-const WRITINGS: u32 = 3;
-const READINGS: u32 = 3;
+const WRITE_SAMPLES: u32 = 3;
+const READ_SAMPLES: u32 = 3;
 
 /// Path of a config's history on every Nacos-compatible server.
 const HISTORY: &str = "/nacos/v1/cs/history";
@@ -60,14 +60,14 @@ const SETTLE: Duration = Duration::from_secs(30);
 
 /// A server that is filled in steps.
 #[derive(Debug)]
-pub struct Grown {
+pub struct GrowingServer {
     /// Name in the report.
     pub name: String,
     /// Parameters of the load: one address, one process, and in the end `keys` configs.
     pub plan: Plan,
     /// Resident memory of the empty server.
     empty_bytes: u64,
-    contents: Contents,
+    contents: ContentGenerator,
     address: SocketAddr,
     filled: u32,
 }
@@ -133,7 +133,7 @@ impl fmt::Display for Step {
 /// Describes what has grown more than [`GROWTH_MAX`] allows. The median of the last three steps is compared with the
 /// first step.
 #[must_use]
-pub fn grown(steps: &[Step]) -> Vec<String> {
+pub fn excessive_growth(steps: &[Step]) -> Vec<String> {
     let Some(first) = steps.first() else {
         return Vec::new();
     };
@@ -159,7 +159,7 @@ pub fn grown(steps: &[Step]) -> Vec<String> {
     found
 }
 
-impl Grown {
+impl GrowingServer {
     /// Creates the description of an empty server.
     pub fn new(plan: Plan) -> anyhow::Result<Self> {
         let address = *resolve(&plan.addresses)?
@@ -168,7 +168,7 @@ impl Grown {
         Ok(Self {
             name: plan.name.clone(),
             empty_bytes: procfs::usage(&plan.pids)?.rss_bytes,
-            contents: Contents::new(plan.seed, plan.size),
+            contents: ContentGenerator::new(plan.seed, plan.size),
             address,
             filled: 0,
             plan,
@@ -197,9 +197,9 @@ impl Grown {
         let configs = self.filled;
         self.settle().await?;
         let rss_bytes = procfs::usage(&self.plan.pids)?.rss_bytes;
-        let dice = RefCell::new(Dice::new(u64::from(configs)));
+        let dice = RefCell::new(SeededRng::new(u64::from(configs)));
         let mut update_us = f64::INFINITY;
-        for version in 1..=WRITINGS {
+        for version in 1..=WRITE_SAMPLES {
             let keys: Vec<u32> = (0..OVERWRITTEN)
                 .map(|_| self.any_key(&dice, Half::Overwritten))
                 .collect();
@@ -210,7 +210,7 @@ impl Grown {
         let any = || [String::new(), String::new()];
         let one = || data_id(&self.plan, self.any_key(&dice, Half::Overwritten));
         let mut lowest = [f64::INFINITY; 5];
-        for _ in 0..READINGS {
+        for _ in 0..READ_SAMPLES {
             let read = [
                 self.page(any, 1, total).await?,
                 self.page(any, total / PAGE / 2, total).await?,
@@ -238,7 +238,7 @@ impl Grown {
     }
 
     /// Every second config is written several times, the others once.
-    fn any_key(&self, dice: &RefCell<Dice>, half: Half) -> u32 {
+    fn any_key(&self, dice: &RefCell<SeededRng>, half: Half) -> u32 {
         let pairs = (self.filled / 2).max(1);
         let pair = dice.borrow_mut().between(0, u64::from(pairs));
         u32::try_from(pair * 2).unwrap_or(0) + u32::from(half == Half::Overwritten)
@@ -266,44 +266,49 @@ impl Grown {
             ]);
             format!("{CONFIGS}?{query}")
         };
-        self.ask(target, total).await
+        self.measure_query(target, total).await
     }
 
     /// CPU time of the server for the history of a config that was written once.
-    async fn history(&self, dice: &RefCell<Dice>) -> anyhow::Result<f64> {
+    async fn history(&self, dice: &RefCell<SeededRng>) -> anyhow::Result<f64> {
         let target = || {
             let data_id = data_id(&self.plan, self.any_key(dice, Half::Untouched));
             let query = encode(&[("search", "accurate"), ("dataId", &data_id), ("group", GROUP)]);
             format!("{HISTORY}?{query}")
         };
-        self.ask(target, 1).await
+        self.measure_query(target, 1).await
     }
 
     /// CPU time of the server for a page of a list with this total length.
-    async fn ask(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
-        let open = std::iter::repeat_with(|| Connection::open(self.address)).take(AT_ONCE as usize);
+    async fn measure_query(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
+        let open = std::iter::repeat_with(|| Connection::open(self.address)).take(CONCURRENCY as usize);
         let mut connections = try_join_all(open).await?;
         let before = procfs::usage(&self.plan.pids)?;
         let (mut cpu, mut asked) = (Duration::ZERO, 0);
-        while cpu < READING && asked < QUESTIONS_MAX {
-            try_join_all(connections.iter_mut().map(|one| self.ask_on(one, &target, total))).await?;
-            asked += AT_ONCE * IN_SEQUENCE;
+        while cpu < SAMPLE_CPU_TIME && asked < REQUESTS_MAX {
+            try_join_all(
+                connections
+                    .iter_mut()
+                    .map(|one| self.query_on(one, &target, total)),
+            )
+            .await?;
+            asked += CONCURRENCY * REQUESTS_PER_BATCH;
             cpu = procfs::usage(&self.plan.pids)?.since(before).cpu;
         }
         Ok(cpu.as_secs_f64() * 1e6 / f64::from(asked))
     }
 
-    async fn ask_on(
+    async fn query_on(
         &self,
         connection: &mut Connection,
         target: &impl Fn() -> String,
         total: u32,
     ) -> anyhow::Result<()> {
         let mut request = Vec::new();
-        for _ in 0..IN_SEQUENCE {
+        for _ in 0..REQUESTS_PER_BATCH {
             let target = target();
             write_request(&mut request, "GET", &self.plan.addresses[0], &target);
-            let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
+            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             let found: Value = serde_json::from_slice(answer.body)
                 .with_context(|| format!("{target}: {} {}", answer.status, answer.text()))?;
             let items = found["pageItems"].as_array().map_or(0, Vec::len);
@@ -335,7 +340,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_grows_is_named_and_noise_is_not() {
+    fn growth_is_reported_and_noise_is_ignored() {
         let step = |update_us, bytes_per_config| Step {
             insert_us: 50.0,
             update_us,
@@ -348,15 +353,15 @@ mod tests {
             step(75.0, 410.0),
             step(300.0, 420.0),
         ];
-        assert_eq!(grown(&steps), [""; 0], "one of three is a disturbance");
+        assert_eq!(excessive_growth(&steps), [""; 0], "one of three is a disturbance");
         let steps = [
             step(60.0, 400.0),
             step(200.0, 400.0),
             step(75.0, 410.0),
             step(300.0, 420.0),
         ];
-        assert_eq!(grown(&steps), ["update: 200 instead of 60, 3.3 times"]);
-        assert_eq!(grown(&[]), [""; 0]);
-        assert_eq!(grown(&steps[..1]), [""; 0]);
+        assert_eq!(excessive_growth(&steps), ["update: 200 instead of 60, 3.3 times"]);
+        assert_eq!(excessive_growth(&[]), [""; 0]);
+        assert_eq!(excessive_growth(&steps[..1]), [""; 0]);
     }
 }

@@ -6,12 +6,12 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::growth::{GROWTH_MAX, Grown, Step, grown};
+use loadtest::growth::{GROWTH_MAX, GrowingServer, Step, excessive_growth};
 use loadtest::ports;
 use loadtest::process::{Child, Program, Scratch};
-use loadtest::run::{Check, Plan, Work};
+use loadtest::run::{Check, Plan, Workload};
 
-use crate::{SYNC_METRIC, lone_node, say, serving};
+use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
 
 #[derive(Debug, Args)]
 pub(super) struct GrowthArguments {
@@ -48,7 +48,7 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     let mut preloads = Vec::new();
     for cores in &arguments.cores {
         // Do this first, so that a missing compiler is reported immediately and not after half an hour.
-        preloads.push((*cores, pretended_cores(*cores, scratch.path())?));
+        preloads.push((*cores, build_fake_cores_library(*cores, scratch.path())?));
     }
     let mut failures = Vec::new();
     for (cores, preload) in preloads {
@@ -59,10 +59,14 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
         };
         let folder = Scratch::new(Some(scratch.path()), "run")?;
         let (steps, restored) = fill(&arguments, folder.path(), preload.as_deref(), &told).await?;
-        failures.extend(grown(&steps).into_iter().map(|what| format!("{told}: {what}")));
+        failures.extend(
+            excessive_growth(&steps)
+                .into_iter()
+                .map(|what| format!("{told}: {what}")),
+        );
         let steps: Vec<Step> = steps.into_iter().take(1).chain(restored).collect();
         failures.extend(
-            grown(&steps)
+            excessive_growth(&steps)
                 .into_iter()
                 .map(|what| format!("{told}, restored: {what}")),
         );
@@ -74,7 +78,7 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
         arguments.step,
         failures.join("\n")
     );
-    Ok(say("PASSED: no cost grows with the number of configs")?)
+    Ok(print_line("PASSED: no cost grows with the number of configs")?)
 }
 
 /// Returns the results of the server that is checked: of each step, and after a restore of its backup.
@@ -112,7 +116,7 @@ async fn fill(
     let program = node(&arguments.server, port, &scratch, preload)?;
     command(&program, "restore", &file)?;
     let address = SocketAddr::from(([127, 0, 0, 1], port));
-    let child = serving(&program, &address.to_string()).await?;
+    let child = start_and_wait(&program, &address.to_string()).await?;
     server.move_to(format!("restored, {told}"), address, child.pid());
     // As for the last steps, the median of three measurements is used.
     let mut restored = Vec::new();
@@ -125,7 +129,7 @@ async fn fill(
 }
 
 fn report(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
-    Ok(say(&if arguments.json {
+    Ok(print_line(&if arguments.json {
         serde_json::to_string(step)?
     } else {
         step.to_string()
@@ -133,7 +137,7 @@ fn report(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
 }
 
 fn node(binary: &Path, port: u16, scratch: &Scratch, preload: Option<&Path>) -> anyhow::Result<Program> {
-    let mut program = lone_node(binary, port, scratch)?;
+    let mut program = single_node(binary, port, scratch)?;
     let preload = preload.map(|path| ("LD_PRELOAD".to_owned(), path.to_string_lossy().into_owned()));
     program.environment.extend(preload);
     Ok(program)
@@ -158,16 +162,16 @@ async fn start(
     folder: &Path,
     preload: Option<&Path>,
     name: String,
-) -> anyhow::Result<(Grown, Child, Scratch)> {
+) -> anyhow::Result<(GrowingServer, Child, Scratch)> {
     let scratch = Scratch::new(Some(folder), "server")?;
     let port = ports::pairs(1)?[0];
     let address = format!("127.0.0.1:{port}");
     let program = node(binary, port, &scratch, preload)?;
-    let child = serving(&program, &address).await?;
-    let server = Grown::new(Plan {
+    let child = start_and_wait(&program, &address).await?;
+    let server = GrowingServer::new(Plan {
         name,
         addresses: vec![address],
-        work: Work::Read,
+        work: Workload::Read,
         connections: 1,
         duration: std::time::Duration::ZERO,
         warm_up: std::time::Duration::ZERO,
@@ -184,7 +188,7 @@ async fn start(
 
 /// Builds a preload library that fakes the number of available cores, so that limits derived from the core count match
 /// those on such a machine. Returns `None` for 0.
-fn pretended_cores(cores: u32, folder: &Path) -> anyhow::Result<Option<PathBuf>> {
+fn build_fake_cores_library(cores: u32, folder: &Path) -> anyhow::Result<Option<PathBuf>> {
     if cores == 0 {
         return Ok(None);
     }

@@ -31,13 +31,13 @@ use tokio::time::{Instant, sleep};
 use crate::ports::GRPC_OFFSET;
 
 /// Length of the prefix of a push that contains its request ID.
-const SKIMMED_BYTES: u64 = 512;
+const ID_PREFIX_BYTES: u64 = 512;
 
 /// Flow-control window per stream and connection. It is large enough that no response waits for a window update.
 const WINDOW_BYTES: u32 = 1 << 20;
 
 /// Maximum time until a connection is registered.
-const REGISTER_PATIENCE: Duration = Duration::from_secs(5);
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval at which a client checks whether it is registered.
 const REGISTER_POLL: Duration = Duration::from_millis(5);
@@ -47,13 +47,13 @@ pub type OnPush = Arc<dyn Fn(&Payload) + Send + Sync>;
 
 /// Returns a handler that ignores pushes. They are still acknowledged.
 #[must_use]
-pub fn silent() -> OnPush {
+pub fn ignore_pushes() -> OnPush {
     Arc::new(|_| {})
 }
 
 /// Client options: how the client identifies itself, and how it handles compression.
 #[derive(Debug, Clone, Copy)]
-pub struct Manner {
+pub struct ClientOptions {
     /// Client version in the registration.
     pub version: &'static str,
     /// The `module` label in the connection setup. The Java server accepts instances only from `naming`.
@@ -65,7 +65,7 @@ pub struct Manner {
     pub skims: bool,
 }
 
-impl Manner {
+impl ClientOptions {
     /// A client for which servers have no special rules.
     pub const PLAIN: Self = Self {
         version: "rnacos-loadtest:1.0",
@@ -91,7 +91,7 @@ impl Manner {
 
 /// State that the tasks of a connection share with its owner.
 #[derive(Debug, Default)]
-struct Progress {
+struct ConnectionState {
     /// Set when the stream has ended. Then the server no longer knows the connection.
     has_ended: AtomicBool,
     ended: Notify,
@@ -101,7 +101,7 @@ struct Progress {
     pushed_bytes: AtomicU64,
 }
 
-impl Progress {
+impl ConnectionState {
     fn end(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
         self.ended.notify_one();
@@ -139,8 +139,8 @@ pub struct Sdk {
     requests: SendRequest<Bytes>,
     unary: Uri,
     connection_id: String,
-    manner: Manner,
-    progress: Arc<Progress>,
+    manner: ClientOptions,
+    progress: Arc<ConnectionState>,
     tasks: [tokio::task::AbortHandle; 2],
 }
 
@@ -160,7 +160,7 @@ impl Drop for Sdk {
 
 /// Returns the gRPC address for an HTTP address.
 #[must_use]
-pub fn beside(http: SocketAddr) -> SocketAddr {
+pub fn grpc_address(http: SocketAddr) -> SocketAddr {
     SocketAddr::new(http.ip(), http.port() + GRPC_OFFSET)
 }
 
@@ -168,11 +168,15 @@ impl Sdk {
     /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so the
     /// caller must set an overall timeout.
     pub async fn open(address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
-        Self::open_as(Manner::PLAIN, address, on_push).await
+        Self::open_as(ClientOptions::PLAIN, address, on_push).await
     }
 
     /// Like [`Sdk::open`], with other client options.
-    pub async fn open_as(manner: Manner, address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
+    pub async fn open_as(
+        manner: ClientOptions,
+        address: SocketAddr,
+        on_push: OnPush,
+    ) -> Result<Self, CallError> {
         let socket = TcpStream::connect(address).await.map_err(broken)?;
         Self::over(socket, address, manner, on_push).await
     }
@@ -186,13 +190,13 @@ impl Sdk {
         let socket = socket.map_err(broken)?;
         socket.bind(SocketAddr::new(source, 0)).map_err(broken)?;
         let socket = socket.connect(address).await.map_err(broken)?;
-        Self::over(socket, address, Manner::PLAIN, on_push).await
+        Self::over(socket, address, ClientOptions::PLAIN, on_push).await
     }
 
     async fn over(
         socket: TcpStream,
         address: SocketAddr,
-        manner: Manner,
+        manner: ClientOptions,
         on_push: OnPush,
     ) -> Result<Self, CallError> {
         socket.set_nodelay(true).map_err(broken)?;
@@ -206,14 +210,14 @@ impl Sdk {
         source: IpAddr,
         address: SocketAddr,
     ) -> Result<Self, CallError> {
-        Self::register(stream, source, address, Manner::PLAIN, silent()).await
+        Self::register(stream, source, address, ClientOptions::PLAIN, ignore_pushes()).await
     }
 
     async fn register(
         socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         own_ip: IpAddr,
         address: SocketAddr,
-        manner: Manner,
+        manner: ClientOptions,
         on_push: OnPush,
     ) -> Result<Self, CallError> {
         let own_ip = own_ip.to_string();
@@ -223,7 +227,7 @@ impl Sdk {
             .enable_push(false)
             .handshake::<_, Bytes>(socket)
             .await?;
-        let progress = Arc::new(Progress::default());
+        let progress = Arc::new(ConnectionState::default());
         let of_driver = Arc::clone(&progress);
         let driver = tokio::spawn(async move {
             // The reason is reported by the calls that fail.
@@ -238,8 +242,8 @@ impl Sdk {
             progress,
             tasks: [driver.abort_handle(), driver.abort_handle()],
         };
-        let answer = sdk.ask(&ServerCheckRequest::default()).await?;
-        let check: ServerCheckResponse<'_> = understood(&answer)?;
+        let answer = sdk.send_request(&ServerCheckRequest::default()).await?;
+        let check: ServerCheckResponse<'_> = parse_success(&answer)?;
         sdk.connection_id = check.connection_id.into_owned();
         sdk.set_up(uri(address, "/BiRequestStream/requestBiStream"), own_ip, on_push)
             .await?;
@@ -269,7 +273,7 @@ impl Sdk {
     /// Returns the number of pushed instance lists, and the wire size of all pushes in bytes.
     #[must_use]
     pub fn pushed(&self) -> (u64, u64) {
-        let Progress {
+        let ConnectionState {
             lists, pushed_bytes, ..
         } = &*self.progress;
         (
@@ -293,7 +297,7 @@ impl Sdk {
         out.send_data(nacos::request_frame(&setup, &[], &own_ip), false)?;
         let (manner, progress) = (self.manner, Arc::clone(&self.progress));
         let pushes = tokio::spawn(async move {
-            let _ = take_pushes(response, out, manner, &progress, on_push).await;
+            let _ = handle_pushes(response, out, manner, &progress, on_push).await;
             progress.end();
         });
         self.tasks[1] = pushes.abort_handle();
@@ -301,10 +305,10 @@ impl Sdk {
     }
 
     async fn wait_until_registered(&mut self) -> Result<(), CallError> {
-        let deadline = Instant::now() + REGISTER_PATIENCE;
+        let deadline = Instant::now() + REGISTER_TIMEOUT;
         loop {
-            let answer = self.ask(&HealthCheckRequest::default()).await?;
-            match understood::<HealthCheckResponse<'_>>(&answer) {
+            let answer = self.send_request(&HealthCheckRequest::default()).await?;
+            match parse_success::<HealthCheckResponse<'_>>(&answer) {
                 Ok(_) => return Ok(()),
                 Err(error) if Instant::now() > deadline => return Err(error),
                 Err(_) => sleep(REGISTER_POLL).await,
@@ -313,7 +317,7 @@ impl Sdk {
     }
 
     /// Sends a message as a unary call.
-    pub async fn ask<M: nacos::Message>(&mut self, message: &M) -> Result<Payload, CallError> {
+    pub async fn send_request<M: nacos::Message>(&mut self, message: &M) -> Result<Payload, CallError> {
         self.call(nacos::request_frame(message, &[("AppName", "loadtest")], ""))
             .await
     }
@@ -331,7 +335,7 @@ impl Sdk {
     }
 
     /// Sends a message as a unary call, and returns the wire size of the response. The response is discarded.
-    pub async fn ask_and_count<M: nacos::Message>(&mut self, message: &M) -> Result<usize, CallError> {
+    pub async fn send_and_count_bytes<M: nacos::Message>(&mut self, message: &M) -> Result<usize, CallError> {
         let mut bytes = 0;
         let frame = nacos::request_frame(message, &[], "");
         self.exchange(frame, |chunk| bytes += chunk.len()).await?;
@@ -396,10 +400,10 @@ fn not_nacos(error: impl fmt::Display) -> CallError {
     CallError::NotNacos(error.to_string())
 }
 
-fn payload_of(frame: Frame, manner: Manner) -> Result<Payload, CallError> {
+fn payload_of(frame: Frame, manner: ClientOptions) -> Result<Payload, CallError> {
     let message = match frame.compressed {
         false => frame.message,
-        true if manner.offers_gzip => unpacked(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
+        true if manner.offers_gzip => decompress_prefix(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
         true => {
             return Err(not_nacos(
                 "the response is compressed although compression was not requested",
@@ -410,7 +414,7 @@ fn payload_of(frame: Frame, manner: Manner) -> Result<Payload, CallError> {
 }
 
 /// Decompresses the first bytes of a compressed message.
-fn unpacked(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError> {
+fn decompress_prefix(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError> {
     let mut message = Vec::new();
     let read = GzDecoder::new(&*frame.message)
         .take(bytes_max)
@@ -419,8 +423,8 @@ fn unpacked(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError> {
 }
 
 /// Returns the acknowledgement of a compressed list, decompressing only its prefix.
-fn answer_to_skimmed(frame: &Frame) -> Result<Bytes, CallError> {
-    let beginning = unpacked(frame, SKIMMED_BYTES)?;
+fn ack_for_compressed_push(frame: &Frame) -> Result<Bytes, CallError> {
+    let beginning = decompress_prefix(frame, ID_PREFIX_BYTES)?;
     let beginning = String::from_utf8_lossy(&beginning);
     let id = beginning
         .split_once("\"requestId\":\"")
@@ -430,11 +434,11 @@ fn answer_to_skimmed(frame: &Frame) -> Result<Bytes, CallError> {
 }
 
 fn ok<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> Bytes {
-    nacos::frame(&R::ok().answering(id))
+    nacos::frame(&R::ok().with_request_id(id))
 }
 
 /// Parses the response if it has this type and reports success.
-pub fn understood<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
+pub fn parse_success<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
     answer: &'a Payload,
 ) -> Result<R, CallError> {
     let refused = || {
@@ -454,11 +458,11 @@ pub fn understood<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
 }
 
 /// Reads and acknowledges pushes until the stream ends.
-async fn take_pushes(
+async fn handle_pushes(
     response: ResponseFuture,
     mut out: SendStream<Bytes>,
-    manner: Manner,
-    progress: &Progress,
+    manner: ClientOptions,
+    progress: &ConnectionState,
     on_push: OnPush,
 ) -> Result<(), CallError> {
     let mut body: RecvStream = response.await?.into_body();
@@ -472,12 +476,12 @@ async fn take_pushes(
         decoder.push(chunk);
         while let Some(frame) = decoder.next_frame().map_err(not_nacos)? {
             let (answer, is_list) = if frame.compressed && manner.skims {
-                (Some(answer_to_skimmed(&frame)?), true)
+                (Some(ack_for_compressed_push(&frame)?), true)
             } else {
                 let push = payload_of(frame, manner)?;
                 on_push(&push);
                 (
-                    answer_to(&push),
+                    ack_for_push(&push),
                     push.type_name() == naming::NotifySubscriberRequest::TYPE,
                 )
             };
@@ -491,10 +495,10 @@ async fn take_pushes(
 }
 
 /// Returns an SDK's response to a push; `None` for unknown types and for the acknowledgement of the connection setup.
-fn answer_to(push: &Payload) -> Option<Bytes> {
+fn ack_for_push(push: &Payload) -> Option<Bytes> {
     // Read the ID without parsing the entire message. With lists of a thousand instances, parsing would be most of the
     // load generator's work.
-    let id = match early_id(push.json()) {
+    let id = match leading_request_id(push.json()) {
         Some(id) => Some(id.into()),
         None => push.read::<remote::Ack<'_>>().ok()?.request_id,
     };
@@ -508,7 +512,7 @@ fn answer_to(push: &Payload) -> Option<Bytes> {
 }
 
 /// Returns the request ID if it is the first field, as it is in messages from servers.
-fn early_id(json: &[u8]) -> Option<&str> {
+fn leading_request_id(json: &[u8]) -> Option<&str> {
     let id = json.strip_prefix(b"{\"requestId\":\"")?;
     let end = id.iter().position(|byte| *byte == b'"')?;
     let id = std::str::from_utf8(id.get(..end)?).ok()?;
@@ -518,17 +522,17 @@ fn early_id(json: &[u8]) -> Option<&str> {
 /// Waits until each node registers gRPC connections. The nodes are given by HTTP addresses. A server may open its
 /// gRPC port later than its HTTP port.
 pub async fn wait_until_open(http: &[SocketAddr]) -> anyhow::Result<()> {
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
     for address in http {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + OPEN_TIMEOUT;
         loop {
-            let opened = Sdk::open(beside(*address), silent());
-            match tokio::time::timeout(PATIENCE, opened).await {
+            let opened = Sdk::open(grpc_address(*address), ignore_pushes());
+            match tokio::time::timeout(OPEN_TIMEOUT, opened).await {
                 Ok(Ok(_)) => break,
                 Ok(Err(error)) if Instant::now() > deadline => {
-                    return Err(error).with_context(|| format!("gRPC at {}", beside(*address)));
+                    return Err(error).with_context(|| format!("gRPC at {}", grpc_address(*address)));
                 }
-                Err(_) => anyhow::bail!("gRPC at {}: no response", beside(*address)),
+                Err(_) => anyhow::bail!("gRPC at {}: no response", grpc_address(*address)),
                 Ok(Err(_)) => sleep(Duration::from_millis(100)).await,
             }
         }
@@ -541,13 +545,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_is_found_where_it_comes_first() {
+    fn leading_request_id_is_extracted() {
         assert_eq!(
-            early_id(b"{\"requestId\":\"17\",\"module\":\"naming\"}"),
+            leading_request_id(b"{\"requestId\":\"17\",\"module\":\"naming\"}"),
             Some("17")
         );
-        assert_eq!(early_id(b"{\"requestId\":\"a\\\"b\"}"), None);
-        assert_eq!(early_id(b"{\"headers\":{},\"requestId\":\"17\"}"), None);
-        assert_eq!(early_id(b"{\"requestId\":\"17"), None);
+        assert_eq!(leading_request_id(b"{\"requestId\":\"a\\\"b\"}"), None);
+        assert_eq!(leading_request_id(b"{\"headers\":{},\"requestId\":\"17\"}"), None);
+        assert_eq!(leading_request_id(b"{\"requestId\":\"17"), None);
     }
 }

@@ -8,34 +8,34 @@ use proto::nacos::config::{
 };
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
-use crate::content::Contents;
-use crate::grpc::{CallError, Manner, Sdk, silent, understood};
-use crate::run::{Check, GROUP, Problem, Work, refused};
+use crate::content::ContentGenerator;
+use crate::grpc::{CallError, ClientOptions, Sdk, ignore_pushes, parse_success};
+use crate::run::{Check, GROUP, OperationError, Workload, classify_call_error};
 
 /// The gRPC connection of one client. It is opened on demand.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct GrpcConnection {
     address: SocketAddr,
-    manner: Manner,
+    manner: ClientOptions,
     sdk: Option<Sdk>,
 }
 
 /// The expected response.
 pub(crate) struct Expected<'a> {
-    pub(crate) contents: &'a Contents,
+    pub(crate) contents: &'a ContentGenerator,
     pub(crate) key: u32,
     pub(crate) version: u32,
     pub(crate) check: Check,
     pub(crate) size: usize,
 }
 
-impl Line {
+impl GrpcConnection {
     /// Creates a client for a gRPC address, without connecting.
-    pub(crate) fn new(address: SocketAddr, work: Work) -> Self {
+    pub(crate) fn new(address: SocketAddr, work: Workload) -> Self {
         let manner = if work.is_naming() {
-            Manner::NAMING
+            ClientOptions::NAMING
         } else {
-            Manner::PLAIN
+            ClientOptions::PLAIN
         };
         Self {
             address,
@@ -45,43 +45,43 @@ impl Line {
     }
 
     /// Closes the connection. The next call opens a new one.
-    pub(crate) fn hang_up(&mut self) {
+    pub(crate) fn disconnect(&mut self) {
         self.sdk = None;
     }
 
     /// Returns the connection, and opens one if there is none.
-    pub(crate) async fn sdk(&mut self) -> Result<&mut Sdk, Problem> {
+    pub(crate) async fn sdk(&mut self) -> Result<&mut Sdk, OperationError> {
         if self.sdk.as_ref().is_none_or(|sdk| !sdk.usable()) {
-            self.sdk = Some(Sdk::open_as(self.manner, self.address, silent()).await?);
+            self.sdk = Some(Sdk::open_as(self.manner, self.address, ignore_pushes()).await?);
         }
         self.sdk
             .as_mut()
-            .ok_or_else(|| Problem::Broken("not connected".into()))
+            .ok_or_else(|| OperationError::Broken("not connected".into()))
     }
 
     /// Sends one request. `content` is the content of a write.
-    pub(crate) async fn once(
+    pub(crate) async fn send_once(
         &mut self,
-        work: Work,
+        work: Workload,
         data_id: &str,
         content: &[u8],
         expected: Expected<'_>,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), OperationError> {
         let sdk = self.sdk().await?;
         match work {
-            Work::GrpcWrite => {
+            Workload::GrpcWrite => {
                 let request = ConfigPublishRequest {
                     data_id: data_id.into(),
                     group: GROUP.into(),
                     content: String::from_utf8_lossy(content),
                     ..Default::default()
                 };
-                let answer = sdk.ask(&request).await?;
-                understood::<ConfigPublishResponse<'_>>(&answer).map_err(refused)?;
+                let answer = sdk.send_request(&request).await?;
+                parse_success::<ConfigPublishResponse<'_>>(&answer).map_err(classify_call_error)?;
             }
-            Work::GrpcBeat => {
-                let answer = sdk.ask(&HealthCheckRequest::default()).await?;
-                understood::<HealthCheckResponse<'_>>(&answer).map_err(refused)?;
+            Workload::GrpcBeat => {
+                let answer = sdk.send_request(&HealthCheckRequest::default()).await?;
+                parse_success::<HealthCheckResponse<'_>>(&answer).map_err(classify_call_error)?;
             }
             _ => {
                 let request = ConfigQueryRequest {
@@ -89,8 +89,8 @@ impl Line {
                     group: GROUP.into(),
                     ..Default::default()
                 };
-                let answer = sdk.ask(&request).await?;
-                expected.is_in(&answer)?;
+                let answer = sdk.send_request(&request).await?;
+                expected.check_response(&answer)?;
             }
         }
         Ok(())
@@ -98,8 +98,8 @@ impl Line {
 }
 
 impl Expected<'_> {
-    fn is_in(&self, answer: &Payload) -> Result<(), Problem> {
-        let found: ConfigQueryResponse<'_> = understood(answer).map_err(refused)?;
+    fn check_response(&self, answer: &Payload) -> Result<(), OperationError> {
+        let found: ConfigQueryResponse<'_> = parse_success(answer).map_err(classify_call_error)?;
         let content = found.content.as_deref().unwrap_or_default().as_bytes();
         let right = match self.check {
             Check::Content => self.contents.matches(self.key, self.version, content),
@@ -110,11 +110,11 @@ impl Expected<'_> {
         }
         let shown = answer.json().get(..200).unwrap_or(answer.json());
         let shown = String::from_utf8_lossy(shown);
-        Err(Problem::Wrong(format!("unexpected response: {shown}")))
+        Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }
 }
 
-impl From<CallError> for Problem {
+impl From<CallError> for OperationError {
     fn from(error: CallError) -> Self {
         Self::Broken(error.to_string())
     }

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 
 /// Maximum size of a response in bytes, including its headers. A larger one fails as [`ExchangeError::Malformed`]. The
 /// responses of the tested servers are much smaller.
-pub const ANSWER_BYTES_MAX: usize = 64 << 20;
+pub const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Initial size of a connection's receive buffer. The buffer grows as needed and is reused.
 const INBOUND_BYTES: usize = 8 << 10;
@@ -51,7 +51,7 @@ impl std::error::Error for ExchangeError {}
 
 /// A response, borrowed from the connection.
 #[derive(Debug, Clone, Copy)]
-pub struct Answer<'a> {
+pub struct HttpResponse<'a> {
     /// Status code.
     pub status: u16,
     /// Status line and header lines, without the empty line.
@@ -60,7 +60,7 @@ pub struct Answer<'a> {
     pub body: &'a [u8],
 }
 
-impl Answer<'_> {
+impl HttpResponse<'_> {
     /// Returns the value of the first header with this name, compared case-insensitively; `None` if there is none.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
@@ -125,7 +125,7 @@ impl Connection {
     ///
     /// This is not cancel safe: if the future is dropped, as by a timeout, the connection is no longer
     /// [`usable`](Self::usable), and the outcome of the request is unknown.
-    pub async fn exchange(&mut self, request: &[u8]) -> Result<Answer<'_>, ExchangeError> {
+    pub async fn exchange(&mut self, request: &[u8]) -> Result<HttpResponse<'_>, ExchangeError> {
         if !self.usable {
             return Err(ExchangeError::Unsent(io::ErrorKind::NotConnected.into()));
         }
@@ -135,7 +135,7 @@ impl Connection {
             .write_all(request)
             .await
             .map_err(ExchangeError::Unanswered)?;
-        let (frame, reusable) = self.read_answer().await?;
+        let (frame, reusable) = self.read_response().await?;
         self.usable = reusable;
         let head = std::str::from_utf8(&self.inbound[..frame.head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
@@ -143,14 +143,14 @@ impl Connection {
             Body::Plain { start, end } => &self.inbound[start..end],
             Body::Joined => &self.joined,
         };
-        Ok(Answer {
+        Ok(HttpResponse {
             status: frame.status,
             head,
             body,
         })
     }
 
-    async fn read_answer(&mut self) -> Result<(Frame, bool), ExchangeError> {
+    async fn read_response(&mut self) -> Result<(Frame, bool), ExchangeError> {
         let head_end = self.read_head().await?;
         let head = std::str::from_utf8(&self.inbound[..head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
@@ -251,7 +251,7 @@ impl Connection {
     }
 
     async fn read_more(&mut self) -> Result<(), ExchangeError> {
-        if self.inbound.len() >= ANSWER_BYTES_MAX {
+        if self.inbound.len() >= RESPONSE_BYTES_MAX {
             return Err(ExchangeError::Malformed(
                 "response exceeds the size limit of this client",
             ));
@@ -288,7 +288,7 @@ fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
     let digits = text.split(';').next().unwrap_or("").trim();
     let size =
         usize::from_str_radix(digits, 16).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
-    if size > ANSWER_BYTES_MAX {
+    if size > RESPONSE_BYTES_MAX {
         return Err(ExchangeError::Malformed(
             "chunk exceeds the size limit of this client",
         ));
@@ -369,7 +369,7 @@ mod tests {
         address
     }
 
-    async fn answer_of(bytes: &'static [u8], piece: usize) -> Result<(u16, String, bool), ExchangeError> {
+    async fn response_of(bytes: &'static [u8], piece: usize) -> Result<(u16, String, bool), ExchangeError> {
         let mut connection = Connection::open(server(bytes, piece).await)
             .await
             .expect("connects");
@@ -379,38 +379,38 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_are_read_whole_however_they_arrive() {
+    async fn fragmented_responses_are_reassembled() {
         for piece in [1, 2, 7, 1000] {
             let plain = b"HTTP/1.1 200 OK\r\ncontent-LENGTH: 4\r\n\r\ntrue";
             assert_eq!(
-                answer_of(plain, piece).await.expect("plain"),
+                response_of(plain, piece).await.expect("plain"),
                 (200, "true".into(), true)
             );
             let chunked = b"HTTP/1.1 404 Not Found\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\nde\r\n0\r\n\r\n";
             assert_eq!(
-                answer_of(chunked, piece).await.expect("chunked"),
+                response_of(chunked, piece).await.expect("chunked"),
                 (404, "abcde".into(), true)
             );
             let ended = b"HTTP/1.0 500 Oops\r\n\r\nto the end";
             assert_eq!(
-                answer_of(ended, piece).await.expect("ended"),
+                response_of(ended, piece).await.expect("ended"),
                 (500, "to the end".into(), false)
             );
             let closing = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
             assert_eq!(
-                answer_of(closing, piece).await.expect("closing"),
+                response_of(closing, piece).await.expect("closing"),
                 (200, String::new(), false)
             );
         }
     }
 
     #[tokio::test]
-    async fn a_cut_answer_is_unknown_not_failed() {
-        let error = answer_of(b"HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\nhalf", 9)
+    async fn truncated_response_has_unknown_outcome() {
+        let error = response_of(b"HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\nhalf", 9)
             .await
             .expect_err("cut");
         assert!(error.may_have_happened(), "{error}");
-        let error = answer_of(b"SSH-2.0-nothing\r\n\r\n", 9)
+        let error = response_of(b"SSH-2.0-nothing\r\n\r\n", 9)
             .await
             .expect_err("not HTTP");
         assert!(matches!(error, ExchangeError::Malformed(_)), "{error}");

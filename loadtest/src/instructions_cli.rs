@@ -10,18 +10,18 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::content::Contents;
+use loadtest::content::ContentGenerator;
 use loadtest::process::{Program, Scratch};
-use loadtest::run::{Check, Plan, Work};
+use loadtest::run::{Check, Plan, Workload};
 use loadtest::{ports, stored};
 
-use crate::{SYNC_METRIC, lone_node, say, serving};
+use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
 
 /// File to which valgrind writes its counts.
 const COUNTS: &str = "counts";
 
 /// Shutdown timeout. Shutdown waits for a running compaction.
-const STOP_PATIENCE: Duration = Duration::from_secs(600);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Args)]
 pub(super) struct InstructionsArguments {
@@ -56,7 +56,7 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
         anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to measure");
         let percent = (each * 100).div_ceil(*first.get_or_insert(each));
         highest = highest.max(percent);
-        say(&format!(
+        print_line(&format!(
             "{}: {each} instructions per publish over {publishes} publishes, {percent} %",
             server.display()
         ))?;
@@ -72,12 +72,12 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
 async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) -> anyhow::Result<u64> {
     let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let address = SocketAddr::from(([127, 0, 0, 1], ports::pairs(1)?[0]));
-    let program = under_valgrind(lone_node(server, address.port(), &scratch)?);
-    let mut child = serving(&program, &address.to_string()).await?;
+    let program = under_valgrind(single_node(server, address.port(), &scratch)?);
+    let mut child = start_and_wait(&program, &address.to_string()).await?;
     let plan = Plan {
         name: server.display().to_string(),
         addresses: vec![address.to_string()],
-        work: Work::Write,
+        work: Workload::Write,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,
@@ -89,15 +89,18 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
         pids: Vec::new(),
         sync_metric: SYNC_METRIC.to_owned(),
     };
-    let (contents, keys) = (Contents::new(plan.seed, plan.size), Vec::from_iter(0..plan.keys));
+    let (contents, keys) = (
+        ContentGenerator::new(plan.seed, plan.size),
+        Vec::from_iter(0..plan.keys),
+    );
     for version in 0..=rounds {
         stored::publish(&plan, &[address], &contents, &keys, version).await?;
     }
-    let status = child.terminate(STOP_PATIENCE)?;
+    let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(
         status.is_some_and(|status| status.success()),
         "the server did not shut down cleanly ({status:?}); output:\n{}",
-        child.said()
+        child.output()
     );
     let counts =
         std::fs::read_to_string(scratch.path().join(COUNTS)).context("failed to read the valgrind output")?;
@@ -122,7 +125,7 @@ fn under_valgrind(mut node: Program) -> Program {
     node.arguments.push(server.into());
     let limits = [
         ("RNACOS_WRITE_TIMEOUT_MS", 60_000),
-        ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", STOP_PATIENCE.as_secs()),
+        ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", SHUTDOWN_TIMEOUT.as_secs()),
     ];
     node.environment
         .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));

@@ -16,7 +16,7 @@
 //! - [`tools`]: many clients that poll for MCP servers;
 //! - [`logins`]: the cost of token validation; [`fleet`]: many applications that log in simultaneously;
 //! - [`capacity`]: memory and bytes sent at maximum scale; [`company`]: many applications over a working day;
-//! - [`comeback`]: thousands of clients that reconnect simultaneously, under load;
+//! - [`reconnect_storm`]: thousands of clients that reconnect simultaneously, under load;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
 //! - [`dns`]: the cost of a DNS query compared with a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
@@ -28,10 +28,10 @@
 
 pub mod capacity;
 pub mod cluster;
-pub mod comeback;
 pub mod company;
 pub mod compare;
 pub mod content;
+pub mod cpu_quota;
 pub mod dns;
 pub mod fanout;
 pub mod figures;
@@ -53,10 +53,10 @@ pub mod peers;
 pub mod ports;
 pub mod process;
 pub mod procfs;
+pub mod reconnect_storm;
 pub mod relay;
 pub mod run;
 pub mod sessions;
-pub mod share;
 pub mod stored;
 pub mod tools;
 pub mod traffic;

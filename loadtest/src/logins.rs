@@ -33,15 +33,15 @@ const USERS: usize = 100;
 const ROUNDS: usize = 7;
 
 /// Reads per second during the flood of failed logins.
-const READS: f64 = 2_000.0;
-const WRONG_LOGINS: f64 = 200.0;
+const READS_PER_SECOND: f64 = 2_000.0;
+const FAILED_LOGINS_PER_SECOND: f64 = 200.0;
 
 /// Duration of the flood of failed logins.
-const FLOOD: Duration = Duration::from_secs(10);
+const FLOOD_DURATION: Duration = Duration::from_secs(10);
 
 /// A running server.
 #[derive(Debug, Clone)]
-pub struct Subject {
+pub struct ServerUnderTest {
     /// `host:port` of its HTTP port.
     pub address: SocketAddr,
     /// Process ID.
@@ -52,9 +52,9 @@ pub struct Subject {
 #[derive(Debug, Clone)]
 pub struct LoginsPlan {
     /// The server that enforces authentication. Its administrator is `nacos`.
-    pub guarded: Subject,
+    pub guarded: ServerUnderTest,
     /// The server without authentication.
-    pub open: Subject,
+    pub open: ServerUnderTest,
     /// Password of the administrator.
     pub password: String,
     /// Number of API tokens, which are used round-robin.
@@ -80,7 +80,7 @@ pub struct Cost {
 
 /// Read latency during a flood of failed logins.
 #[derive(Debug, Clone, Serialize)]
-pub struct Flooded {
+pub struct FloodResult {
     /// Number of user names that are tried.
     pub names: usize,
     /// Number of failed logins that got a response.
@@ -95,7 +95,7 @@ pub struct LoginsFigures {
     /// Costs by kind of token.
     pub costs: Vec<Cost>,
     /// Read latencies with no failed logins, with failed logins for one user name, and for many.
-    pub floods: Vec<Flooded>,
+    pub floods: Vec<FloodResult>,
 }
 
 impl fmt::Display for LoginsFigures {
@@ -122,8 +122,8 @@ impl fmt::Display for LoginsFigures {
 ///
 /// # Errors
 /// Fails if the administrator does not exist within a few seconds.
-pub async fn require_logins(address: SocketAddr, password: &str) -> anyhow::Result<()> {
-    const PATIENCE: Duration = Duration::from_secs(20);
+pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyhow::Result<()> {
+    const ADMIN_TIMEOUT: Duration = Duration::from_secs(20);
     const NO_TOKEN: &str = "AUTH_DISABLED";
     let begun = Instant::now();
     let admin = loop {
@@ -132,7 +132,7 @@ pub async fn require_logins(address: SocketAddr, password: &str) -> anyhow::Resu
             break token;
         }
         anyhow::ensure!(
-            begun.elapsed() < PATIENCE,
+            begun.elapsed() < ADMIN_TIMEOUT,
             "timed out waiting for the administrator to be created"
         );
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -305,7 +305,7 @@ pub(crate) fn read_request(token: &str) -> Vec<u8> {
 }
 
 /// Sends this number of reads, using the tokens round-robin. Returns the CPU time of the server per read in µs.
-async fn read_all(subject: &Subject, tokens: &Arc<Vec<String>>, count: usize) -> anyhow::Result<f64> {
+async fn read_all(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: usize) -> anyhow::Result<f64> {
     let before = procfs::usage(&[subject.pid])?;
     let mut readers = Vec::new();
     for reader in 0..CONNECTIONS {
@@ -328,7 +328,7 @@ async fn read_all(subject: &Subject, tokens: &Arc<Vec<String>>, count: usize) ->
 }
 
 /// Calls `ask` at a constant rate over several connections, whether or not earlier calls have completed.
-async fn steadily<Ask>(
+async fn at_constant_rate<Ask>(
     address: SocketAddr,
     per_second: f64,
     ask: Ask,
@@ -336,17 +336,17 @@ async fn steadily<Ask>(
 where
     Ask: Fn(u64) -> Vec<u8> + Clone + Send + 'static,
 {
-    const LINES: u64 = 64;
+    const OPEN_LOOP_CONNECTIONS: u64 = 64;
     let begin = Instant::now() + Duration::from_millis(100);
     let mut lines = Vec::new();
-    for line in 0..LINES {
+    for line in 0..OPEN_LOOP_CONNECTIONS {
         let ask = ask.clone();
         lines.push(tokio::spawn(async move {
             let mut connection = Connection::open(address).await?;
             let (mut done, mut times) = (0, histogram());
-            for number in (line..).step_by(LINES as usize) {
+            for number in (line..).step_by(OPEN_LOOP_CONNECTIONS as usize) {
                 let due = begin + Duration::from_secs_f64(number as f64 / per_second);
-                if due > begin + FLOOD {
+                if due > begin + FLOOD_DURATION {
                     break;
                 }
                 sleep_until(due).await;
@@ -366,9 +366,9 @@ where
     Ok((done, times))
 }
 
-async fn flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<Flooded> {
+async fn flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<FloodResult> {
     let request = read_request(admin);
-    let reads = steadily(plan.guarded.address, READS, move |_| request.clone());
+    let reads = at_constant_rate(plan.guarded.address, READS_PER_SECOND, move |_| request.clone());
     let wrong = move |number: u64| {
         let name = format!("nobody{}", number % names.max(1) as u64);
         let mut request = Vec::new();
@@ -376,9 +376,13 @@ async fn flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<F
         write_form(&mut request, "POST", "loadtest", LOGIN, form.as_bytes());
         request
     };
-    let rate = if names == 0 { 0.001 } else { WRONG_LOGINS };
-    let (reads, logins) = tokio::join!(reads, steadily(plan.guarded.address, rate, wrong));
-    Ok(Flooded {
+    let rate = if names == 0 {
+        0.001
+    } else {
+        FAILED_LOGINS_PER_SECOND
+    };
+    let (reads, logins) = tokio::join!(reads, at_constant_rate(plan.guarded.address, rate, wrong));
+    Ok(FloodResult {
         names,
         logins: logins?.0,
         reads: Latency::of(&reads?.1),

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::fleet::{Accounts, FleetPlan, fleet};
-use loadtest::logins::{LoginsPlan, Subject, logins, require_logins};
+use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, logins};
 use loadtest::ports;
 use loadtest::process::Scratch;
 
-use crate::{lone_node, say, serving};
+use crate::{print_line, single_node, start_and_wait};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -34,15 +34,15 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
     let mut running = Vec::new();
     for (port, applications) in ports::pairs(2)?.into_iter().zip([None, Some("false")]) {
         let scratch = Scratch::new(None, "loadtest-logins")?;
-        let mut program = lone_node(&arguments.server, port, &scratch)?;
+        let mut program = single_node(&arguments.server, port, &scratch)?;
         let password = ("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned());
         program.environment.push(password);
         let applications =
             applications.map(|value| ("RNACOS_ENABLE_OPEN_API_AUTH".to_owned(), value.to_owned()));
         program.environment.extend(applications);
         let address = format!("127.0.0.1:{port}");
-        let child = serving(&program, &address).await?;
-        let subject = Subject {
+        let child = start_and_wait(&program, &address).await?;
+        let subject = ServerUnderTest {
             address: address.parse().context("invalid address")?,
             pid: child.pid(),
         };
@@ -53,7 +53,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         .next()
         .zip(subjects.next())
         .context("expected two servers")?;
-    require_logins(guarded.address, PASSWORD).await?;
+    enforce_authentication(guarded.address, PASSWORD).await?;
     let plan = LoginsPlan {
         guarded,
         open,
@@ -62,7 +62,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         checks: arguments.checks,
     };
     let figures = logins(&plan).await?;
-    Ok(say(&if arguments.json {
+    Ok(print_line(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {
         figures.to_string()
@@ -99,7 +99,7 @@ pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
         accounts: accounts.collect::<anyhow::Result<_>>()?,
     };
     for figures in fleet(&plan).await? {
-        say(&if arguments.json {
+        print_line(&if arguments.json {
             serde_json::to_string(&figures)?
         } else {
             figures.to_string()

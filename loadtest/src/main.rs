@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
 
-use loadtest::comeback::{ComebackPlan, comeback};
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::floor;
 use loadtest::footprint::{self, Footprint};
-use loadtest::peers::wait_until_it_serves;
+use loadtest::peers::wait_until_serving;
 use loadtest::ports;
 use loadtest::process::{Child, Program, Scratch, describe};
-use loadtest::run::{Check, Plan, Work, run};
+use loadtest::reconnect_storm::{ReconnectPlan, measure_reconnect_storm};
+use loadtest::run::{Check, Plan, Workload, run};
 use loadtest::sessions::{IdlePlan, idle};
 use loadtest::tools::{ToolsPlan, tools};
 
@@ -188,8 +188,8 @@ struct ConfigArguments {
     #[command(flatten)]
     target: Target,
     /// Workloads to run.
-    #[arg(long, value_enum, default_values_t = [Work::Write, Work::Read])]
-    work: Vec<Work>,
+    #[arg(long, value_enum, default_values_t = [Workload::Write, Workload::Read])]
+    work: Vec<Workload>,
     /// Number of connections, each with one request in flight.
     #[arg(long, default_value_t = 32)]
     connections: usize,
@@ -278,7 +278,7 @@ struct CompareArguments {
     file: PathBuf,
     /// Run only these workloads, instead of those in the file.
     #[arg(long, value_enum)]
-    work: Vec<Work>,
+    work: Vec<Workload>,
     /// Measure only the peers with these names.
     #[arg(long)]
     peer: Vec<String>,
@@ -309,12 +309,12 @@ fn main() -> anyhow::Result<()> {
             Command::Fill(fill) => Box::pin(naming_cli::fill(fill)).await,
             Command::Spread(spread) => Box::pin(naming_cli::spread(spread)).await,
             Command::Fanout(fanout) => Box::pin(fan_out(fanout)).await,
-            Command::Comeback(arguments) => Box::pin(come_back(arguments)).await,
-            Command::Idle(idle) => Box::pin(hold(idle)).await,
-            Command::Tools(tools) => Box::pin(ask_for_tools(tools)).await,
+            Command::Comeback(arguments) => Box::pin(run_reconnect_storm(arguments)).await,
+            Command::Idle(idle) => Box::pin(run_idle(idle)).await,
+            Command::Tools(tools) => Box::pin(run_tools(tools)).await,
             Command::Footprint(arguments) => Box::pin(take_footprint(arguments)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
-            Command::Moving(moving) => Box::pin(follow_cli::moving(moving)).await,
+            Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
             Command::Growth(growth) => Box::pin(growth_cli::growth(growth)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
@@ -330,13 +330,13 @@ fn main() -> anyhow::Result<()> {
                 };
                 floor::serve(floor.port, &floor.dir, plan).await
             }
-            Command::Compare(compare) => Box::pin(side_by_side(compare)).await,
+            Command::Compare(compare) => Box::pin(run_compare(compare)).await,
         }
     })
 }
 
 /// The nodes under test. A server that was started for this run is stopped on drop.
-struct Served {
+struct TargetNodes {
     addresses: Vec<String>,
     pids: Vec<u32>,
     _server: Option<Child>,
@@ -344,9 +344,9 @@ struct Served {
 }
 
 impl Target {
-    async fn serve(&self) -> anyhow::Result<Served> {
+    async fn serve(&self) -> anyhow::Result<TargetNodes> {
         let scratch = Scratch::new(None, "loadtest")?;
-        let mut served = Served {
+        let mut served = TargetNodes {
             addresses: self.address.clone(),
             pids: self.pid.clone(),
             _server: None,
@@ -357,7 +357,7 @@ impl Target {
         }
         let port = ports::pairs(1)?[0];
         let address = format!("127.0.0.1:{port}");
-        let child = serving(&lone_node(&self.server, port, &served._scratch)?, &address).await?;
+        let child = start_and_wait(&single_node(&self.server, port, &served._scratch)?, &address).await?;
         served.addresses.push(address);
         served.pids.push(child.pid());
         served._server = Some(child);
@@ -378,7 +378,7 @@ async fn fan_out(arguments: FanoutArguments) -> anyhow::Result<()> {
         })
         .await?;
         missing += figures.missing;
-        say(&if arguments.target.json {
+        print_line(&if arguments.target.json {
             serde_json::to_string(&figures)?
         } else {
             figures.to_string()
@@ -388,17 +388,17 @@ async fn fan_out(arguments: FanoutArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn come_back(arguments: ComebackArguments) -> anyhow::Result<()> {
+async fn run_reconnect_storm(arguments: ComebackArguments) -> anyhow::Result<()> {
     /// A duration that is longer than any run.
     const LOAD: Duration = Duration::from_secs(600);
     let served = arguments.target.serve().await?;
-    let figures = comeback(&ComebackPlan {
+    let figures = measure_reconnect_storm(&ReconnectPlan {
         clients: arguments.clients,
         configs: arguments.configs,
         load: Plan {
             name: served.addresses.join(","),
             addresses: served.addresses.clone(),
-            work: Work::Write,
+            work: Workload::Write,
             connections: arguments.connections,
             duration: LOAD,
             warm_up: Duration::from_secs(3),
@@ -412,7 +412,7 @@ async fn come_back(arguments: ComebackArguments) -> anyhow::Result<()> {
         },
     })
     .await?;
-    say(&if arguments.target.json {
+    print_line(&if arguments.target.json {
         serde_json::to_string(&figures)?
     } else {
         figures.to_string()
@@ -426,7 +426,7 @@ async fn come_back(arguments: ComebackArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn hold(arguments: IdleArguments) -> anyhow::Result<()> {
+async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
     let served = arguments.target.serve().await?;
     let plan = IdlePlan {
         name: served.addresses.join(","),
@@ -446,7 +446,7 @@ async fn hold(arguments: IdleArguments) -> anyhow::Result<()> {
         } else {
             figures.line()
         };
-        drop(say(&line));
+        drop(print_line(&line));
     })
     .await?;
     anyhow::ensure!(
@@ -457,7 +457,7 @@ async fn hold(arguments: IdleArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn ask_for_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
+async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
     let served = arguments.target.serve().await?;
     let plan = ToolsPlan {
         addresses: served.addresses.clone(),
@@ -469,7 +469,7 @@ async fn ask_for_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
         pids: served.pids.clone(),
     };
     let figures = tools(&plan).await?;
-    say(&if arguments.target.json {
+    print_line(&if arguments.target.json {
         serde_json::to_string(&figures)?
     } else {
         figures.line()
@@ -503,7 +503,7 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
         };
         let figures = run(plan).await?;
         wrong += figures.errors.total();
-        say(&if arguments.target.json {
+        print_line(&if arguments.target.json {
             serde_json::to_string(&figures)?
         } else {
             figures.line()
@@ -517,14 +517,14 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
 }
 
 /// Starts the program and waits until it responds.
-async fn serving(program: &Program, address: &str) -> anyhow::Result<Child> {
+async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Child> {
     let mut child = program.start()?;
-    wait_until_it_serves(address, Check::Content, || match child.ended()? {
+    wait_until_serving(address, Check::Content, || match child.exit_status()? {
         None => Ok(()),
         Some(status) => anyhow::bail!(
             "the server exited ({}); output:\n{}",
             describe(status),
-            child.said()
+            child.output()
         ),
     })
     .await?;
@@ -532,10 +532,10 @@ async fn serving(program: &Program, address: &str) -> anyhow::Result<Child> {
 }
 
 /// Time after a start until memory is measured.
-const AFTER_START: Duration = Duration::from_secs(5);
+const MEMORY_SAMPLE_DELAY: Duration = Duration::from_secs(5);
 
 /// Maximum time from SIGTERM until a server exits.
-const END_PATIENCE: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn take_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
     let settle = Duration::from_secs_f64(arguments.settle);
@@ -544,38 +544,41 @@ async fn take_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
             let plan = footprint_plan(&arguments, address, pid);
             footprint::fill(&plan, folder, settle).await?
         }
-        _ => footprint_of_own(&arguments, settle).await?,
+        _ => footprint_of_spawned_server(&arguments, settle).await?,
     };
-    say(&if arguments.json {
+    print_line(&if arguments.json {
         serde_json::to_string(&found)?
     } else {
         found.text()
     })?;
-    let wrong = found.wrong();
+    let wrong = found.total_unreadable();
     anyhow::ensure!(wrong == 0, "configs that could not be read back: {wrong}");
     Ok(())
 }
 
 /// Starts the server, fills it, and restarts it with the same data directory.
-async fn footprint_of_own(arguments: &FootprintArguments, settle: Duration) -> anyhow::Result<Footprint> {
+async fn footprint_of_spawned_server(
+    arguments: &FootprintArguments,
+    settle: Duration,
+) -> anyhow::Result<Footprint> {
     let scratch = Scratch::new(None, "loadtest-footprint")?;
     let port = ports::pairs(1)?[0];
     let (address, folder) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
-    let program = lone_node(&arguments.server, port, &scratch)?;
+    let program = single_node(&arguments.server, port, &scratch)?;
     let started = Instant::now();
-    let mut child = serving(&program, &address).await?;
+    let mut child = start_and_wait(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
-    tokio::time::sleep(AFTER_START).await;
+    tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
     let empty = footprint::measure_start(&plan, &folder, seconds, false).await?;
     let mut found = footprint::fill(&plan, &folder, settle).await?;
     found.empty = Some(empty);
-    let ended = child.terminate(END_PATIENCE)?;
+    let ended = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(ended.is_some(), "the server did not exit after SIGTERM");
     let started = Instant::now();
-    let child = serving(&program, &address).await?;
+    let child = start_and_wait(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
-    tokio::time::sleep(AFTER_START).await;
+    tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
     found.again = Some(footprint::measure_start(&plan, &folder, seconds, true).await?);
     Ok(found)
@@ -585,7 +588,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
     Plan {
         name: address.to_owned(),
         addresses: vec![address.to_owned()],
-        work: Work::Read,
+        work: Workload::Read,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,
@@ -599,7 +602,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
     }
 }
 
-fn lone_node(server: &Path, port: u16, scratch: &Scratch) -> anyhow::Result<Program> {
+fn single_node(server: &Path, port: u16, scratch: &Scratch) -> anyhow::Result<Program> {
     let path = std::fs::canonicalize(server).with_context(|| {
         format!(
             "{} (build the server, or specify --server or --address)",
@@ -629,9 +632,9 @@ fn lone_node(server: &Path, port: u16, scratch: &Scratch) -> anyhow::Result<Prog
     })
 }
 
-async fn side_by_side(arguments: CompareArguments) -> anyhow::Result<()> {
+async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
     let mut comparison = Comparison::load(&arguments.file)?;
-    comparison.keep(&arguments.peer)?;
+    comparison.retain_peers(&arguments.peer)?;
     if !arguments.work.is_empty() {
         comparison.work = arguments.work;
     }
@@ -640,7 +643,7 @@ async fn side_by_side(arguments: CompareArguments) -> anyhow::Result<()> {
     let report = comparison
         .run(&scratch, |line| drop(writeln!(std::io::stderr(), "{line}")))
         .await?;
-    say(&if arguments.json {
+    print_line(&if arguments.json {
         serde_json::to_string_pretty(&report)?
     } else {
         report.table()
@@ -653,7 +656,7 @@ async fn side_by_side(arguments: CompareArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn say(line: &str) -> std::io::Result<()> {
+fn print_line(line: &str) -> std::io::Result<()> {
     writeln!(std::io::stdout(), "{line}")
 }
 
@@ -665,7 +668,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_commands_of_the_manual_are_understood() {
+    fn documented_commands_parse() {
         for arguments in loadtest::manual::commands("loadtest", &[]) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use crate::http::{Connection, write_request};
 
 /// Timeout of a request for `/metrics`.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sum of a metric over all its labels, from the server's `/metrics`; `None` if it does not exist.
 pub async fn metric(address: SocketAddr, name: &str) -> Option<f64> {
@@ -19,8 +19,11 @@ pub async fn metric(address: SocketAddr, name: &str) -> Option<f64> {
 pub async fn metrics_text(address: SocketAddr) -> Option<String> {
     let mut request = Vec::new();
     write_request(&mut request, "GET", &address.to_string(), "/metrics");
-    let mut connection = timeout(PATIENCE, Connection::open(address)).await.ok()?.ok()?;
-    let answer = timeout(PATIENCE, connection.exchange(&request))
+    let mut connection = timeout(SCRAPE_TIMEOUT, Connection::open(address))
+        .await
+        .ok()?
+        .ok()?;
+    let answer = timeout(SCRAPE_TIMEOUT, connection.exchange(&request))
         .await
         .ok()?
         .ok()?;
@@ -44,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counters_are_added_over_their_labels() {
+    fn counters_are_summed_across_labels() {
         let text = "# TYPE syncs counter\nsyncs{file=\"wal\"} 3\nsyncs{file=\"mark\"} 4\nsyncs_more 100\n";
         assert_eq!(metric_sum(text, "syncs"), Some(7.0));
         assert_eq!(metric_sum(text, "absent"), None);

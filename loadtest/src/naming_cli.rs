@@ -8,15 +8,15 @@ use clap::Args;
 use loadtest::company::{self, CompanyPlan};
 use loadtest::compare::Comparison;
 use loadtest::fanout::FanoutPlan;
-use loadtest::naming::fill::{FillPlan, Over};
-use loadtest::naming::spread::SpreadPlan;
+use loadtest::naming::fill::{FillPlan, RegistrationProtocol};
+use loadtest::naming::propagation::PropagationPlan;
 use loadtest::naming::storm::StormPlan;
-use loadtest::naming::{fanout, fill as filling, spread as spreading, storm as storming};
-use loadtest::peers::Running;
+use loadtest::naming::{fanout, fill as filling, propagation as spreading, storm as storming};
+use loadtest::peers::RunningServer;
 use loadtest::process::Scratch;
 use loadtest::run::Check;
 
-use crate::say;
+use crate::print_line;
 
 #[derive(Debug, Args)]
 struct Servers {
@@ -43,11 +43,11 @@ struct Servers {
 }
 
 /// The servers to be tested: their names, addresses and processes.
-struct Tested {
+struct TestedServer {
     name: String,
     addresses: Vec<String>,
     pids: Vec<u32>,
-    running: Option<Running>,
+    running: Option<RunningServer>,
 }
 
 impl Servers {
@@ -55,7 +55,7 @@ impl Servers {
     fn comparison(&self) -> anyhow::Result<Option<Comparison>> {
         let Some(file) = &self.peers else { return Ok(None) };
         let mut comparison = Comparison::load(file)?;
-        comparison.keep(&self.peer)?;
+        comparison.retain_peers(&self.peer)?;
         // A floor server is included only if it is named, because most of them store no instances.
         if self.peer.is_empty() {
             comparison.peers.retain(|peer| peer.check == Check::Content);
@@ -64,20 +64,20 @@ impl Servers {
     }
 
     /// Starts all servers at the same time, for short alternating measurements.
-    async fn all(&self, scratch: &Scratch) -> anyhow::Result<Vec<Tested>> {
+    async fn all(&self, scratch: &Scratch) -> anyhow::Result<Vec<TestedServer>> {
         let Some(comparison) = self.comparison()? else {
             return Ok(vec![self.named()]);
         };
         let mut all = Vec::new();
         for (number, peer) in comparison.peers.iter().enumerate() {
             let directory = scratch.path().join(format!("peer{}", number + 1));
-            all.push(Tested::of(Running::start(peer, &directory).await?));
+            all.push(TestedServer::of(RunningServer::start(peer, &directory).await?));
         }
         Ok(all)
     }
 
-    fn named(&self) -> Tested {
-        Tested {
+    fn named(&self) -> TestedServer {
+        TestedServer {
             name: self.address.join(","),
             addresses: self.address.clone(),
             pids: self.pid.clone(),
@@ -85,8 +85,8 @@ impl Servers {
         }
     }
 
-    fn tell(&self, figures: &(impl serde::Serialize + std::fmt::Display)) -> anyhow::Result<()> {
-        Ok(say(&if self.json {
+    fn print_figures(&self, figures: &(impl serde::Serialize + std::fmt::Display)) -> anyhow::Result<()> {
+        Ok(print_line(&if self.json {
             serde_json::to_string(figures)?
         } else {
             figures.to_string()
@@ -94,8 +94,8 @@ impl Servers {
     }
 }
 
-impl Tested {
-    fn of(running: Running) -> Self {
+impl TestedServer {
+    fn of(running: RunningServer) -> Self {
         Self {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
@@ -134,7 +134,7 @@ pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
             };
             for peer in &comparison.peers {
                 let scratch = Scratch::new(None, "loadtest-company")?;
-                let tested = Tested::of(Running::start(peer, scratch.path()).await?);
+                let tested = TestedServer::of(RunningServer::start(peer, scratch.path()).await?);
                 are_well &= company_at(&arguments, *applications, tested).await?;
             }
         }
@@ -149,7 +149,7 @@ pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
 async fn company_at(
     arguments: &CompanyArguments,
     applications: usize,
-    mut tested: Tested,
+    mut tested: TestedServer,
 ) -> anyhow::Result<bool> {
     let plan = CompanyPlan {
         name: tested.name,
@@ -162,8 +162,8 @@ async fn company_at(
     };
     let kill = tested.running.as_mut().map(|running| |node| running.kill(node));
     let figures = Box::pin(company::run(&plan, kill)).await?;
-    arguments.servers.tell(&figures)?;
-    Ok(figures.is_well())
+    arguments.servers.print_figures(&figures)?;
+    Ok(figures.is_ok())
 }
 
 #[derive(Debug, Args)]
@@ -194,7 +194,7 @@ pub(crate) async fn push(arguments: PushArguments) -> anyhow::Result<()> {
                 };
                 let figures = fanout::run(&plan).await?;
                 missing += figures.missing;
-                arguments.servers.tell(&figures)?;
+                arguments.servers.print_figures(&figures)?;
             }
         }
     }
@@ -233,7 +233,7 @@ pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
             };
             let figures = storming::run(&plan).await?;
             missing += figures.missing;
-            arguments.servers.tell(&figures)?;
+            arguments.servers.print_figures(&figures)?;
         }
     }
     anyhow::ensure!(
@@ -254,8 +254,8 @@ pub(crate) struct FillArguments {
     #[arg(long, default_value_t = 10_000)]
     services: u32,
     /// Registration protocols; each is measured on fresh servers.
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Over::Http, Over::Grpc])]
-    over: Vec<Over>,
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = [RegistrationProtocol::Http, RegistrationProtocol::Grpc])]
+    over: Vec<RegistrationProtocol>,
     /// Number of gRPC connections that own the instances.
     #[arg(long, default_value_t = 100)]
     connections: usize,
@@ -275,7 +275,7 @@ pub(crate) async fn fill(arguments: FillArguments) -> anyhow::Result<()> {
             };
             for peer in &comparison.peers {
                 let scratch = Scratch::new(None, "loadtest-fill")?;
-                let tested = Tested::of(Running::start(peer, scratch.path()).await?);
+                let tested = TestedServer::of(RunningServer::start(peer, scratch.path()).await?);
                 missing += fill_one(&arguments, *over, tested).await?;
             }
         }
@@ -284,7 +284,11 @@ pub(crate) async fn fill(arguments: FillArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn fill_one(arguments: &FillArguments, over: Over, mut tested: Tested) -> anyhow::Result<u64> {
+async fn fill_one(
+    arguments: &FillArguments,
+    over: RegistrationProtocol,
+    mut tested: TestedServer,
+) -> anyhow::Result<u64> {
     let plan = FillPlan {
         name: tested.name.clone(),
         addresses: tested.addresses.clone(),
@@ -298,15 +302,15 @@ async fn fill_one(arguments: &FillArguments, over: Over, mut tested: Tested) -> 
     let mut full = filling::fill(plan).await?;
     let last = tested.addresses.len() - 1;
     if let Some(running) = tested.running.as_mut().filter(|_| last > 0) {
-        full.load(|| {
+        full.measure_restart(|| {
             running.kill_and_start(last)?;
             Ok(running.pids())
         })
         .await?;
-        running.still_alive()?;
+        running.check_alive()?;
     }
     let figures = full.finish();
-    arguments.servers.tell(&figures)?;
+    arguments.servers.print_figures(&figures)?;
     Ok(figures.missing)
 }
 
@@ -328,14 +332,14 @@ pub(crate) async fn spread(arguments: SpreadArguments) -> anyhow::Result<()> {
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for tested in &all {
-            let figures = spreading::run(&SpreadPlan {
+            let figures = spreading::run(&PropagationPlan {
                 name: tested.name.clone(),
                 addresses: tested.addresses.clone(),
                 registrations: arguments.registrations,
             })
             .await?;
             missing += figures.missing.0 + figures.missing.1;
-            arguments.servers.tell(&figures)?;
+            arguments.servers.print_figures(&figures)?;
         }
     }
     anyhow::ensure!(missing == 0, "registrations that a node did not see: {missing}");

@@ -14,17 +14,17 @@ use crate::process::{Child, Program};
 use crate::run::{CONFIGS, Check};
 
 /// Maximum time from a server's start until it returns acknowledged data. Java needs up to a minute.
-const START_PATIENCE: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Time after which a server that acknowledges writes but does not return them counts as failed. r-nacos 0.8.8 is
 /// sometimes in this state after its first start on a busy machine.
-const MUTE_PATIENCE: Duration = Duration::from_secs(15);
+const READ_BACK_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Number of attempts to start a server, each with empty directories, before it is reported as [`Mute`].
+/// Number of attempts to start a server, each with empty directories, before it is reported as [`ReadBackFailed`].
 const STARTS_MAX: usize = 4;
 
 /// Timeout of a readiness probe.
-const PROBE_PATIENCE: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A server in a comparison: a single node or a cluster.
 #[derive(Debug, Clone, Deserialize)]
@@ -63,7 +63,7 @@ fn default_check() -> Check {
 
 /// A started server. Its processes are killed on drop.
 #[derive(Debug)]
-pub struct Running {
+pub struct RunningServer {
     /// Description of the server.
     pub peer: Peer,
     /// HTTP `host:port` of each node.
@@ -74,17 +74,17 @@ pub struct Running {
 
 /// The server acknowledged a config and did not return it.
 #[derive(Debug)]
-struct Mute(String);
+struct ReadBackFailed(String);
 
-impl std::fmt::Display for Mute {
+impl std::fmt::Display for ReadBackFailed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "an acknowledged write could not be read back: {}", self.0)
     }
 }
 
-impl std::error::Error for Mute {}
+impl std::error::Error for ReadBackFailed {}
 
-impl Running {
+impl RunningServer {
     /// Starts the nodes one after the other, each after the previous one returns acknowledged data. If a node does
     /// not, all nodes are started again, up to a limited number of attempts.
     pub async fn start(peer: &Peer, directory: &Path) -> anyhow::Result<Self> {
@@ -92,7 +92,7 @@ impl Running {
         loop {
             starts += 1;
             match Self::start_once(peer, &directory.join(format!("start{starts}"))).await {
-                Err(error) if error.root_cause().is::<Mute>() && starts < STARTS_MAX => {}
+                Err(error) if error.root_cause().is::<ReadBackFailed>() && starts < STARTS_MAX => {}
                 started => return started,
             }
         }
@@ -110,7 +110,7 @@ impl Running {
         for (number, node) in peer.nodes.iter().enumerate() {
             let own = directory.join(format!("node{}", number + 1));
             std::fs::create_dir_all(&own)?;
-            let fill = |text: &String| fill(text, number, &http, ports[number * 2 + 1], &own);
+            let fill = |text: &String| expand_placeholders(text, number, &http, ports[number * 2 + 1], &own);
             let mut words = node.command.iter().map(fill);
             let path = words.next().context("a node's command is empty")?;
             // A path is relative to the working directory of the harness. A name without a path is looked up in PATH.
@@ -134,7 +134,7 @@ impl Running {
             running.programs.push(program);
             running.addresses.push(format!("127.0.0.1:{}", http[number]));
             let address = running.addresses[number].clone();
-            let served = wait_until_it_serves(&address, peer.check, || running.still_alive()).await;
+            let served = wait_until_serving(&address, peer.check, || running.check_alive()).await;
             served.with_context(|| format!("node {}", number + 1))?;
         }
         Ok(running)
@@ -160,15 +160,15 @@ impl Running {
     }
 
     /// Returns an error with the node's output if a node has exited.
-    pub fn still_alive(&mut self) -> anyhow::Result<()> {
+    pub fn check_alive(&mut self) -> anyhow::Result<()> {
         for (number, child) in self.children.iter_mut().enumerate() {
-            if let Some(status) = child.ended()? {
+            if let Some(status) = child.exit_status()? {
                 let how = crate::process::describe(status);
                 anyhow::bail!(
                     "{}: node {} exited ({how}); output:\n{}",
                     self.peer.name,
                     number + 1,
-                    child.said()
+                    child.output()
                 );
             }
         }
@@ -176,7 +176,7 @@ impl Running {
     }
 }
 
-fn fill(text: &str, number: usize, http: &[u16], spare: u16, directory: &Path) -> String {
+fn expand_placeholders(text: &str, number: usize, http: &[u16], spare: u16, directory: &Path) -> String {
     let mut out = text
         .replace("{http}", &http[number].to_string())
         .replace("{grpc}", &(http[number] + GRPC_OFFSET).to_string())
@@ -195,27 +195,27 @@ fn fill(text: &str, number: usize, http: &[u16], spare: u16, directory: &Path) -
 
 /// Waits until the server at this address returns acknowledged data. Fails after two minutes, or as soon as `alive`
 /// fails, which is called before each attempt.
-pub async fn wait_until_it_serves(
+pub async fn wait_until_serving(
     address: &str,
     check: Check,
     mut alive: impl FnMut() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let deadline = Instant::now() + START_PATIENCE;
+    let deadline = Instant::now() + START_TIMEOUT;
     let (mut last, mut mute_since) = (String::new(), None);
     while Instant::now() < deadline {
         alive()?;
-        match timeout(PROBE_PATIENCE, serves(address, check)).await {
+        match timeout(PROBE_TIMEOUT, probe_readiness(address, check)).await {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(error)) => {
                 last = error.to_string();
-                if error.is::<Mute>() {
+                if error.is::<ReadBackFailed>() {
                     let since = *mute_since.get_or_insert_with(Instant::now);
-                    if since.elapsed() > MUTE_PATIENCE {
+                    if since.elapsed() > READ_BACK_TIMEOUT {
                         return Err(error.context(format!("{address} is not serving requests")));
                     }
                 }
             }
-            Err(_) => last = format!("no response within {} s", PROBE_PATIENCE.as_secs()),
+            Err(_) => last = format!("no response within {} s", PROBE_TIMEOUT.as_secs()),
         }
         sleep(Duration::from_millis(50)).await;
     }
@@ -223,7 +223,7 @@ pub async fn wait_until_it_serves(
 }
 
 /// Publishes one config and reads it back, since r-nacos may acknowledge writes and not return them.
-async fn serves(address: &str, check: Check) -> anyhow::Result<()> {
+async fn probe_readiness(address: &str, check: Check) -> anyhow::Result<()> {
     let mut connection = Connection::open(address.parse()?).await?;
     let mut request = Vec::new();
     let form = encode(&[
@@ -246,7 +246,7 @@ async fn serves(address: &str, check: Check) -> anyhow::Result<()> {
     if answer.status == 200 && right {
         return Ok(());
     }
-    Err(Mute(format!("{} {}", answer.status, answer.text())).into())
+    Err(ReadBackFailed(format!("{} {}", answer.status, answer.text())).into())
 }
 
 #[cfg(test)]
@@ -254,9 +254,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn placeholders_name_own_and_other_ports() {
+    fn placeholders_expand_to_own_and_peer_ports() {
         let text = "{http} {grpc} {spare} {dir} {http.1} {grpc.1}";
-        let filled = fill(text, 1, &[20000, 22000], 24000, Path::new("/x"));
+        let filled = expand_placeholders(text, 1, &[20000, 22000], 24000, Path::new("/x"));
         assert_eq!(filled, "22000 23000 24000 /x 20000 21000");
     }
 }

@@ -50,14 +50,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pair_with_a_taken_port_is_not_free() {
+    fn pair_with_used_port_is_not_free() {
         let first = pairs(1).expect("free ports")[0];
         let _grpc = TcpListener::bind((Ipv4Addr::LOCALHOST, first + GRPC_OFFSET)).expect("was free");
         assert!(!pair_is_free(first));
     }
 
     #[test]
-    fn a_pair_is_given_out_once() {
+    fn pair_is_allocated_once() {
         let (first, more) = (pairs(1).expect("free ports")[0], pairs(3).expect("free ports"));
         assert!(!more.contains(&first), "{first} in {more:?}");
         assert_eq!(more.len(), 3);

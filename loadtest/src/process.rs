@@ -131,7 +131,7 @@ impl Child {
     }
 
     /// Returns the exit status if the child has exited.
-    pub fn ended(&mut self) -> io::Result<Option<ExitStatus>> {
+    pub fn exit_status(&mut self) -> io::Result<Option<ExitStatus>> {
         self.inner.try_wait()
     }
 
@@ -151,7 +151,7 @@ impl Child {
 
     /// Output since this start; empty if there is none yet. Invalid UTF-8 is replaced.
     #[must_use]
-    pub fn said(&self) -> String {
+    pub fn output(&self) -> String {
         let bytes = fs::read(&self.output).unwrap_or_default();
         let from = usize::try_from(self.output_from)
             .unwrap_or(usize::MAX)
@@ -247,14 +247,14 @@ mod tests {
     }
 
     #[test]
-    fn a_dropped_child_takes_its_group_with_it() {
+    fn dropping_child_kills_process_group() {
         let scratch = Scratch::new(None, "loadtest-process").expect("scratch");
         let child = shell(&scratch, "sleep 600 & echo $!; wait")
             .start()
             .expect("starts");
         let deadline = Instant::now() + Duration::from_secs(10);
         let grandchild = loop {
-            if let Ok(pid) = child.said().trim().parse::<u32>() {
+            if let Ok(pid) = child.output().trim().parse::<u32>() {
                 break pid;
             }
             assert!(Instant::now() < deadline, "the shell said nothing");
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_an_earlier_start_are_not_taken_for_ours() {
+    fn output_excludes_earlier_starts() {
         let scratch = Scratch::new(None, "loadtest-process").expect("scratch");
         let mut first = shell(&scratch, "echo $GREETING; exit 3").start().expect("starts");
         let status = first
@@ -283,7 +283,7 @@ mod tests {
             .expect("waits")
             .expect("ends");
         assert_eq!(
-            (first.said().as_str(), describe(status).as_str()),
+            (first.output().as_str(), describe(status).as_str()),
             ("hello\n", "exit code 3")
         );
         let mut second = shell(&scratch, "echo again").start().expect("starts");
@@ -291,6 +291,6 @@ mod tests {
             .wait_for(Duration::from_secs(10))
             .expect("waits")
             .expect("ends");
-        assert_eq!(second.said(), "again\n");
+        assert_eq!(second.output(), "again\n");
     }
 }

@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn own_usage_is_readable_and_grows() {
+    fn own_usage_is_readable_and_increases() {
         let before = usage(&[std::process::id()]).expect("own process");
         assert!(before.rss_bytes > 0 && before.rss_peak_bytes >= before.rss_bytes);
         let mut sum = 0_u64;
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_name_with_spaces_does_not_shift_the_fields() {
+    fn spaces_in_command_name_do_not_shift_fields() {
         let line = "7 (a) b) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0";
         assert_eq!(
             cpu(line),

@@ -12,10 +12,10 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
 /// Maximum number of chunks in flight per direction of a connection.
-const UNDER_WAY_MAX: usize = 4_096;
+const IN_FLIGHT_MAX: usize = 4_096;
 
 /// Maximum number of bytes read at a time.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// A port that forwards to another one with a delay. It closes when this is dropped.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Relay {
             // Connections are closed when the relay is dropped.
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
-                connections.spawn(carry(near, to, delay));
+                connections.spawn(relay_connection(near, to, delay));
                 while connections.try_join_next().is_some() {}
             }
         });
@@ -51,19 +51,22 @@ impl Relay {
     }
 }
 
-async fn carry(near: TcpStream, to: SocketAddr, delay: Duration) -> io::Result<()> {
+async fn relay_connection(near: TcpStream, to: SocketAddr, delay: Duration) -> io::Result<()> {
     let far = TcpStream::connect(to).await?;
     near.set_nodelay(true)?;
     far.set_nodelay(true)?;
     let ((near_in, near_out), (far_in, far_out)) = (near.into_split(), far.into_split());
-    tokio::try_join!(one_way(near_in, far_out, delay), one_way(far_in, near_out, delay))?;
+    tokio::try_join!(
+        forward_one_way(near_in, far_out, delay),
+        forward_one_way(far_in, near_out, delay)
+    )?;
     Ok(())
 }
 
-async fn one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay: Duration) -> io::Result<()> {
-    let (sent, mut under_way) = mpsc::channel::<(Instant, Vec<u8>)>(UNDER_WAY_MAX);
+async fn forward_one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay: Duration) -> io::Result<()> {
+    let (sent, mut under_way) = mpsc::channel::<(Instant, Vec<u8>)>(IN_FLIGHT_MAX);
     let reading = async move {
-        let mut piece = vec![0; PIECE_BYTES];
+        let mut piece = vec![0; CHUNK_BYTES];
         loop {
             let length = from.read(&mut piece).await?;
             let arrives = Instant::now() + delay;

@@ -9,28 +9,28 @@ use anyhow::Context as _;
 use hdrhistogram::Histogram;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::content::{Contents, Dice};
-use crate::figures::{Errors, Figures, Latency, Spent, histogram, record};
+use crate::content::{ContentGenerator, SeededRng};
+use crate::figures::{Errors, Figures, Latency, ResourceUsage, histogram, record};
 use crate::grpc::{self, CallError};
-use crate::grpc_work::{Expected, Line};
+use crate::grpc_work::{Expected, GrpcConnection};
 use crate::http::{Connection, ExchangeError, encode, push_pair, write_form, write_request};
 use crate::metrics::metric;
-use crate::naming::work::{self as naming, Part};
+use crate::naming::work::{self as naming, NamingClientState};
 use crate::procfs;
 use crate::stored::{publish_all, read_back};
-pub use crate::work::{Check, Work};
+pub use crate::work::{Check, Workload};
 
 /// Path of config publish and get on every Nacos-compatible server.
 pub const CONFIGS: &str = "/nacos/v1/cs/configs";
 
 /// Timeout of a request.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum follower lag when acknowledged writes are verified.
-pub(crate) const CATCH_UP: Duration = Duration::from_secs(5);
+pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause after a broken connection, so that a client does not connect to a stopped server in a busy loop.
-pub(crate) const REDIAL: Duration = Duration::from_millis(20);
+pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(20);
 
 /// Parameters of a run.
 #[derive(Debug, Clone)]
@@ -40,7 +40,7 @@ pub struct Plan {
     /// `host:port` of each node. The connections are distributed over all nodes.
     pub addresses: Vec<String>,
     /// The workload.
-    pub work: Work,
+    pub work: Workload,
     /// Number of connections. Each has one request in flight.
     pub connections: usize,
     /// Duration of the measured part.
@@ -67,7 +67,7 @@ pub struct Plan {
 struct Shared {
     plan: Plan,
     addresses: Vec<SocketAddr>,
-    contents: Contents,
+    contents: ContentGenerator,
     /// True during the measured part. Latencies and counts are recorded only then.
     measuring: AtomicBool,
     start: Instant,
@@ -75,23 +75,23 @@ struct Shared {
 }
 
 /// Results of one connection.
-struct Tally {
+struct ConnectionStats {
     histogram: Histogram<u64>,
     operations: u64,
     errors: Errors,
     /// Last acknowledged version of each of the connection's own keys; 0 for none.
     acknowledged: Vec<u32>,
     /// Registered instances.
-    part: Part,
+    part: NamingClientState,
     /// gRPC connection, kept open until the instances registered over it are checked.
-    line: Option<Line>,
+    line: Option<GrpcConnection>,
 }
 
 /// Performs the run and returns its results. Fails only if the run is not possible at all. Wrong and missing responses
 /// are counted in [`Figures::errors`].
 pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
     let addresses = resolve(&plan.addresses)?;
-    let contents = Contents::new(plan.seed, plan.size);
+    let contents = ContentGenerator::new(plan.seed, plan.size);
     if plan.work.is_read() && plan.check == Check::Content {
         publish_all(&plan, &addresses, &contents).await?;
     }
@@ -118,13 +118,13 @@ pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
         .collect();
 
     sleep_until(start + shared.plan.warm_up).await;
-    let before = spent(&shared).await?;
+    let before = resource_usage(&shared).await?;
     shared.measuring.store(true, Ordering::Relaxed);
     let measured_from = Instant::now();
     sleep_until(end).await;
     shared.measuring.store(false, Ordering::Relaxed);
     let seconds = measured_from.elapsed().as_secs_f64();
-    let after = spent(&shared).await?;
+    let after = resource_usage(&shared).await?;
 
     let mut tallies = Vec::new();
     for client in clients {
@@ -137,7 +137,7 @@ pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
     }
     if shared.plan.work.is_register() && shared.plan.check == Check::Content {
         let parts = tallies.iter().map(|tally| &tally.part);
-        lost = naming::look_back(&shared.plan, &shared.addresses, parts).await?;
+        lost = naming::verify_registrations(&shared.plan, &shared.addresses, parts).await?;
     }
     let figures = figures(&shared, &tallies, seconds, difference(before, after), lost);
     // The connections are closed first, which removes their instances.
@@ -163,8 +163,8 @@ pub(crate) fn resolve(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
 }
 
 /// Last acknowledged version of each written key, if it is known.
-fn acknowledged(plan: &Plan, tallies: &[Tally]) -> Vec<(u32, u32)> {
-    let of_one = |(number, tally): (usize, &Tally)| -> Vec<(u32, u32)> {
+fn acknowledged(plan: &Plan, tallies: &[ConnectionStats]) -> Vec<(u32, u32)> {
+    let of_one = |(number, tally): (usize, &ConnectionStats)| -> Vec<(u32, u32)> {
         let versions = (0..).zip(&tally.acknowledged);
         versions
             .map(|(place, version)| (own_key(plan, number, place), *version))
@@ -174,7 +174,7 @@ fn acknowledged(plan: &Plan, tallies: &[Tally]) -> Vec<(u32, u32)> {
     all.filter(|(_, version)| *version > 0).collect()
 }
 
-async fn spent(shared: &Shared) -> anyhow::Result<Spent> {
+async fn resource_usage(shared: &Shared) -> anyhow::Result<ResourceUsage> {
     let plan = &shared.plan;
     let server = if plan.pids.is_empty() {
         None
@@ -186,15 +186,15 @@ async fn spent(shared: &Shared) -> anyhow::Result<Spent> {
         let found = metric(*address, &plan.sync_metric).await;
         syncs = syncs.zip(found).map(|(sum, one)| sum + one);
     }
-    Ok(Spent {
+    Ok(ResourceUsage {
         server,
         generator: procfs::usage(&[std::process::id()])?.cpu,
         syncs,
     })
 }
 
-fn difference(before: Spent, after: Spent) -> Spent {
-    Spent {
+fn difference(before: ResourceUsage, after: ResourceUsage) -> ResourceUsage {
+    ResourceUsage {
         server: after
             .server
             .zip(before.server)
@@ -207,7 +207,13 @@ fn difference(before: Spent, after: Spent) -> Spent {
     }
 }
 
-fn figures(shared: &Shared, tallies: &[Tally], seconds: f64, spent: Spent, lost: Errors) -> Figures {
+fn figures(
+    shared: &Shared,
+    tallies: &[ConnectionStats],
+    seconds: f64,
+    spent: ResourceUsage,
+    lost: Errors,
+) -> Figures {
     let mut all = histogram();
     let mut errors = Errors::default();
     let mut operations = 0;
@@ -239,7 +245,7 @@ fn figures(shared: &Shared, tallies: &[Tally], seconds: f64, spent: Spent, lost:
         written_bytes_per_op: None,
         operations_per_sync: None,
     };
-    figures.account(spent);
+    figures.compute_per_operation(spent);
     figures
 }
 
@@ -249,14 +255,14 @@ struct Client {
     number: usize,
     connection: Option<Connection>,
     /// Used instead of `connection` for gRPC workloads.
-    line: Line,
+    line: GrpcConnection,
     authority: String,
     address: SocketAddr,
-    dice: Dice,
+    dice: SeededRng,
     request: Vec<u8>,
     form: Vec<u8>,
     content: Vec<u8>,
-    tally: Tally,
+    tally: ConnectionStats,
     /// Number of operations started.
     begun: u32,
 }
@@ -268,19 +274,19 @@ impl Client {
         Self {
             number,
             connection: None,
-            line: Line::new(grpc::beside(shared.addresses[node]), shared.plan.work),
+            line: GrpcConnection::new(grpc::grpc_address(shared.addresses[node]), shared.plan.work),
             authority: shared.plan.addresses[node].clone(),
             address: shared.addresses[node],
-            dice: Dice::new(shared.plan.seed ^ (number as u64) << 32),
+            dice: SeededRng::new(shared.plan.seed ^ (number as u64) << 32),
             request: Vec::new(),
             form: Vec::new(),
             content: Vec::new(),
-            tally: Tally {
+            tally: ConnectionStats {
                 histogram: histogram(),
                 operations: 0,
                 errors: Errors::default(),
                 acknowledged: vec![0; ring],
-                part: Part::new(&shared.plan, number, &shared.plan.addresses[node]),
+                part: NamingClientState::new(&shared.plan, number, &shared.plan.addresses[node]),
                 line: None,
             },
             begun: 0,
@@ -288,21 +294,21 @@ impl Client {
         }
     }
 
-    async fn run(mut self) -> Tally {
+    async fn run(mut self) -> ConnectionStats {
         while let Some(due) = self.next_due().await {
             let (key, version) = self.choose();
             self.begun = self.begun.wrapping_add(1);
-            let outcome = match timeout(PATIENCE, self.once(key, version)).await {
+            let outcome = match timeout(REQUEST_TIMEOUT, self.send_once(key, version)).await {
                 Ok(outcome) => outcome,
                 Err(_) => {
-                    self.hang_up();
-                    Err(Problem::Broken(format!(
+                    self.disconnect();
+                    Err(OperationError::Broken(format!(
                         "no response within {} s",
-                        PATIENCE.as_secs()
+                        REQUEST_TIMEOUT.as_secs()
                     )))
                 }
             };
-            self.account(outcome, due, version).await;
+            self.record_outcome(outcome, due, version).await;
         }
         self.tally.line = Some(self.line);
         self.tally
@@ -330,7 +336,7 @@ impl Client {
             return None;
         }
         if due <= now {
-            return (now < self.shared.end + CATCH_UP).then_some(due);
+            return (now < self.shared.end + CATCH_UP_TIMEOUT).then_some(due);
         }
         sleep_until(due).await;
         Some(Instant::now())
@@ -338,27 +344,27 @@ impl Client {
 
     fn choose(&mut self) -> (u32, u32) {
         match self.shared.plan.work {
-            Work::Write | Work::GrpcWrite => {
+            Workload::Write | Workload::GrpcWrite => {
                 let ring = u32::try_from(self.tally.acknowledged.len()).unwrap_or(1).max(1);
                 (
                     own_key(&self.shared.plan, self.number, self.begun % ring),
                     self.begun / ring + 1,
                 )
             }
-            _ => (self.dice.roll() as u32 % self.shared.plan.keys.max(1), 0),
+            _ => (self.dice.next_u64() as u32 % self.shared.plan.keys.max(1), 0),
         }
     }
 
-    fn hang_up(&mut self) {
+    fn disconnect(&mut self) {
         self.connection = None;
-        self.line.hang_up();
+        self.line.disconnect();
     }
 
-    async fn once_over_grpc(&mut self, key: u32, version: u32) -> Result<(), Problem> {
+    async fn send_once_over_grpc(&mut self, key: u32, version: u32) -> Result<(), OperationError> {
         let Shared { plan, contents, .. } = &*self.shared;
         if plan.work.is_naming() {
             let sdk = self.line.sdk().await?;
-            let roll = self.dice.roll() as u32;
+            let roll = self.dice.next_u64() as u32;
             return self.tally.part.over_grpc(sdk, self.begun, roll).await;
         }
         self.content.clear();
@@ -373,12 +379,14 @@ impl Client {
             size: plan.size,
         };
         let data_id = data_id(plan, key);
-        self.line.once(plan.work, &data_id, &self.content, expected).await
+        self.line
+            .send_once(plan.work, &data_id, &self.content, expected)
+            .await
     }
 
-    async fn once(&mut self, key: u32, version: u32) -> Result<(), Problem> {
+    async fn send_once(&mut self, key: u32, version: u32) -> Result<(), OperationError> {
         if self.shared.plan.work.is_grpc() {
-            return self.once_over_grpc(key, version).await;
+            return self.send_once_over_grpc(key, version).await;
         }
         if self
             .connection
@@ -388,15 +396,15 @@ impl Client {
             self.connection = Some(
                 Connection::open(self.address)
                     .await
-                    .map_err(|e| Problem::Broken(e.to_string()))?,
+                    .map_err(|e| OperationError::Broken(e.to_string()))?,
             );
         }
         let Some(connection) = self.connection.as_mut() else {
-            return Err(Problem::Broken("not connected".into()));
+            return Err(OperationError::Broken("not connected".into()));
         };
         let Shared { plan, contents, .. } = &*self.shared;
         if plan.work.is_naming() {
-            let roll = self.dice.roll() as u32;
+            let roll = self.dice.next_u64() as u32;
             return self.tally.part.over_http(connection, self.begun, roll).await;
         }
         match plan.work.is_write() {
@@ -426,7 +434,7 @@ impl Client {
         }
     }
 
-    async fn account(&mut self, outcome: Result<(), Problem>, due: Instant, version: u32) {
+    async fn record_outcome(&mut self, outcome: Result<(), OperationError>, due: Instant, version: u32) {
         let measuring = self.shared.measuring.load(Ordering::Relaxed);
         match outcome {
             Ok(()) => {
@@ -443,11 +451,11 @@ impl Client {
                 // It is unknown which version of this key is stored, so the key is not checked after the run.
                 let place = (self.begun as usize).wrapping_sub(1) % self.tally.acknowledged.len();
                 self.tally.acknowledged[place] = 0;
-                let broken = matches!(problem, Problem::Broken(_));
+                let broken = matches!(problem, OperationError::Broken(_));
                 problem.count(&mut self.tally.errors);
                 if broken {
-                    self.hang_up();
-                    sleep(REDIAL).await;
+                    self.disconnect();
+                    sleep(RECONNECT_DELAY).await;
                 }
             }
         }
@@ -455,13 +463,13 @@ impl Client {
 }
 
 /// The reason that an operation failed.
-pub(crate) enum Problem {
+pub(crate) enum OperationError {
     Refused(String),
     Wrong(String),
     Broken(String),
 }
 
-impl std::fmt::Display for Problem {
+impl std::fmt::Display for OperationError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Refused(words) => write!(f, "rejected: {words}"),
@@ -471,7 +479,7 @@ impl std::fmt::Display for Problem {
     }
 }
 
-impl Problem {
+impl OperationError {
     fn count(self, errors: &mut Errors) {
         let (counter, words) = match self {
             Self::Refused(words) => (&mut errors.refused, words),
@@ -484,25 +492,25 @@ impl Problem {
 }
 
 /// Classifies an unsuccessful response.
-pub(crate) fn refused(error: CallError) -> Problem {
-    Problem::Refused(error.to_string())
+pub(crate) fn classify_call_error(error: CallError) -> OperationError {
+    OperationError::Refused(error.to_string())
 }
 
-impl From<ExchangeError> for Problem {
+impl From<ExchangeError> for OperationError {
     fn from(error: ExchangeError) -> Self {
         Self::Broken(error.to_string())
     }
 }
 
-pub(crate) fn expect(status: u16, body: &[u8], right: bool) -> Result<(), Problem> {
+pub(crate) fn expect(status: u16, body: &[u8], right: bool) -> Result<(), OperationError> {
     let shown = || String::from_utf8_lossy(&body[..body.len().min(200)]).into_owned();
     match (status, right) {
         (200, true) => Ok(()),
-        (200, false) => Err(Problem::Wrong(format!(
+        (200, false) => Err(OperationError::Wrong(format!(
             "200 with an unexpected body: {}",
             shown()
         ))),
-        _ => Err(Problem::Refused(format!("{status}: {}", shown()))),
+        _ => Err(OperationError::Refused(format!("{status}: {}", shown()))),
     }
 }
 
@@ -558,7 +566,7 @@ pub(crate) fn get_request(request: &mut Vec<u8>, authority: &str, plan: &Plan, k
 
 #[cfg(test)]
 impl Plan {
-    pub(crate) fn for_test(work: Work, connections: usize, keys: u32) -> Self {
+    pub(crate) fn for_test(work: Workload, connections: usize, keys: u32) -> Self {
         Self {
             name: "test".into(),
             addresses: vec!["127.0.0.1:1".into()],
@@ -582,9 +590,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_connections_write_the_same_key() {
+    fn connections_write_disjoint_keys() {
         for (connections, keys) in [(1, 1), (3, 10), (32, 1000), (7, 7), (8, 3)] {
-            let plan = Plan::for_test(Work::Write, connections, keys);
+            let plan = Plan::for_test(Workload::Write, connections, keys);
             let mut all: Vec<u32> = (0..connections)
                 .flat_map(|number| (0..ring_length(&plan, number)).map(move |place| (number, place)))
                 .map(|(number, place)| own_key(&plan, number, u32::try_from(place).expect("small")))

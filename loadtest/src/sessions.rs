@@ -13,9 +13,9 @@ use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
-use crate::content::Dice;
+use crate::content::SeededRng;
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{OnPush, Sdk, beside, silent, understood, wait_until_open};
+use crate::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
@@ -23,10 +23,10 @@ use crate::run::resolve;
 const OPENING_MAX: usize = 64;
 
 /// Timeout to open a connection, and of a heartbeat.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of file descriptors that this process needs in addition to its connections.
-pub(crate) const FILES_BESIDES: u64 = 64;
+pub(crate) const EXTRA_FILE_DESCRIPTORS: u64 = 64;
 
 /// Opens `count` registered connections, distributed over the nodes with these HTTP addresses. Fails if one cannot be
 /// opened.
@@ -35,14 +35,14 @@ pub async fn open_many(
     http: &[SocketAddr],
     on_push: &dyn Fn(usize) -> OnPush,
 ) -> anyhow::Result<Vec<Sdk>> {
-    allow_files(count as u64 + FILES_BESIDES)?;
+    raise_open_file_limit(count as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let permits = Arc::new(Semaphore::new(OPENING_MAX));
     let mut opening = JoinSet::new();
     for (number, address) in http.iter().cycle().take(count).enumerate() {
-        let (permits, address, on_push) = (Arc::clone(&permits), beside(*address), on_push(number));
+        let (permits, address, on_push) = (Arc::clone(&permits), grpc_address(*address), on_push(number));
         opening.spawn(async move {
             let _permit = permits.acquire_owned().await?;
-            let sdk = timeout(PATIENCE, Sdk::open(address, on_push)).await;
+            let sdk = timeout(REQUEST_TIMEOUT, Sdk::open(address, on_push)).await;
             sdk.context("connection timed out")?
                 .with_context(|| format!("connection {number} to {address}"))
         });
@@ -55,7 +55,7 @@ pub async fn open_many(
 }
 
 /// Raises the soft limit of open files to the hard limit.
-pub(crate) fn allow_files(wanted: u64) -> anyhow::Result<()> {
+pub(crate) fn raise_open_file_limit(wanted: u64) -> anyhow::Result<()> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
     if limit.current.is_none_or(|current| current >= wanted) {
@@ -154,8 +154,8 @@ pub async fn idle(plan: &IdlePlan, mut tell: impl FnMut(&IdleFigures)) -> anyhow
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
     let empty = procfs::usage(&plan.pids)?.rss_bytes;
-    let open = open_many(plan.clients, &http, &|_| silent()).await?;
-    let mut held = Held::new(plan, open);
+    let open = open_many(plan.clients, &http, &|_| ignore_pushes()).await?;
+    let mut held = IdleConnections::new(plan, open);
 
     let begin = Instant::now();
     let end = begin + plan.duration;
@@ -180,32 +180,32 @@ pub async fn idle(plan: &IdlePlan, mut tell: impl FnMut(&IdleFigures)) -> anyhow
 }
 
 /// The connections with their heartbeats, each in its own task.
-struct Held<'p> {
+struct IdleConnections<'p> {
     plan: &'p IdlePlan,
     tasks: JoinSet<()>,
     /// Tasks of the connections. Aborting one closes its connection.
     clients: Vec<AbortHandle>,
-    found: Arc<Found>,
+    found: Arc<HeartbeatStats>,
     churned: u32,
-    dice: Dice,
+    dice: SeededRng,
 }
 
 /// Results of all heartbeats.
-struct Found {
+struct HeartbeatStats {
     beats: AtomicU64,
     errors: AtomicU64,
     latencies: Mutex<Histogram<u64>>,
 }
 
-impl Found {
+impl HeartbeatStats {
     fn latencies(&self) -> MutexGuard<'_, Histogram<u64>> {
         self.latencies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<'p> Held<'p> {
+impl<'p> IdleConnections<'p> {
     fn new(plan: &'p IdlePlan, open: Vec<Sdk>) -> Self {
-        let found = Found {
+        let found = HeartbeatStats {
             beats: AtomicU64::new(0),
             errors: AtomicU64::new(0),
             latencies: Mutex::new(histogram()),
@@ -216,7 +216,7 @@ impl<'p> Held<'p> {
             clients: Vec::with_capacity(open.len()),
             found: Arc::new(found),
             churned: 0,
-            dice: Dice::new(plan.seed),
+            dice: SeededRng::new(plan.seed),
         };
         // First heartbeats are distributed over one interval, as if the clients had started one by one.
         let beat_ms = u64::try_from(plan.beat.as_millis()).unwrap_or(u64::MAX);
@@ -230,7 +230,7 @@ impl<'p> Held<'p> {
 
     fn hold(&mut self, sdk: Sdk, first: Duration) -> AbortHandle {
         let (found, beat) = (Arc::clone(&self.found), self.plan.beat);
-        self.tasks.spawn(beat_on(sdk, first, beat, found))
+        self.tasks.spawn(heartbeat_loop(sdk, first, beat, found))
     }
 
     /// Time of the next replacement; far in the future if there is none.
@@ -249,8 +249,8 @@ impl<'p> Held<'p> {
         let number = self.dice.below(self.clients.len());
         self.clients[number].abort();
         self.churned += 1;
-        let opened = Sdk::open(beside(http[number % http.len()]), silent());
-        match timeout(PATIENCE, opened).await {
+        let opened = Sdk::open(grpc_address(http[number % http.len()]), ignore_pushes());
+        match timeout(REQUEST_TIMEOUT, opened).await {
             Ok(Ok(sdk)) => self.clients[number] = self.hold(sdk, self.plan.beat),
             _ => drop(self.found.errors.fetch_add(1, Ordering::Relaxed)),
         }
@@ -287,16 +287,16 @@ impl<'p> Held<'p> {
 }
 
 /// Holds one connection until the task is aborted or the connection ends.
-async fn beat_on(mut sdk: Sdk, first: Duration, beat: Duration, found: Arc<Found>) {
+async fn heartbeat_loop(mut sdk: Sdk, first: Duration, beat: Duration, found: Arc<HeartbeatStats>) {
     let mut due = interval_at(Instant::now() + first, beat);
     loop {
         due.tick().await;
         let asked = Instant::now();
-        let answer = timeout(PATIENCE, sdk.ask(&HealthCheckRequest::default())).await;
+        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
         let right = answer
             .ok()
             .and_then(Result::ok)
-            .is_some_and(|answer| understood::<HealthCheckResponse<'_>>(&answer).is_ok());
+            .is_some_and(|answer| parse_success::<HealthCheckResponse<'_>>(&answer).is_ok());
         if right {
             found.beats.fetch_add(1, Ordering::Relaxed);
             record(&mut found.latencies(), asked.elapsed());

@@ -5,23 +5,25 @@ use std::net::SocketAddr;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::content::Contents;
+use crate::content::ContentGenerator;
 use crate::figures::Errors;
 use crate::http::Connection;
-use crate::run::{CATCH_UP, PATIENCE, Plan, REDIAL, data_id, get_request, publish_request};
+use crate::run::{
+    CATCH_UP_TIMEOUT, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, data_id, get_request, publish_request,
+};
 
 /// Number of connections that publish or verify the configs.
-const HELPERS: usize = 32;
+const SETUP_CONNECTIONS: usize = 32;
 
 /// Publishes version 0 of every key, and waits until every address returns the last ones.
 pub(crate) async fn publish_all(
     plan: &Plan,
     addresses: &[SocketAddr],
-    contents: &Contents,
+    contents: &ContentGenerator,
 ) -> anyhow::Result<()> {
     let keys: Vec<u32> = (0..plan.keys).collect();
     publish(plan, addresses, contents, &keys, 0).await?;
-    let last = plan.keys.saturating_sub(HELPERS as u32)..plan.keys;
+    let last = plan.keys.saturating_sub(SETUP_CONNECTIONS as u32)..plan.keys;
     for address in addresses {
         let mut connection = Connection::open(*address)
             .await
@@ -41,12 +43,12 @@ pub(crate) async fn publish_all(
 pub async fn publish(
     plan: &Plan,
     addresses: &[SocketAddr],
-    contents: &Contents,
+    contents: &ContentGenerator,
     keys: &[u32],
     version: u32,
 ) -> anyhow::Result<()> {
     let mut connections = Vec::new();
-    for (number, address) in addresses.iter().cycle().take(HELPERS).enumerate() {
+    for (number, address) in addresses.iter().cycle().take(SETUP_CONNECTIONS).enumerate() {
         let connection = Connection::open(*address)
             .await
             .with_context(|| format!("failed to connect to {address}"))?;
@@ -56,7 +58,7 @@ pub async fn publish(
         .into_iter()
         .map(|(number, mut connection)| async move {
             let (mut request, mut form, mut content) = (Vec::new(), Vec::new(), Vec::new());
-            for &key in keys.iter().skip(number).step_by(HELPERS) {
+            for &key in keys.iter().skip(number).step_by(SETUP_CONNECTIONS) {
                 content.clear();
                 contents.write(key, version, &mut content);
                 publish_request(
@@ -67,7 +69,7 @@ pub async fn publish(
                     key,
                     &content,
                 );
-                let answer = timeout(PATIENCE, connection.exchange(&request))
+                let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
                     .await
                     .context("publish before the run timed out")??;
                 anyhow::ensure!(
@@ -87,17 +89,17 @@ pub async fn publish(
 pub(crate) async fn read_back(
     plan: &Plan,
     addresses: &[SocketAddr],
-    contents: &Contents,
+    contents: &ContentGenerator,
     acknowledged: &[(u32, u32)],
 ) -> anyhow::Result<Errors> {
     let mut errors = Errors::default();
     for address in addresses {
-        let lost = (0..HELPERS).map(|helper| async move {
+        let lost = (0..SETUP_CONNECTIONS).map(|helper| async move {
             let mut missing = Vec::new();
             let mut connection = Connection::open(*address)
                 .await
                 .with_context(|| format!("failed to connect to {address}"))?;
-            for (key, version) in acknowledged.iter().skip(helper).step_by(HELPERS) {
+            for (key, version) in acknowledged.iter().skip(helper).step_by(SETUP_CONNECTIONS) {
                 if !find(plan, contents, *address, &mut connection, *key, *version).await? {
                     missing.push((*key, *version));
                 }
@@ -117,20 +119,20 @@ pub(crate) async fn read_back(
     Ok(errors)
 }
 
-/// True if the address returns this version of this key within [`CATCH_UP`].
+/// True if the address returns this version of this key within [`CATCH_UP_TIMEOUT`].
 async fn find(
     plan: &Plan,
-    contents: &Contents,
+    contents: &ContentGenerator,
     address: SocketAddr,
     connection: &mut Connection,
     key: u32,
     version: u32,
 ) -> anyhow::Result<bool> {
-    let deadline = Instant::now() + CATCH_UP;
+    let deadline = Instant::now() + CATCH_UP_TIMEOUT;
     let mut request = Vec::new();
     get_request(&mut request, &address.to_string(), plan, key);
     loop {
-        let answer = timeout(PATIENCE, connection.exchange(&request))
+        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
             .await
             .context("the read-back request timed out")??;
         if answer.status == 200 && contents.matches(key, version, answer.body) {
@@ -139,7 +141,7 @@ async fn find(
         if Instant::now() > deadline {
             return Ok(false);
         }
-        sleep(REDIAL).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 

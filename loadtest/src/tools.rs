@@ -18,16 +18,16 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{Sdk, beside, silent, understood, wait_until_open};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::procfs;
 use crate::run::resolve;
 use crate::sessions::open_many;
 
 /// Number of connections that release the servers.
-const RELEASING: usize = 32;
+const RELEASE_CONNECTIONS: usize = 32;
 
 /// Request timeout.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parameters of a run.
 #[derive(Debug, Clone)]
@@ -89,7 +89,7 @@ impl ToolsFigures {
     }
 }
 
-struct Found {
+struct QueryStats {
     answers: AtomicU64,
     errors: AtomicU64,
     latencies: Mutex<Histogram<u64>>,
@@ -106,12 +106,12 @@ pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
     release_all(plan, &http).await?;
     let release_seconds = begun.elapsed().as_secs_f64();
 
-    let found = Arc::new(Found {
+    let found = Arc::new(QueryStats {
         answers: AtomicU64::new(0),
         errors: AtomicU64::new(0),
         latencies: Mutex::new(histogram()),
     });
-    let open = open_many(plan.clients, &http, &|_| silent()).await?;
+    let open = open_many(plan.clients, &http, &|_| ignore_pushes()).await?;
     let begin = Instant::now();
     let mut asking = JoinSet::new();
     for (number, sdk) in open.into_iter().enumerate() {
@@ -120,7 +120,7 @@ pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
         let all = u32::try_from(plan.clients.max(1)).context("clients")?;
         let first = begin + plan.interval * part / all;
         let name = name(number % plan.servers);
-        asking.spawn(ask_on(sdk, name, first, plan.interval, Arc::clone(&found)));
+        asking.spawn(poll_loop(sdk, name, first, plan.interval, Arc::clone(&found)));
     }
     sleep_until(begin + plan.interval).await;
     let (before, from) = (procfs::usage(&plan.pids)?, Instant::now());
@@ -149,11 +149,11 @@ fn name(number: usize) -> String {
 
 async fn release_all(plan: &ToolsPlan, http: &[SocketAddr]) -> anyhow::Result<()> {
     let mut releasing = JoinSet::new();
-    for part in 0..RELEASING {
-        let (address, servers, tools) = (beside(http[part % http.len()]), plan.servers, plan.tools);
+    for part in 0..RELEASE_CONNECTIONS {
+        let (address, servers, tools) = (grpc_address(http[part % http.len()]), plan.servers, plan.tools);
         releasing.spawn(async move {
-            let mut sdk = Sdk::open(address, silent()).await?;
-            for number in (part..servers).step_by(RELEASING) {
+            let mut sdk = Sdk::open(address, ignore_pushes()).await?;
+            for number in (part..servers).step_by(RELEASE_CONNECTIONS) {
                 release(&mut sdk, number, tools)
                     .await
                     .with_context(|| name(number))?;
@@ -188,15 +188,15 @@ async fn release(sdk: &mut Sdk, number: usize, tools: usize) -> anyhow::Result<(
         tools: raw(&tools)?,
         ..ReleaseMcpServerRequest::default()
     };
-    let answer = timeout(PATIENCE, sdk.ask(&request))
+    let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request))
         .await
         .context("request timed out")??;
-    understood::<ReleaseMcpServerResponse<'_>>(&answer)?;
+    parse_success::<ReleaseMcpServerResponse<'_>>(&answer)?;
     Ok(())
 }
 
 /// Polls for one MCP server until the connection closes.
-async fn ask_on(mut sdk: Sdk, name: String, first: Instant, interval: Duration, found: Arc<Found>) {
+async fn poll_loop(mut sdk: Sdk, name: String, first: Instant, interval: Duration, found: Arc<QueryStats>) {
     let request = QueryMcpServerRequest {
         name: name.as_str().into(),
         ..QueryMcpServerRequest::default()
@@ -205,10 +205,10 @@ async fn ask_on(mut sdk: Sdk, name: String, first: Instant, interval: Duration, 
     while sdk.usable() {
         due.tick().await;
         let asked = Instant::now();
-        let answer = timeout(PATIENCE, sdk.ask(&request)).await;
+        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await;
         let answer = answer.ok().and_then(Result::ok);
         let is_right = answer.is_some_and(|answer| {
-            let found = understood::<QueryMcpServerResponse<'_>>(&answer);
+            let found = parse_success::<QueryMcpServerResponse<'_>>(&answer);
             found.is_ok_and(|found| found.server.0.is_some_and(|server| server.get().contains(&name)))
         });
         if is_right {

@@ -25,7 +25,10 @@ impl Traffic {
     }
 
     fn read(text: &str, pids: &[u32]) -> Self {
-        let of_them: HashMap<_, _> = text.lines().filter_map(|line| end(line, pids)).collect();
+        let of_them: HashMap<_, _> = text
+            .lines()
+            .filter_map(|line| parse_socket_line(line, pids))
+            .collect();
         let both = of_them
             .iter()
             .filter(|((own, other), _)| of_them.contains_key(&(*other, *own)));
@@ -44,7 +47,7 @@ impl Traffic {
 }
 
 /// Parses a line of `ss`. Returns `None` unless the connection belongs to one of the processes.
-fn end(line: &str, pids: &[u32]) -> Option<((SocketAddr, SocketAddr), u64)> {
+fn parse_socket_line(line: &str, pids: &[u32]) -> Option<((SocketAddr, SocketAddr), u64)> {
     let mut columns = line.split_ascii_whitespace().skip(3);
     let own: SocketAddr = columns.next()?.parse().ok()?;
     let other: SocketAddr = columns.next()?.parse().ok()?;
@@ -76,7 +79,7 @@ ESTAB 0 0 127.0.0.1:100 127.0.0.1:300 users:((\"a\",pid=1,fd=7)) cubic bytes_sen
 ESTAB 0 0 127.0.0.1:300 127.0.0.1:100 users:((\"client\",pid=9,fd=7)) cubic bytes_sent:5000\n";
 
     #[test]
-    fn only_connections_between_the_nodes_count_each_end_once() {
+    fn only_peer_connections_count_once_per_end() {
         let none = Traffic::default();
         let now = Traffic::read(LINES, &[1, 2]);
         assert_eq!(now.since(&none), 100);

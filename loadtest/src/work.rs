@@ -3,7 +3,7 @@
 /// Request that is repeated in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Work {
+pub enum Workload {
     /// Publish over HTTP: each connection writes its own keys round-robin, with new content each time.
     Write,
     /// Read over HTTP: random keys that were published before the run.
@@ -26,7 +26,7 @@ pub enum Work {
     GrpcQuery,
 }
 
-impl Work {
+impl Workload {
     /// Name on the command line and in reports.
     #[must_use]
     pub fn name(self) -> &'static str {

@@ -13,7 +13,7 @@ pub const MESSAGE_BYTES_MAX: usize = 10_485_760;
 
 /// Maximum memory reserved for a message before its bytes arrive. The length comes from the peer: if it were trusted,
 /// five bytes would be enough to make the server reserve 10 MiB.
-const TRUST_BYTES: usize = 64 * 1024;
+const PREALLOCATION_BYTES_MAX: usize = 64 * 1024;
 
 /// A received message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,7 +107,7 @@ impl FrameDecoder {
         if let Some(error) = self.failed {
             return Err(error);
         }
-        let frame = self.cut();
+        let frame = self.decode_frame();
         if let Err(error) = frame {
             self.failed = Some(error);
             self.partial = BytesMut::new();
@@ -125,27 +125,27 @@ impl FrameDecoder {
     /// Memory used for an incomplete message and the received bytes after it. It can be larger than what has arrived,
     /// since memory is reserved for the announced length, up to 64 KiB at a time.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub fn buffered_bytes(&self) -> usize {
         self.partial.capacity() + self.rest.len()
     }
 
-    fn cut(&mut self) -> Result<Option<Frame>, FrameError> {
+    fn decode_frame(&mut self) -> Result<Option<Frame>, FrameError> {
         if self.partial.is_empty() {
             let Some((compressed, length)) = prefix(&self.rest, self.message_bytes_max)? else {
-                return Ok(self.keep(PREFIX_BYTES));
+                return Ok(self.fill_partial(PREFIX_BYTES));
             };
             if self.rest.len() < PREFIX_BYTES + length {
-                return Ok(self.keep(PREFIX_BYTES + length));
+                return Ok(self.fill_partial(PREFIX_BYTES + length));
             }
             self.rest.advance(PREFIX_BYTES);
             let message = self.rest.split_to(length);
             return Ok(Some(Frame { compressed, message }));
         }
-        self.keep(PREFIX_BYTES);
+        self.fill_partial(PREFIX_BYTES);
         let Some((compressed, length)) = prefix(&self.partial, self.message_bytes_max)? else {
             return Ok(None);
         };
-        self.keep(PREFIX_BYTES + length);
+        self.fill_partial(PREFIX_BYTES + length);
         if self.partial.len() < PREFIX_BYTES + length {
             return Ok(None);
         }
@@ -155,11 +155,12 @@ impl FrameDecoder {
     }
 
     /// Moves bytes from `rest` to `partial` until `partial` has `wanted` bytes, or `rest` is empty.
-    fn keep(&mut self, wanted: usize) -> Option<Frame> {
+    fn fill_partial(&mut self, wanted: usize) -> Option<Frame> {
         let missing = wanted.saturating_sub(self.partial.len());
         let taken = self.rest.split_to(missing.min(self.rest.len()));
         if !taken.is_empty() {
-            self.partial.reserve(missing.min(TRUST_BYTES).max(taken.len()));
+            self.partial
+                .reserve(missing.min(PREALLOCATION_BYTES_MAX).max(taken.len()));
             self.partial.extend_from_slice(&taken);
         }
         None

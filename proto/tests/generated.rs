@@ -19,7 +19,7 @@ const HEADER: &str =
     "// Made from the .proto files by `REWRITE=1 cargo test -p proto --test generated`; do not edit.\n";
 
 #[test]
-fn checked_in_code_matches_the_proto_files() {
+fn checked_in_code_matches_proto_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folder = root.join("src/generated");
     let fresh = generate(root);

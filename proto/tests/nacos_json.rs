@@ -18,7 +18,7 @@ fn written<M: Message>(message: &M) -> Value {
 }
 
 /// Checks the success and failure responses of a type. `own` has the type's own fields as JSON.
-fn answers<'a, R: Response<'a>>(own: &Value) {
+fn assert_response_fields<'a, R: Response<'a>>(own: &Value) {
     let with = |mut envelope: Value| {
         let fields = envelope.as_object_mut().expect("an object");
         fields.extend(own.as_object().expect("an object").clone());
@@ -31,7 +31,7 @@ fn answers<'a, R: Response<'a>>(own: &Value) {
         R::TYPE
     );
     assert_eq!(
-        written(&R::failed(400, "why").answering(Some("7".into()))),
+        written(&R::failed(400, "why").with_request_id(Some("7".into()))),
         with(
             json!({"resultCode": 500, "errorCode": 400, "success": false, "message": "why", "requestId": "7"})
         ),
@@ -41,32 +41,34 @@ fn answers<'a, R: Response<'a>>(own: &Value) {
 }
 
 #[test]
-fn answers_always_have_their_scalars_and_never_a_null() {
+fn responses_have_all_scalars_and_no_null() {
     let none = json!({});
-    answers::<ServerCheckResponse<'_>>(&json!({"connectionId": "", "supportAbilityNegotiation": false}));
-    answers::<SetupAckResponse<'_>>(&none);
-    answers::<HealthCheckResponse<'_>>(&none);
-    answers::<ClientDetectionResponse<'_>>(&none);
-    answers::<ConnectResetResponse<'_>>(&none);
-    answers::<ErrorResponse<'_>>(&none);
-    answers::<ConfigQueryResponse<'_>>(&json!({"lastModified": 0, "beta": false}));
-    answers::<ConfigPublishResponse<'_>>(&none);
-    answers::<ConfigRemoveResponse<'_>>(&none);
-    answers::<ConfigChangeBatchListenResponse<'_>>(&json!({"changedConfigs": []}));
-    answers::<ConfigChangeNotifyResponse<'_>>(&none);
-    answers::<ConfigFuzzyWatchResponse<'_>>(&none);
-    answers::<ConfigFuzzyWatchSyncResponse<'_>>(&none);
-    answers::<ConfigFuzzyWatchChangeNotifyResponse<'_>>(&none);
-    answers::<ClientConfigMetricResponse<'_>>(&json!({"metrics": {}}));
-    answers::<InstanceResponse<'_>>(&json!({"type": ""}));
-    answers::<BatchInstanceResponse<'_>>(&json!({"type": ""}));
-    answers::<QueryServiceResponse<'_>>(&none);
-    answers::<SubscribeServiceResponse<'_>>(&none);
-    answers::<NotifySubscriberResponse<'_>>(&none);
-    answers::<ServiceListResponse<'_>>(&json!({"count": 0, "serviceNames": []}));
-    answers::<NamingFuzzyWatchResponse<'_>>(&none);
-    answers::<NamingFuzzyWatchSyncResponse<'_>>(&none);
-    answers::<NamingFuzzyWatchChangeNotifyResponse<'_>>(&none);
+    assert_response_fields::<ServerCheckResponse<'_>>(
+        &json!({"connectionId": "", "supportAbilityNegotiation": false}),
+    );
+    assert_response_fields::<SetupAckResponse<'_>>(&none);
+    assert_response_fields::<HealthCheckResponse<'_>>(&none);
+    assert_response_fields::<ClientDetectionResponse<'_>>(&none);
+    assert_response_fields::<ConnectResetResponse<'_>>(&none);
+    assert_response_fields::<ErrorResponse<'_>>(&none);
+    assert_response_fields::<ConfigQueryResponse<'_>>(&json!({"lastModified": 0, "beta": false}));
+    assert_response_fields::<ConfigPublishResponse<'_>>(&none);
+    assert_response_fields::<ConfigRemoveResponse<'_>>(&none);
+    assert_response_fields::<ConfigChangeBatchListenResponse<'_>>(&json!({"changedConfigs": []}));
+    assert_response_fields::<ConfigChangeNotifyResponse<'_>>(&none);
+    assert_response_fields::<ConfigFuzzyWatchResponse<'_>>(&none);
+    assert_response_fields::<ConfigFuzzyWatchSyncResponse<'_>>(&none);
+    assert_response_fields::<ConfigFuzzyWatchChangeNotifyResponse<'_>>(&none);
+    assert_response_fields::<ClientConfigMetricResponse<'_>>(&json!({"metrics": {}}));
+    assert_response_fields::<InstanceResponse<'_>>(&json!({"type": ""}));
+    assert_response_fields::<BatchInstanceResponse<'_>>(&json!({"type": ""}));
+    assert_response_fields::<QueryServiceResponse<'_>>(&none);
+    assert_response_fields::<SubscribeServiceResponse<'_>>(&none);
+    assert_response_fields::<NotifySubscriberResponse<'_>>(&none);
+    assert_response_fields::<ServiceListResponse<'_>>(&json!({"count": 0, "serviceNames": []}));
+    assert_response_fields::<NamingFuzzyWatchResponse<'_>>(&none);
+    assert_response_fields::<NamingFuzzyWatchSyncResponse<'_>>(&none);
+    assert_response_fields::<NamingFuzzyWatchChangeNotifyResponse<'_>>(&none);
 }
 
 #[test]
@@ -127,7 +129,7 @@ fn pushes_always_have_headers_and_module() {
 }
 
 #[test]
-fn a_host_has_all_its_fields_and_a_weight_with_a_point() {
+fn instance_has_all_fields_and_decimal_weight() {
     let host = Instance {
         ip: "10.0.0.1".into(),
         port: 80,
@@ -146,14 +148,14 @@ fn a_host_has_all_its_fields_and_a_weight_with_a_point() {
 }
 
 #[test]
-fn the_sample_answers_of_the_contract_are_written_to_the_byte() {
+fn contract_sample_responses_match_exactly() {
     let answer = ConfigQueryResponse {
         content: Some("a=1".into()),
         md5: Some("3872c9ae3f427af0be0ead09d07ae2cf".into()),
         content_type: Some("properties".into()),
         encrypted_data_key: Some("".into()),
         last_modified: 1_763_802_000_123,
-        ..ConfigQueryResponse::ok().answering(Some("12".into()))
+        ..ConfigQueryResponse::ok().with_request_id(Some("12".into()))
     };
     assert_eq!(
         serde_json::to_string(&answer).expect("messages can be written"),
@@ -175,7 +177,7 @@ fn the_sample_answers_of_the_contract_are_written_to_the_byte() {
 }
 
 #[test]
-fn null_and_missing_leave_the_default_of_the_field() {
+fn null_and_missing_fields_keep_defaults() {
     let request: ConfigBatchListenRequest<'_> =
         read(br#"{"listen":null,"configListenContexts":null}"#).expect("read");
     assert_eq!(request, ConfigBatchListenRequest::default());
@@ -207,7 +209,7 @@ fn null_and_missing_leave_the_default_of_the_field() {
 }
 
 #[test]
-fn numbers_truth_and_text_stand_in_for_each_other() {
+fn numbers_booleans_and_strings_are_coerced() {
     let instance = |json: &str| {
         let request = format!(r#"{{"instance":{json}}}"#);
         let request: InstanceRequest<'_> = read(request.as_bytes()).expect("read");
@@ -242,7 +244,7 @@ fn numbers_truth_and_text_stand_in_for_each_other() {
 }
 
 #[test]
-fn unknown_fields_are_skipped_and_of_doubled_ones_the_last_counts() {
+fn unknown_fields_are_skipped_and_last_duplicate_wins() {
     let request: ConfigQueryRequest<'_> = read(
         br#" {"x":{"deep":[1,{}]},"dataId":"a","dataId":"b","module":7,"\u0067roup":"g","tenant":"t\n"} "#,
     )
@@ -262,7 +264,7 @@ fn unknown_fields_are_skipped_and_of_doubled_ones_the_last_counts() {
 }
 
 #[test]
-fn an_acknowledgement_counts_by_its_result_code_alone() {
+fn ack_success_depends_only_on_result_code() {
     let success = |json: &str| read::<Ack<'_>>(json.as_bytes()).expect("read").is_success();
     assert!(success(
         r#"{"requestId":"1","resultCode":200,"success":false,"errorCode":5}"#
@@ -273,7 +275,7 @@ fn an_acknowledgement_counts_by_its_result_code_alone() {
 }
 
 #[test]
-fn what_cannot_be_meant_is_refused() {
+fn invalid_values_are_rejected() {
     for body in [
         "",
         "  ",
@@ -299,7 +301,7 @@ fn what_cannot_be_meant_is_refused() {
 }
 
 #[test]
-fn lists_and_maps_end_at_their_limits() {
+fn list_and_map_limits_are_enforced() {
     let list = |items: usize| {
         let body = format!(r#"{{"receivedGroupKeys":[{}]}}"#, vec!["\"\""; items].join(","));
         read::<ConfigFuzzyWatchRequest<'_>>(body.as_bytes()).is_ok()
@@ -316,7 +318,7 @@ fn lists_and_maps_end_at_their_limits() {
 }
 
 #[test]
-fn what_is_written_is_read_back() {
+fn messages_round_trip() {
     let request = ConfigPublishRequest {
         request_id: Some("3".into()),
         headers: [("a".into(), "b".into())].into(),

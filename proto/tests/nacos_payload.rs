@@ -46,7 +46,7 @@ fn golden_bytes_are_written() {
 }
 
 #[test]
-fn what_the_generated_code_writes_is_read_and_the_other_way_round() {
+fn encoding_is_compatible_with_generated_code() {
     let request = config::ConfigQueryRequest {
         data_id: "app.yaml".into(),
         ..Default::default()
@@ -70,7 +70,7 @@ fn what_the_generated_code_writes_is_read_and_the_other_way_round() {
 /// Encoding uses one allocation. The lengths before a body take one to four bytes, and every size must be encoded
 /// correctly.
 #[test]
-fn every_length_of_a_body_comes_back() {
+fn every_body_length_round_trips() {
     for length in [
         0, 1, 20, 100, 127, 128, 129, 200, 16_000, 16_383, 16_384, 16_500, 2_097_152, 3_000_000,
     ] {
@@ -95,8 +95,8 @@ fn every_length_of_a_body_comes_back() {
 /// Content for many clients is rendered once. Inserting it must give the same bytes as encoding the entire message, at
 /// any length.
 #[test]
-fn a_field_that_is_ready_is_put_in_as_it_is() {
-    let bare = naming::QueryServiceResponse::ok().answering(Some("7".into()));
+fn prerendered_field_is_inserted_verbatim() {
+    let bare = naming::QueryServiceResponse::ok().with_request_id(Some("7".into()));
     for hosts in [0, 1, 2, 50, 500] {
         let service = naming::ServiceInfo {
             name: "shop".into(),
@@ -139,13 +139,13 @@ fn unknown_fields_are_skipped_and_missing_ones_are_empty() {
 }
 
 #[test]
-fn of_a_header_given_twice_the_last_counts() {
+fn last_duplicate_header_wins() {
     let payload = decode(b"\x12\x10\x3a\x06\x0a\x01a\x12\x01b\x3a\x06\x0a\x01A\x12\x01c").expect("a payload");
     assert_eq!(payload.header("a"), Some("c"));
 }
 
 #[test]
-fn what_is_no_payload_is_refused() {
+fn invalid_payloads_are_rejected() {
     assert!(matches!(
         decode(b"\x12\x05\x1a"),
         Err(PayloadError::BrokenOff { length: 5, left: 1 })
@@ -169,7 +169,7 @@ fn what_is_no_payload_is_refused() {
 }
 
 #[test]
-fn frames_are_cut_wherever_the_chunks_end() {
+fn frames_decode_at_any_chunk_boundary() {
     let messages: [&[u8]; 4] = [b"", b"one", &[7; 300], b"x"];
     let stream: Vec<u8> = messages.iter().flat_map(|message| frame(message)).collect();
     for size in 1..=stream.len() {
@@ -187,7 +187,7 @@ fn frames_are_cut_wherever_the_chunks_end() {
 }
 
 #[test]
-fn chunks_may_pile_up_before_they_are_cut() {
+fn chunks_can_accumulate_before_decoding() {
     let mut decoder = FrameDecoder::default();
     for piece in [b"\0\0\0\0".as_slice(), b"\x02a", b"b\x01\0\0", b"\0\0"] {
         decoder.push(Bytes::from_static(piece));
@@ -200,7 +200,7 @@ fn chunks_may_pile_up_before_they_are_cut() {
 }
 
 #[test]
-fn a_frame_in_one_chunk_is_not_copied() {
+fn single_chunk_frame_is_not_copied() {
     let whole = frame(&[7; 300]);
     let mut decoder = FrameDecoder::default();
     decoder.push(whole.clone());
@@ -214,7 +214,7 @@ fn a_frame_in_one_chunk_is_not_copied() {
 }
 
 #[test]
-fn an_error_stays_and_nothing_more_is_kept() {
+fn error_is_sticky_and_stops_buffering() {
     let mut decoder = FrameDecoder::default();
     decoder.push(Bytes::from_static(b"GET / HTTP/1.1"));
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
@@ -224,7 +224,7 @@ fn an_error_stays_and_nothing_more_is_kept() {
 }
 
 #[test]
-fn a_message_may_be_ten_mebibytes_and_no_byte_more() {
+fn message_limit_is_exactly_ten_mebibytes() {
     let limit = MESSAGE_BYTES_MAX;
     let mut decoder = FrameDecoder::default();
     decoder.push(Bytes::from_static(&[0, 0x00, 0xa0, 0x00, 0x00]));

@@ -26,7 +26,7 @@ pub(crate) struct Candidate {
 impl Candidate {
     /// Starts a pre-vote, which checks whether this node would win without incrementing the term. A partitioned node
     /// cannot win, so its term stays low and it does not disrupt the leader when it rejoins.
-    pub(crate) fn pre(core: &mut Core) -> Candidate {
+    pub(crate) fn start_pre_vote(core: &mut Core) -> Candidate {
         let asked = core.term.next();
         let request = VoteRequest {
             term: asked,
@@ -41,13 +41,13 @@ impl Candidate {
             asked,
             votes: BTreeMap::from([(core.id(), true)]),
             own_vote: None,
-            timer: Timer::new(core.draw_timeout()),
+            timer: Timer::new(core.random_election_timeout()),
         }
     }
 
     /// Increments the term and requests votes. The requests are sent after the term and the node's own vote are
     /// durable: after a crash, this node must not vote for another candidate in the same term.
-    pub(crate) fn real(core: &mut Core, transfer: bool) -> Candidate {
+    pub(crate) fn start_election(core: &mut Core, transfer: bool) -> Candidate {
         core.term = core.term.next();
         core.vote = Some(core.id());
         let request = VoteRequest {
@@ -60,7 +60,7 @@ impl Candidate {
             if is_early {
                 core.send(id, Body::Vote(request));
             } else {
-                core.send_durably(id, Body::Vote(request));
+                core.send_after_persist(id, Body::Vote(request));
             }
         }
         let mut candidate = Candidate {
@@ -68,7 +68,7 @@ impl Candidate {
             asked: core.term,
             votes: BTreeMap::new(),
             own_vote: Some(core.writes.next_token()),
-            timer: Timer::new(core.draw_timeout()),
+            timer: Timer::new(core.random_election_timeout()),
         };
         if is_early {
             candidate.own_vote = None;

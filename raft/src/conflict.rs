@@ -26,26 +26,26 @@ pub struct Conflict {
 impl Core {
     /// Compares an append with the committed entries of this node. Returns true if they conflict; no entry of the
     /// append may then be accepted or acknowledged.
-    pub(crate) fn notes_conflict(&mut self, from: NodeId, append: &Append) -> bool {
+    pub(crate) fn detect_conflict(&mut self, from: NodeId, append: &Append) -> bool {
         let ids = append.entries.iter().map(|entry| entry.id);
         let found = std::iter::once(append.previous)
             .chain(ids)
             .take_while(|id| id.index <= self.committed)
-            .find_map(|id| self.contradicts(id))
-            .or_else(|| self.breaks_chain(append));
-        self.note_conflict(from, found)
+            .find_map(|id| self.find_term_conflict(id))
+            .or_else(|| self.find_checksum_conflict(append));
+        self.record_conflict(from, found)
     }
 
     /// Compares the last entry of a snapshot, which is always committed, with the committed entries of this node.
     /// Returns true if they conflict.
-    pub(crate) fn notes_conflict_with_snapshot(&mut self, from: NodeId, meta: &SnapshotMeta) -> bool {
+    pub(crate) fn detect_snapshot_conflict(&mut self, from: NodeId, meta: &SnapshotMeta) -> bool {
         let found = (meta.last.index <= self.committed)
-            .then(|| self.contradicts(meta.last))
+            .then(|| self.find_term_conflict(meta.last))
             .flatten();
-        self.note_conflict(from, found)
+        self.record_conflict(from, found)
     }
 
-    fn note_conflict(&mut self, from: NodeId, found: Option<(Index, Term, Term)>) -> bool {
+    fn record_conflict(&mut self, from: NodeId, found: Option<(Index, Term, Term)>) -> bool {
         let Some((index, own_term, leader_term)) = found else {
             return false;
         };
@@ -65,13 +65,13 @@ impl Core {
     }
 
     /// Clears a conflict at or below `index`, up to which the log matches the leader's.
-    pub(crate) fn settle_conflict(&mut self, index: Index) {
+    pub(crate) fn clear_conflict_up_to(&mut self, index: Index) {
         self.conflict.take_if(|conflict| conflict.index <= index);
     }
 
     /// Checks whether an entry committed by the leader conflicts with this log. Returns the index, the local term and
     /// the leader's term.
-    fn contradicts(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
+    fn find_term_conflict(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
         let base = self.log.base().id;
         if theirs.index < base.index {
             // Terms never decrease along a log, so the leader's log cannot contain the base either.
@@ -82,7 +82,7 @@ impl Core {
     }
 
     /// Checks for a conflict at the entry preceding the append: the term matches but the checksums differ.
-    fn breaks_chain(&self, append: &Append) -> Option<(Index, Term, Term)> {
+    fn find_checksum_conflict(&self, append: &Append) -> Option<(Index, Term, Term)> {
         let first = append.entries.iter().find(|entry| !self.log.holds(entry.id))?;
         let before = first.index().prev();
         if before > self.committed || before < self.log.base().id.index {

@@ -9,7 +9,7 @@ use rand_chacha::rand_core::Rng;
 use crate::bugs::Bug;
 use crate::config::Config;
 use crate::conflict::Conflict;
-use crate::effects::{Effects, Load, LoadWhat, Persist, ReadOutcome};
+use crate::effects::{Effects, Load, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::inflight::Sizes;
@@ -17,9 +17,9 @@ use crate::input::Loaded;
 use crate::log::Log;
 use crate::membership::{Configuration, Memberships};
 use crate::message::{Body, Message, Proposal, ProposalOutcome, Sender, SnapshotMeta};
-use crate::read::AskedReads;
+use crate::read::ForwardedReads;
 use crate::recovered::Identity;
-use crate::replication::are_ours;
+use crate::replication::entries_match_log;
 use crate::types::{
     Boot, Checksum, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId, ProposalId, ReadId,
     Space, Term, Token,
@@ -28,7 +28,7 @@ use crate::writes::Writes;
 
 /// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are rejected, because
 /// incrementing them could overflow.
-pub(crate) const PLAUSIBLE_MAX: u64 = u64::MAX / 2;
+pub(crate) const TERM_AND_INDEX_MAX: u64 = u64::MAX / 2;
 
 /// State common to all roles.
 #[derive(Debug)]
@@ -75,9 +75,9 @@ pub(crate) struct Core {
     /// The newest complete snapshot file of this node.
     pub(crate) snapshot: Option<SnapshotMeta>,
     /// Set while the driver is creating a snapshot.
-    pub(crate) making: Option<Making>,
+    pub(crate) making: Option<PendingSnapshot>,
     /// The snapshot being received or installed.
-    pub(crate) receiving: Option<crate::receive::Receiving>,
+    pub(crate) receiving: Option<crate::receive::IncomingSnapshot>,
     /// A compaction that waits for the checksum of its last entry, which is being read from disk.
     pub(crate) cutting: Option<(LoadId, EntryId)>,
 
@@ -92,12 +92,12 @@ pub(crate) struct Core {
     /// Index up to which every member has the log, as last reported by the leader.
     pub(crate) everywhere: Index,
     /// Purpose of each pending read from disk.
-    pub(crate) loads: BTreeMap<LoadId, LoadFor>,
+    pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
     pub(crate) next_load: LoadId,
     /// Proposals collected in this step batch, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
     /// Local reads that are waiting for a read index from the leader.
-    pub(crate) asked: AskedReads,
+    pub(crate) asked: ForwardedReads,
 
     /// Effects of the current step batch.
     pub(crate) out: Effects,
@@ -109,7 +109,7 @@ pub(crate) struct Core {
 
 /// A snapshot that the driver is creating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Making {
+pub(crate) struct PendingSnapshot {
     /// Tick of the last request.
     pub(crate) asked: u64,
     /// The applied index at the time of the request. The snapshot will end at this index or later.
@@ -118,7 +118,7 @@ pub(crate) struct Making {
 
 /// Purpose of a read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LoadFor {
+pub(crate) enum LoadPurpose {
     /// Entries to apply.
     Apply,
     /// Entries for this peer.
@@ -189,11 +189,11 @@ impl Core {
             && !self.is_installing()
             // The only voter must lead even then, because reads need a leader.
             && (self.space != Space::Critical || self.configuration().has_quorum(|id| id == self.id()))
-            && self.term.0 < PLAUSIBLE_MAX
+            && self.term.0 < TERM_AND_INDEX_MAX
     }
 
     /// Picks a new randomized election timeout (paper §5.2, thesis §3.4).
-    pub(crate) fn draw_timeout(&mut self) -> u32 {
+    pub(crate) fn random_election_timeout(&mut self) -> u32 {
         let ticks = self.config.election_ticks;
         ticks + self.rng.next_u32() % ticks
     }
@@ -222,7 +222,7 @@ impl Core {
     }
 
     /// Sends a message once the current write and all earlier ones are durable.
-    pub(crate) fn send_durably(&mut self, to: NodeId, body: Body) {
+    pub(crate) fn send_after_persist(&mut self, to: NodeId, body: Body) {
         let message = self.message(body);
         self.draft.then_send.push((to, message));
     }
@@ -230,10 +230,10 @@ impl Core {
     /// Sends a reply in the current term. Receivers rely on that term, so the reply is sent only once term and vote are
     /// durable, which they usually are already.
     pub(crate) fn reply(&mut self, to: NodeId, body: Body) {
-        if self.writes.is_promise_durable(self.term, self.vote) {
+        if self.writes.is_vote_durable(self.term, self.vote) {
             self.send(to, body);
         } else {
-            self.send_durably(to, body);
+            self.send_after_persist(to, body);
         }
     }
 
@@ -245,7 +245,7 @@ impl Core {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
-    pub(crate) fn load(&mut self, purpose: LoadFor, what: LoadWhat) -> LoadId {
+    pub(crate) fn load(&mut self, purpose: LoadPurpose, what: LoadTarget) -> LoadId {
         let id = self.next_load;
         self.next_load = LoadId(id.0 + 1);
         self.loads.insert(id, purpose);
@@ -256,7 +256,7 @@ impl Core {
     // --- the log ------------------------------------------------------------------------------
 
     /// Appends an entry created by this node as the leader.
-    pub(crate) fn append_own(&mut self, kind: EntryKind, payload: Bytes) -> EntryId {
+    pub(crate) fn append_as_leader(&mut self, kind: EntryKind, payload: Bytes) -> EntryId {
         let entry = self.log.seal_next(self.term, kind, payload);
         let id = entry.id;
         self.append(entry);
@@ -350,7 +350,7 @@ impl Core {
 
     /// Emits entries to apply: those that are committed and locally durable, up to the limit. More follow once the
     /// driver confirms progress.
-    pub(crate) fn hand_out_applies(&mut self) {
+    pub(crate) fn emit_committed_entries(&mut self) {
         if self.is_installing() || self.apply_load.is_some() {
             return;
         }
@@ -361,18 +361,18 @@ impl Core {
         };
         let end = self.committed.min(durable);
         while self.applying < end {
-            let Some(room) = self.apply_room() else { return };
+            let Some(room) = self.apply_budget() else { return };
             let next = self.applying.next();
             match self.log.cached_from(next, end.next(), room) {
                 Some(entries) => self.apply(entries),
                 None if self.now < self.apply_paused_until => return,
                 None => {
                     let stop = self.log.first_cached().min(end.next());
-                    let what = LoadWhat::Entries {
+                    let what = LoadTarget::Entries {
                         range: next..stop,
                         bytes_max: room,
                     };
-                    self.apply_load = Some(self.load(LoadFor::Apply, what));
+                    self.apply_load = Some(self.load(LoadPurpose::Apply, what));
                     return;
                 }
             }
@@ -387,7 +387,7 @@ impl Core {
         self.apply_load = None;
         match loaded {
             Loaded::Entries(entries)
-                if !self.is_installing() && are_ours(self, self.applying.next(), &entries) =>
+                if !self.is_installing() && entries_match_log(self, self.applying.next(), &entries) =>
             {
                 self.apply(entries);
             }
@@ -398,7 +398,7 @@ impl Core {
     }
 
     /// Remaining budget for entries to apply, in bytes; `None` if the limit is reached.
-    fn apply_room(&self) -> Option<usize> {
+    fn apply_budget(&self) -> Option<usize> {
         let room = self
             .config
             .unapplied_bytes_max
@@ -438,9 +438,9 @@ impl Core {
     }
 
     /// Finalizes the current write, if there is anything to write or any message to send after it.
-    pub(crate) fn seal_draft(&mut self) {
+    pub(crate) fn finalize_write(&mut self) {
         let promise = (self.term, self.vote);
-        let is_promised = self.writes.is_promised(promise.0, promise.1);
+        let is_promised = self.writes.is_vote_submitted(promise.0, promise.1);
         let is_log_touched = !self.draft.entries.is_empty()
             || self.draft.truncate_from.is_some()
             || self.draft.reset_to.is_some()
@@ -486,9 +486,9 @@ impl Core {
         let retained = self.config.retained_bytes_max;
         let cut = if self.log.base().id.index > Index(0) || self.space != Space::Ample {
             let needed_by_none = limit.min(self.everywhere);
-            self.log.cut_before(limit, retained).max(needed_by_none)
+            self.log.compaction_index(limit, retained).max(needed_by_none)
         } else {
-            self.log.cut_before(limit, retained + retained / 4)
+            self.log.compaction_index(limit, retained + retained / 4)
         };
         if cut <= self.log.base().id.index {
             return;
@@ -496,19 +496,19 @@ impl Core {
         let term = self.log.term(cut).expect("the compaction index is in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
-            Some(checksum) => self.cut_at(LogBase { id, checksum }),
+            Some(checksum) => self.compact_log_to(LogBase { id, checksum }),
             None => {
-                let what = LoadWhat::Entries {
+                let what = LoadTarget::Entries {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.cutting = Some((self.load(LoadFor::Cut, what), id));
+                self.cutting = Some((self.load(LoadPurpose::Cut, what), id));
             }
         }
     }
 
     /// Handles the last entry to be removed by a compaction.
-    pub(crate) fn on_cut_loaded(&mut self, id: LoadId, loaded: &Loaded) {
+    pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &Loaded) {
         let Some((_, cut)) = self.cutting.take_if(|cutting| cutting.0 == id) else {
             return;
         };
@@ -516,7 +516,7 @@ impl Core {
         let Some(entry) = entries.first() else { return };
         let is_due = cut.index > self.log.base().id.index && !self.is_installing();
         if is_due && entry.id == cut && self.log.holds(cut) && entry.is_intact() {
-            self.cut_at(LogBase {
+            self.compact_log_to(LogBase {
                 id: cut,
                 checksum: entry.checksum,
             });
@@ -524,7 +524,7 @@ impl Core {
     }
 
     /// Removes all entries up to `base`.
-    pub(crate) fn cut_at(&mut self, base: LogBase) {
+    pub(crate) fn compact_log_to(&mut self, base: LogBase) {
         assert!(
             base.id.index <= self.applied,
             "compaction at {} is beyond the applied index {}",

@@ -85,12 +85,12 @@ pub struct Load {
     /// Request ID, echoed in the response.
     pub id: LoadId,
     /// What to read.
-    pub what: LoadWhat,
+    pub what: LoadTarget,
 }
 
 /// What to read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LoadWhat {
+pub enum LoadTarget {
     /// Entries of the log: at least one, from the start of the range until its end or until `bytes_max` is reached.
     Entries {
         /// Half-open range of indices.

@@ -1,7 +1,7 @@
 //! Follower logic: appends, heartbeats, votes, and requests to the leader.
 
 use crate::bugs::Bug;
-use crate::core::{Core, PLAUSIBLE_MAX};
+use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::membership::Configuration;
@@ -26,12 +26,12 @@ impl Follower {
     pub(crate) fn new(core: &mut Core, leader: Option<NodeId>) -> Follower {
         Follower {
             leader,
-            timer: Timer::new(core.draw_timeout()),
+            timer: Timer::new(core.random_election_timeout()),
         }
     }
 
     /// Records that a message from the leader has arrived.
-    pub(crate) fn hear(&mut self, leader: NodeId) {
+    pub(crate) fn on_leader_contact(&mut self, leader: NodeId) {
         self.leader = Some(leader);
         self.timer.elapsed = 0;
     }
@@ -50,7 +50,7 @@ impl Core {
     /// entries that it helped to commit. Neither does a node that knows no membership yet; otherwise two nodes that
     /// have lost their data could elect each other. A learner may vote, because the candidate's log may already contain
     /// the entry that promotes it (R6).
-    fn may_grant(&self, request: &VoteRequest) -> bool {
+    fn may_grant_vote(&self, request: &VoteRequest) -> bool {
         let is_barred = self.has_bug(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
             && !self.configuration().members.is_empty()
@@ -59,7 +59,7 @@ impl Core {
     }
 
     pub(crate) fn on_pre_vote(&mut self, from: NodeId, request: VoteRequest, has_live_leader: bool) {
-        let granted = request.term > self.term && !has_live_leader && self.may_grant(&request);
+        let granted = request.term > self.term && !has_live_leader && self.may_grant_vote(&request);
         // A pre-vote is not binding, so the reply need not wait for the disk. A rejection carries this node's term.
         self.send(
             from,
@@ -76,7 +76,7 @@ impl Core {
             Some(vote) => vote == from,
             None => leader.is_none(),
         };
-        let granted = is_free && self.may_grant(&request);
+        let granted = is_free && self.may_grant_vote(&request);
         if granted {
             self.vote = Some(from);
         }
@@ -96,29 +96,29 @@ impl Core {
 
     /// Handles an append of the current leader, which may be empty (paper §5.3).
     pub(crate) fn on_append(&mut self, from: NodeId, append: Append) {
-        let Some(configurations) = checked(&append, self) else {
+        let Some(configurations) = validate_append(&append, self) else {
             return;
         };
         let end = Index(append.previous.index.0 + append.entries.len() as u64);
         let (base, is_empty) = (self.log.base().id.index, append.entries.is_empty());
-        if self.notes_conflict(from, &append) {
+        if self.detect_conflict(from, &append) {
             return;
         }
         if append.previous.index >= base && !self.log.holds(append.previous) {
-            let hint = self.log.agreeable(append.previous);
+            let hint = self.log.last_possible_match(append.previous);
             let asked = append.previous.index;
             self.reply(from, Body::AppendReply(AppendReply::Rejected { asked, hint }));
             return;
         }
         // Entries up to the base are committed, so the leader's log contains the same ones.
-        let skipped = self.matching(&append.entries, base);
+        let skipped = self.count_existing_entries(&append.entries, base);
         let fresh = &append.entries[skipped..];
         if let Some(first) = fresh.first() {
-            if !self.takes(&append.entries) {
+            if !self.has_space_for_entries(&append.entries) {
                 self.reply(from, Body::AppendReply(AppendReply::NoSpace));
                 return;
             }
-            if !self.chains(first) {
+            if !self.continues_checksum_chain(first) {
                 // A correct leader does not send this.
                 return;
             }
@@ -149,7 +149,7 @@ impl Core {
         let is_notice = is_empty && commit > self.committed && self.acknowledged == (self.term, end);
         self.commit_to(self.committed.max(commit));
         if end >= base {
-            self.settle_conflict(end);
+            self.clear_conflict_up_to(end);
         }
         // An append that only advances the commit index needs no second acknowledgement of the same entries. If the
         // first one was lost, the leader retries after its next heartbeat, and that append gets a reply.
@@ -160,7 +160,7 @@ impl Core {
 
     /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of them; such
     /// an append must change nothing, and in particular must not truncate the log (R12).
-    fn matching(&self, entries: &[Entry], base: Index) -> usize {
+    fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.holds(entry.id);
         entries
             .iter()
@@ -170,7 +170,7 @@ impl Core {
 
     /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not lower than
     /// that of the entry before. The append does not contain that term if it begins before the base.
-    fn chains(&self, first: &Entry) -> bool {
+    fn continues_checksum_chain(&self, first: &Entry) -> bool {
         let before = first.index().prev();
         let is_linked = self
             .log
@@ -182,7 +182,7 @@ impl Core {
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
     /// essential, so a follower that is low on space accepts all small entries, which include deletions, trims and
     /// memberships; the disk reserve covers other small entries. At the critical level it accepts none.
-    fn takes(&self, entries: &[Entry]) -> bool {
+    fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
             Space::Ample => true,
             Space::Low => {
@@ -200,12 +200,12 @@ impl Core {
         if matched <= self.log.durable() || self.has_bug(Bug::R2) {
             self.reply(to, reply);
         } else {
-            self.send_durably(to, reply);
+            self.send_after_persist(to, reply);
         }
     }
 
     pub(crate) fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat) {
-        if heartbeat.held.is_some_and(|held| self.lacks(held)) {
+        if heartbeat.held.is_some_and(|held| self.has_lost_entry(held)) {
             self.raise_suspicion();
         }
         self.everywhere = heartbeat.everywhere;
@@ -238,7 +238,7 @@ impl Core {
     // --- requests to the leader ---------------------------------------------------------------
 
     /// Forwards the collected proposals and read requests to the leader, if it is known.
-    pub(crate) fn ask_leader(&mut self, leader: Option<NodeId>) {
+    pub(crate) fn flush_requests_to_leader(&mut self, leader: Option<NodeId>) {
         let proposals = std::mem::take(&mut self.forwards);
         let Some(leader) = leader else {
             for proposal in proposals {
@@ -273,7 +273,7 @@ impl Core {
     }
 
     /// Rejects proposals that were forwarded to the wrong node. The rejection is definitive: they are in no log.
-    pub(crate) fn refuse_forward(&mut self, to: NodeId, proposals: &[Proposal], refusal: Refusal) {
+    pub(crate) fn reject_forwarded(&mut self, to: NodeId, proposals: &[Proposal], refusal: Refusal) {
         let result = Err(refusal);
         let refused = proposals
             .iter()
@@ -319,9 +319,9 @@ impl Core {
 
 /// Validates an append before any state changes: indices, terms, checksum chain and memberships. Returns its
 /// memberships, or `None` if a correct leader cannot have sent it or if it was corrupted in transit.
-fn checked(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
+fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
     let mut before = append.previous;
-    if before.index.0 >= PLAUSIBLE_MAX || before.term > core.term {
+    if before.index.0 >= TERM_AND_INDEX_MAX || before.term > core.term {
         return None;
     }
     let mut checksum = None;

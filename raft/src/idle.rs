@@ -10,7 +10,7 @@ impl Raft {
     /// Number of upcoming ticks that will have no effect unless another input arrives first. The driver may defer them
     /// and deliver them together, before its next input or with the following tick, so that an idle node need not wake
     /// up for every tick.
-    pub fn spare_ticks(&self) -> u32 {
+    pub fn deferrable_ticks(&self) -> u32 {
         let core = &self.core;
         // Each of these is retried after some ticks.
         let has_work = self.has_effects()
@@ -24,7 +24,7 @@ impl Raft {
             return 0;
         }
         match &self.role {
-            Role::Leader(leader) => leader.spare_ticks(core),
+            Role::Leader(leader) => leader.deferrable_ticks(core),
             // A sole voter becomes a candidate at the next tick.
             Role::Follower(_) if core.is_sole_voter() => 0,
             // Deferred ticks count even if the process was suspended in the meantime. Their number is capped, so that
@@ -36,7 +36,7 @@ impl Raft {
 }
 
 impl Leader {
-    fn spare_ticks(&self, core: &Core) -> u32 {
+    fn deferrable_ticks(&self, core: &Core) -> u32 {
         let has_work = self.transfer.is_some()
             || self.uncommitted_bytes() > 0
             || self.reads.has_waiting()

@@ -13,7 +13,7 @@ use crate::membership::{Change, Configuration};
 use crate::message::{
     AppendReply, Body, Cleared, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
 };
-use crate::progress::{Belief, Mode, Progress};
+use crate::progress::{Mode, Progress, StaleAckBugs};
 use crate::read::{LeaderReads, Reader};
 use crate::transfer::Transfer;
 use crate::types::{Boot, EntryId, Index, NodeId, ProposalId, ReadId, Space};
@@ -51,7 +51,7 @@ impl Leader {
             uncommitted: Sizes::default(),
             is_over: false,
         };
-        leader.meet_members(core);
+        leader.update_peers(core);
         leader.noop = leader.append(core, EntryKind::Noop, Bytes::new()).index;
         for id in core.asked.take_all() {
             leader.read(core, Reader { asker: None, id });
@@ -59,7 +59,7 @@ impl Leader {
         leader
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn must_step_down(&self) -> bool {
         self.is_over
     }
 
@@ -72,7 +72,7 @@ impl Leader {
     }
 
     /// Updates `peers` to the members of the current membership.
-    fn meet_members(&mut self, core: &mut Core) {
+    fn update_peers(&mut self, core: &mut Core) {
         let last = core.log.last().index;
         let members = &core.memberships.current().members;
         self.peers.retain(|id, _| members.contains_key(id));
@@ -86,7 +86,7 @@ impl Leader {
 
     fn append(&mut self, core: &mut Core, kind: EntryKind, payload: Bytes) -> EntryId {
         let size = payload.len() + Entry::OVERHEAD_BYTES;
-        let id = core.append_own(kind, payload);
+        let id = core.append_as_leader(kind, payload);
         self.uncommitted.push(id.index, size);
         id
     }
@@ -109,7 +109,7 @@ impl Leader {
         let late = self
             .reads
             .take_expired(core.now, 2 * u64::from(core.config.election_ticks));
-        answer_readers(core, late, Err(Refusal::TermNotCommitted));
+        respond_to_reads(core, late, Err(Refusal::TermNotCommitted));
     }
 
     /// Steps down if no quorum has responded within an election timeout. Another node may already be the leader, and
@@ -130,12 +130,12 @@ impl Leader {
     fn heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
-        let everywhere = self.everywhere(core);
+        let everywhere = self.min_match_index(core);
         for (id, peer) in &self.peers {
             let heartbeat = Heartbeat {
                 commit: core.committed.min(peer.matched),
                 round: self.round,
-                held: core.held_by(*id, peer.promised.max(peer.matched)),
+                held: core.last_acknowledged_by(*id, peer.promised.max(peer.matched)),
                 everywhere,
             };
             core.send(*id, Body::Heartbeat(heartbeat));
@@ -143,7 +143,7 @@ impl Leader {
     }
 
     /// The index up to which every member has acknowledged the log.
-    pub(crate) fn everywhere(&self, core: &Core) -> Index {
+    pub(crate) fn min_match_index(&self, core: &Core) -> Index {
         let matched = self.peers.values().map(|peer| peer.matched);
         matched.min().unwrap_or(core.log.last().index)
     }
@@ -152,8 +152,8 @@ impl Leader {
 
     /// Appends the proposals that can be accepted. Rejections are sent to `from`, or reported to local clients.
     pub(crate) fn propose(&mut self, core: &mut Core, proposals: Vec<Proposal>, from: Option<NodeId>) {
-        let ample = self.space_refusal(core, false);
-        let scarce = self.space_refusal(core, true);
+        let ample = self.space_rejection(core, false);
+        let scarce = self.space_rejection(core, true);
         let mut refused = Vec::new();
         for proposal in proposals {
             let space = if proposal.essential { scarce } else { ample };
@@ -197,7 +197,7 @@ impl Leader {
 
     /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
     /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
-    fn space_refusal(&self, core: &Core, essential: bool) -> Option<Refusal> {
+    fn space_rejection(&self, core: &Core, essential: bool) -> Option<Refusal> {
         let takes = |space: Space| match space {
             Space::Ample => true,
             Space::Low => essential,
@@ -228,7 +228,7 @@ impl Leader {
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
         };
-        if let Some(refusal) = self.change_refusal(core) {
+        if let Some(refusal) = self.change_rejection(core) {
             return Err(refusal);
         }
         Ok(self.adopt(core, next))
@@ -237,7 +237,7 @@ impl Leader {
     /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new leader,
     /// which does not know the commit index yet, could start a change that overlaps with one of its predecessor (R4,
     /// R5; Ongaro's note of 2015).
-    fn change_refusal(&self, core: &Core) -> Option<Refusal> {
+    fn change_rejection(&self, core: &Core) -> Option<Refusal> {
         if !self.is_noop_committed(core) && !core.has_bug(Bug::R4) {
             return Some(Refusal::TermNotCommitted);
         }
@@ -248,14 +248,14 @@ impl Leader {
         if is_pending && !core.has_bug(Bug::R5) {
             return Some(Refusal::ChangeInProgress);
         }
-        self.space_refusal(core, true)
+        self.space_rejection(core, true)
     }
 
     /// Appends a configuration, which takes effect immediately.
     fn adopt(&mut self, core: &mut Core, next: Configuration) -> EntryId {
         let id = self.append(core, EntryKind::Configuration, next.encode());
         core.adopt(id.index, next);
-        self.meet_members(core);
+        self.update_peers(core);
         id
     }
 
@@ -268,12 +268,12 @@ impl Leader {
             return;
         }
         if core.configuration().is_joint() {
-            let next = core.configuration().left();
+            let next = core.configuration().leave_joint();
             self.adopt(core, next);
             self.maybe_commit(core);
             return;
         }
-        if self.change_refusal(core).is_some() {
+        if self.change_rejection(core).is_some() {
             return;
         }
         let is_ready = |id: &NodeId| {
@@ -307,7 +307,7 @@ impl Leader {
         if sender.boot < peer.boot {
             return;
         }
-        let belief = Belief {
+        let belief = StaleAckBugs {
             in_restarts: core.has_bug(Bug::R44) || core.has_bug(Bug::R53),
             in_suspects: core.has_bug(Bug::R44),
         };
@@ -334,7 +334,7 @@ impl Leader {
                 if matches!(peer.mode, Mode::Snapshot(_)) {
                     return;
                 }
-                peer.start_over();
+                peer.restart_replication();
                 peer.mode = Mode::Probe {
                     is_waiting: true,
                     is_retry: true,
@@ -367,13 +367,13 @@ impl Leader {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.catch_up(last, core.now, core.config.election_ticks);
         }
-        self.maybe_clear(core, id);
+        self.maybe_clear_suspicion(core, id);
         self.maybe_commit(core);
     }
 
     /// Notifies a suspect peer that it is no longer suspect, once its log again contains everything it could have
     /// acknowledged. Repeated until the peer's messages confirm it.
-    fn maybe_clear(&mut self, core: &mut Core, id: NodeId) {
+    fn maybe_clear_suspicion(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
         let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
@@ -404,7 +404,7 @@ impl Leader {
                 self.peers.get(&id).map_or(Index(0), Progress::counted)
             }
         };
-        let Some(agreed) = core.configuration().agreed(matched) else {
+        let Some(agreed) = core.configuration().quorum_value(matched) else {
             return;
         };
         if agreed <= core.committed {
@@ -448,7 +448,7 @@ impl Leader {
         }
         peer.echoed = peer.echoed.max(reply.round);
         if !core.has_bug(Bug::R14) {
-            self.wake(core, from, reply);
+            self.resume_replication(core, from, reply);
         }
         // On an idle cluster no acknowledgements arrive, so a learner's catch-up round may also end with a heartbeat
         // reply.
@@ -461,7 +461,7 @@ impl Leader {
     /// heartbeat.
     pub(crate) fn read(&mut self, core: &mut Core, reader: Reader) {
         if let Err(refusal) = self.reads.add(reader, core.now, core.config.readers_max) {
-            answer_readers(core, vec![reader], Err(refusal));
+            respond_to_reads(core, vec![reader], Err(refusal));
         }
     }
 
@@ -477,7 +477,7 @@ impl Leader {
                 refused.push(reader);
             }
         }
-        answer_readers(core, refused, Err(Refusal::Overloaded));
+        respond_to_reads(core, refused, Err(Refusal::Overloaded));
     }
 
     fn start_reads(&mut self, core: &mut Core) {
@@ -506,17 +506,17 @@ impl Leader {
             if id == core.id() {
                 self.round
             } else {
-                self.peers.get(&id).map_or(0, Progress::counted_echo)
+                self.peers.get(&id).map_or(0, Progress::counted_heartbeat_round)
             }
         };
-        if let Some(agreed) = core.configuration().agreed(echoed) {
+        if let Some(agreed) = core.configuration().quorum_value(echoed) {
             self.serve(core, agreed);
         }
     }
 
     fn serve(&mut self, core: &mut Core, echoed: u64) {
         for (index, readers) in self.reads.take_served(echoed) {
-            answer_readers(core, readers, Ok(index));
+            respond_to_reads(core, readers, Ok(index));
         }
     }
 
@@ -531,14 +531,14 @@ impl Leader {
     }
 
     /// Steps down. Forwarded reads are rejected; local reads wait for the next leader.
-    pub(crate) fn resign(mut self, core: &mut Core, leader: Option<NodeId>) {
+    pub(crate) fn step_down(mut self, core: &mut Core, leader: Option<NodeId>) {
         let refusal = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
         let (own, others) = self
             .reads
             .take_all()
             .into_iter()
             .partition(|reader| reader.asker.is_none());
-        answer_readers(core, others, Err(refusal));
+        respond_to_reads(core, others, Err(refusal));
         let own: Vec<Reader> = own;
         for reader in own {
             core.asked.add(reader.id, core.now);
@@ -547,7 +547,7 @@ impl Leader {
 }
 
 /// Responds to reads: local ones directly, forwarded ones with one message per node and boot.
-fn answer_readers(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
+fn respond_to_reads(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {
         match reader.asker {

@@ -101,7 +101,7 @@
 //! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51).
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
-//! the last entry that its receiver has acknowledged in this term ([`Held`]); a node that is missing this entry marks
+//! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this entry marks
 //! itself as suspect ([`Persist::raise_suspicion`]; R53).
 //!
 //! # Members that are behind
@@ -180,15 +180,16 @@ pub use bugs::Bug;
 pub use config::Config;
 pub use conflict::Conflict;
 pub use effects::{
-    ChunkWrite, Effects, Load, LoadWhat, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotWork,
+    ChunkWrite, Effects, Load, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotWork,
 };
 pub use entry::{Entry, EntryKind};
 pub use error::{ConfigError, Refusal};
 pub use input::{Input, Loaded};
 pub use membership::{ADDRESS_BYTES_MAX, Change, Configuration, ConfigurationError, MEMBERS_MAX, Member};
 pub use message::{
-    Append, AppendReply, Body, Cleared, Heartbeat, HeartbeatReply, Held, Message, Proposal, ProposalOutcome,
-    ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Cleared, Heartbeat, HeartbeatReply, Message, Proposal,
+    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, VoteReply,
+    VoteRequest,
 };
 pub use node::Raft;
 pub use quorum::Tally;

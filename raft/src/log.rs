@@ -71,9 +71,9 @@ impl Log {
         );
         let mut sizes = SizeMarks::new(base.id.index, retained_bytes);
         for (index, bytes) in &recovered.sizes {
-            sizes.reach(*index, *bytes);
+            sizes.add_recovered(*index, *bytes);
         }
-        sizes.reach(last.index, retained_bytes as u64);
+        sizes.add_recovered(last.index, retained_bytes as u64);
         Log {
             base,
             runs,
@@ -130,7 +130,7 @@ impl Log {
     /// The last entry at or before `asked.index` whose term is not higher than `asked.term`, but not before the base.
     /// This is the last point at which this log can match a log that contains `asked`. It lets the leader skip entire
     /// terms when backtracking (paper §5.3, end).
-    pub(crate) fn agreeable(&self, asked: EntryId) -> EntryId {
+    pub(crate) fn last_possible_match(&self, asked: EntryId) -> EntryId {
         let mut index = asked.index.min(self.last.index);
         for (first, term) in self.runs.iter().rev() {
             if *first > index {
@@ -274,16 +274,17 @@ impl Log {
     }
 
     /// Index up to which to compact so that about `retained_bytes` remain before `limit`.
-    pub(crate) fn cut_before(&self, limit: Index, retained_bytes: usize) -> Index {
+    pub(crate) fn compaction_index(&self, limit: Index, retained_bytes: usize) -> Index {
         self.sizes
-            .cut_before(limit.min(self.last.index), self.last.index, retained_bytes)
+            .compaction_index(limit.min(self.last.index), self.last.index, retained_bytes)
             .max(self.base.id.index)
     }
 
     /// Approximate last index before the newest `bytes` of the log.
-    pub(crate) fn kept_from(&self, bytes: u64) -> Index {
+    pub(crate) fn index_before_last_bytes(&self, bytes: u64) -> Index {
         let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
-        self.sizes.cut_before(self.last.index, self.last.index, bytes)
+        self.sizes
+            .compaction_index(self.last.index, self.last.index, bytes)
     }
 
     /// Evicts the oldest durable entries until the cache is within its limit.
@@ -379,7 +380,7 @@ impl SizeMarks {
     }
 
     /// Accounts for recovered entries: the log has `bytes` up to `last`.
-    fn reach(&mut self, last: Index, bytes: u64) {
+    fn add_recovered(&mut self, last: Index, bytes: u64) {
         if self.marks.back().is_some_and(|mark| mark.0 < last) {
             self.total = self.total.max(bytes);
             self.marks.push_back((last, self.total));
@@ -416,7 +417,7 @@ impl SizeMarks {
         self.marks = VecDeque::from([(base, 0)]);
     }
 
-    fn cut_before(&self, limit: Index, last: Index, retained_bytes: usize) -> Index {
+    fn compaction_index(&self, limit: Index, last: Index, retained_bytes: usize) -> Index {
         if retained_bytes == 0 {
             return limit;
         }

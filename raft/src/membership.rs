@@ -67,7 +67,7 @@ const FLAG_OUTGOING: u8 = 2;
 
 impl Configuration {
     /// The configuration of a new cluster with a single voter.
-    pub fn founding(member: Member) -> Configuration {
+    pub fn single_voter(member: Member) -> Configuration {
         let id = member.id;
         Configuration {
             members: BTreeMap::from([(id, member)]),
@@ -143,7 +143,7 @@ impl Configuration {
     }
 
     /// The configuration after a joint one. Nodes that were only outgoing voters are removed.
-    pub(crate) fn left(&self) -> Configuration {
+    pub(crate) fn leave_joint(&self) -> Configuration {
         assert!(self.is_joint(), "only a joint configuration can be left");
         let mut next = self.clone();
         for id in &self.outgoing {

@@ -134,7 +134,7 @@ pub struct Heartbeat {
     /// sent.
     pub round: u64,
     /// The last entry that the receiver has acknowledged to this leader, if any.
-    pub held: Option<Held>,
+    pub held: Option<AcknowledgedEntry>,
     /// Every member has acknowledged the log up to this index; 0 if unknown. If the receiver becomes the leader, it
     /// need not retain these entries for other members.
     pub everywhere: Index,
@@ -143,7 +143,7 @@ pub struct Heartbeat {
 /// An entry that a member has acknowledged to the leader of this term, in the current or an earlier boot. Nothing may
 /// remove it during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct AcknowledgedEntry {
     /// The incarnation that has acknowledged it.
     pub incarnation: Incarnation,
     /// The entry; term 0 if the leader has already removed it from its log.

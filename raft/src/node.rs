@@ -8,7 +8,7 @@ use rand_chacha::rand_core::SeedableRng;
 use crate::bugs::Bug;
 use crate::candidate::Candidate;
 use crate::config::Config;
-use crate::core::{Core, LoadFor, PLAUSIBLE_MAX};
+use crate::core::{Core, LoadPurpose, TERM_AND_INDEX_MAX};
 use crate::effects::{Effects, Persist, RoleChange, RoleKind};
 use crate::error::{ConfigError, Refusal};
 use crate::follower::Follower;
@@ -20,7 +20,7 @@ use crate::membership::{Change, Configuration, Memberships};
 use crate::message::{Body, Cleared, Message, Proposal, ReadIndexReply, VoteReply};
 use crate::progress::Mode;
 use crate::quorum::Tally;
-use crate::read::{AskedReads, Reader};
+use crate::read::{ForwardedReads, Reader};
 use crate::recovered::{Identity, Recovered};
 use crate::role::{Role, Timer};
 use crate::status::{PeerStatus, Status};
@@ -100,7 +100,7 @@ impl Raft {
             loads: BTreeMap::new(),
             next_load: LoadId(1),
             forwards: Vec::new(),
-            asked: AskedReads::default(),
+            asked: ForwardedReads::default(),
             out: Effects::default(),
             draft: Persist::default(),
             is_dirty: true,
@@ -117,7 +117,7 @@ impl Raft {
         let mut raft = Raft { core, role, reported };
         raft.seed_bugs(base);
         raft.role = Role::Follower(Follower::new(&mut raft.core, None));
-        raft.reported = raft.role_now();
+        raft.reported = raft.current_role();
         Ok(raft)
     }
 
@@ -147,9 +147,9 @@ impl Raft {
             Input::Applied(index) => self.core.on_applied(index),
             Input::Compact(index) => self.on_compact(index),
             Input::Loaded { id, result } => self.on_loaded(id, result),
-            Input::SnapshotMade(meta) => self.core.on_snapshot_made(meta),
+            Input::SnapshotMade(meta) => self.core.on_snapshot_created(meta),
             Input::Installed(meta) => self.on_installed(&meta),
-            Input::SnapshotRefused(meta) => self.core.on_snapshot_refused(&meta),
+            Input::SnapshotRefused(meta) => self.core.on_snapshot_rejected(&meta),
             Input::Unreachable(id) => self.on_unreachable(id),
             Input::Space(space) => self.on_space(space),
             Input::KeepMax(bytes) => self.core.keep_bytes_max = bytes,
@@ -188,7 +188,7 @@ impl Raft {
     /// Current status of the node.
     pub fn status(&self) -> Status {
         let core = &self.core;
-        let now = self.role_now();
+        let now = self.current_role();
         let mut status = Status {
             term: core.term,
             role: now.role,
@@ -259,7 +259,7 @@ impl Raft {
 
     fn campaign_if_able(&mut self) {
         if self.core.may_campaign() {
-            self.role = Role::Candidate(Candidate::pre(&mut self.core));
+            self.role = Role::Candidate(Candidate::start_pre_vote(&mut self.core));
             self.count_votes();
         } else if matches!(self.role, Role::Candidate(_)) {
             self.follow(self.core.term, None);
@@ -267,7 +267,7 @@ impl Raft {
     }
 
     fn campaign(&mut self, transfer: bool) {
-        self.role = Role::Candidate(Candidate::real(&mut self.core, transfer));
+        self.role = Role::Candidate(Candidate::start_election(&mut self.core, transfer));
         self.count_votes();
     }
 
@@ -301,7 +301,7 @@ impl Raft {
         }
         let next = Role::Follower(Follower::new(&mut self.core, leader));
         if let Role::Leader(deposed) = std::mem::replace(&mut self.role, next) {
-            deposed.resign(&mut self.core, leader);
+            deposed.step_down(&mut self.core, leader);
         }
     }
 
@@ -329,8 +329,8 @@ impl Raft {
         if self.is_ignored(&message) {
             return;
         }
-        self.note_sender(&message);
-        if self.passes_term(&message) {
+        self.record_sender(&message);
+        if self.apply_term_rules(&message) {
             self.dispatch(message);
         }
     }
@@ -338,7 +338,7 @@ impl Raft {
     /// True for messages that must have no effect at all, not even on the term.
     fn is_ignored(&self, message: &Message) -> bool {
         let sender = &message.sender;
-        if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > PLAUSIBLE_MAX {
+        if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > TERM_AND_INDEX_MAX {
             return true;
         }
         let is_sound = match &message.body {
@@ -353,7 +353,7 @@ impl Raft {
         match self.core.configuration().incarnation_of(sender.id) {
             // An unknown sender may have been added by an entry that this node does not have yet. So messages from
             // leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
-            None => is_reply || is_client_like(&message.body),
+            None => is_reply || is_client_request(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.
             //
@@ -380,7 +380,7 @@ impl Raft {
     }
 
     /// Records the sender data that every message carries.
-    fn note_sender(&mut self, message: &Message) {
+    fn record_sender(&mut self, message: &Message) {
         let sender = &message.sender;
         let known = self.core.configuration().incarnation_of(sender.id);
         if known.is_none() || (known != Some(sender.incarnation) && !self.core.has_bug(Bug::R30)) {
@@ -399,7 +399,7 @@ impl Raft {
 
     /// Applies the term rules (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
     /// processing of the message should continue.
-    fn passes_term(&mut self, message: &Message) -> bool {
+    fn apply_term_rules(&mut self, message: &Message) -> bool {
         let from = message.sender.id;
         if message.term > self.core.term {
             return match &message.body {
@@ -449,7 +449,7 @@ impl Raft {
     fn dispatch(&mut self, message: Message) {
         let sender = message.sender;
         let from = sender.id;
-        if is_from_leader(&message.body) && !self.recognise(from) {
+        if is_from_leader(&message.body) && !self.accept_leader(from) {
             return;
         }
         match message.body {
@@ -490,13 +490,13 @@ impl Raft {
 
     /// Handles a message that only the leader of the current term may send. Returns false if `from` cannot be that
     /// leader.
-    fn recognise(&mut self, from: NodeId) -> bool {
+    fn accept_leader(&mut self, from: NodeId) -> bool {
         match &mut self.role {
             // One term cannot have two leaders (paper §5.2), so this node or the sender is faulty.
             Role::Leader(_) => false,
             Role::Follower(follower) if follower.leader.is_some_and(|leader| leader != from) => false,
             Role::Follower(follower) => {
-                follower.hear(from);
+                follower.on_leader_contact(from);
                 true
             }
             Role::Candidate(_) => {
@@ -525,7 +525,7 @@ impl Raft {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.propose(&mut self.core, proposals, Some(from)),
-            _ => self.core.refuse_forward(from, &proposals, not_leader(leader)),
+            _ => self.core.reject_forwarded(from, &proposals, not_leader(leader)),
         }
     }
 
@@ -645,7 +645,7 @@ impl Raft {
     fn on_compact(&mut self, index: Index) {
         let limit = match &mut self.role {
             Role::Leader(leader) => {
-                self.core.everywhere = leader.everywhere(&self.core);
+                self.core.everywhere = leader.min_match_index(&self.core);
                 leader.compaction_limit(&self.core, index)
             }
             _ => index,
@@ -657,12 +657,12 @@ impl Raft {
     fn on_loaded(&mut self, id: LoadId, result: Loaded) {
         match self.core.loads.remove(&id) {
             None => {}
-            Some(LoadFor::Apply) => self.core.on_apply_loaded(id, result),
-            Some(LoadFor::Cut) => self.core.on_cut_loaded(id, &result),
-            Some(LoadFor::Peer(peer)) => {
+            Some(LoadPurpose::Apply) => self.core.on_apply_loaded(id, result),
+            Some(LoadPurpose::Cut) => self.core.on_compaction_entry_loaded(id, &result),
+            Some(LoadPurpose::Peer(peer)) => {
                 self.as_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
             }
-            Some(LoadFor::Chunk(peer)) => {
+            Some(LoadPurpose::Chunk(peer)) => {
                 self.as_leader(|leader, core| leader.on_chunk_loaded(core, peer, id, result));
             }
         }
@@ -673,7 +673,7 @@ impl Raft {
             return;
         }
         if let (Role::Follower(_), Some(leader)) = (&self.role, self.leader()) {
-            self.core.tell_installed(leader, meta);
+            self.core.reply_installed(leader, meta);
         }
     }
 
@@ -685,7 +685,7 @@ impl Raft {
         let is_worse = self.core.space == Space::Ample && space != Space::Ample;
         self.core.space = space;
         if is_worse {
-            self.as_leader(|leader, core| leader.hand_over(core));
+            self.as_leader(|leader, core| leader.transfer_on_low_space(core));
         }
     }
 
@@ -701,24 +701,24 @@ impl Raft {
                     role.propose(&mut self.core, forwards, None);
                 }
                 role.finish(&mut self.core);
-                if role.is_over() {
-                    role.part(&mut self.core);
+                if role.must_step_down() {
+                    role.transfer_on_removal(&mut self.core);
                     self.follow(self.core.term, None);
                 }
             }
-            _ => self.core.ask_leader(leader),
+            _ => self.core.flush_requests_to_leader(leader),
         }
-        self.core.hand_out_applies();
+        self.core.emit_committed_entries();
         self.core.evict();
-        self.core.seal_draft();
-        let now = self.role_now();
+        self.core.finalize_write();
+        let now = self.current_role();
         if now != self.reported {
             self.reported = now;
             self.core.out.role = Some(now);
         }
     }
 
-    fn role_now(&self) -> RoleChange {
+    fn current_role(&self) -> RoleChange {
         let role = match &self.role {
             Role::Leader(_) => RoleKind::Leader,
             Role::Candidate(candidate) if candidate.is_pre => RoleKind::PreCandidate,
@@ -761,6 +761,6 @@ fn is_reply(body: &Body) -> bool {
 }
 
 /// Requests that only members may send to a leader.
-fn is_client_like(body: &Body) -> bool {
+fn is_client_request(body: &Body) -> bool {
     matches!(body, Body::Forward(_) | Body::ReadIndex(_))
 }

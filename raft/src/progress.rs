@@ -2,7 +2,7 @@
 
 use crate::inflight::Inflight;
 use crate::message::Sender;
-use crate::send::Sending;
+use crate::send::OutgoingSnapshot;
 use crate::types::{Boot, Index, LoadId, Space};
 
 /// Replication state of a peer.
@@ -59,7 +59,7 @@ pub(crate) enum Mode {
     /// Entries are sent without waiting for acknowledgements.
     Replicate,
     /// The peer needs entries that are no longer in the log.
-    Snapshot(Box<Sending>),
+    Snapshot(Box<OutgoingSnapshot>),
 }
 
 /// A peer that does not count towards a quorum until its log again contains everything it could have acknowledged.
@@ -76,7 +76,7 @@ pub(crate) struct Suspect {
 /// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in correct
 /// operation (R44, R53).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Belief {
+pub(crate) struct StaleAckBugs {
     /// After the peer has restarted.
     pub(crate) in_restarts: bool,
     /// After the peer has become suspect.
@@ -134,7 +134,7 @@ impl Progress {
     }
 
     /// Heartbeat round that counts towards a read quorum.
-    pub(crate) fn counted_echo(&self) -> u64 {
+    pub(crate) fn counted_heartbeat_round(&self) -> u64 {
         if self.suspect.is_some() { 0 } else { self.echoed }
     }
 
@@ -143,7 +143,7 @@ impl Progress {
     }
 
     /// Records the sender data of a message. Returns true if the peer has become suspect.
-    pub(crate) fn observe(&mut self, sender: &Sender, belief: Belief) -> bool {
+    pub(crate) fn observe(&mut self, sender: &Sender, belief: StaleAckBugs) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -151,7 +151,7 @@ impl Progress {
             let is_restart = self.boot > Boot(0);
             self.boot = sender.boot;
             if is_restart {
-                self.doubt(belief.in_restarts);
+                self.require_reconfirmation(belief.in_restarts);
             }
         }
         let known = self.suspect.map(|suspect| suspect.since);
@@ -164,24 +164,24 @@ impl Progress {
         }
         // The peer may have lost any of the entries it has acknowledged. Replies from earlier boots are ignored from
         // now on, so `matched` only advances on acknowledgements of this boot.
-        self.doubt(belief.in_suspects);
+        self.require_reconfirmation(belief.in_suspects);
         true
     }
 
     /// Requests a new confirmation of everything that the peer has acknowledged, beginning at the end.
-    fn doubt(&mut self, keep_match: bool) {
+    fn require_reconfirmation(&mut self, keep_match: bool) {
         self.round.is_done = false;
         if self.matched > Index(0) && !keep_match {
             self.promised = self.promised.max(self.matched);
             self.next = self.matched.next();
             self.matched = Index(0);
         }
-        self.start_over();
+        self.restart_replication();
     }
 
     /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet, the
     /// current guess is kept, since a rejection will correct it.
-    pub(crate) fn start_over(&mut self) {
+    pub(crate) fn restart_replication(&mut self) {
         let next = if self.matched == Index(0) {
             self.next
         } else {

@@ -29,7 +29,7 @@ fn is_majority(voters: &BTreeSet<NodeId>, yes: &impl Fn(NodeId) -> bool) -> bool
 }
 
 /// The highest value reached by more than half of the voters; `None` for an empty set.
-fn agreed_by<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -> T) -> Option<T> {
+fn majority_value<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -> T) -> Option<T> {
     let needed = majority(voters.len());
     // Quadratic, because there are only a few voters, and sorting would need a buffer.
     voters
@@ -47,9 +47,9 @@ impl Configuration {
     }
 
     /// The highest value reached by a quorum; `None` without voters.
-    pub fn agreed<T: Ord + Copy>(&self, value: impl Fn(NodeId) -> T) -> Option<T> {
-        let incoming = agreed_by(&self.voters, &value)?;
-        match agreed_by(&self.outgoing, &value) {
+    pub fn quorum_value<T: Ord + Copy>(&self, value: impl Fn(NodeId) -> T) -> Option<T> {
+        let incoming = majority_value(&self.voters, &value)?;
+        match majority_value(&self.outgoing, &value) {
             Some(outgoing) => Some(incoming.min(outgoing)),
             None => Some(incoming),
         }

@@ -120,7 +120,7 @@ impl LeaderReads {
 
 /// A local read that is waiting for the leader's reply.
 #[derive(Clone, Copy, Debug)]
-struct WaitingReader {
+struct ForwardedRead {
     /// Arrival tick.
     since: u64,
     /// Tick of the last request to the leader; `None` if the request is due at the end of this step batch.
@@ -129,13 +129,13 @@ struct WaitingReader {
 
 /// All local reads that are waiting for the leader's reply.
 #[derive(Debug, Default)]
-pub(crate) struct AskedReads {
-    readers: BTreeMap<ReadId, WaitingReader>,
+pub(crate) struct ForwardedReads {
+    readers: BTreeMap<ReadId, ForwardedRead>,
     /// Whether a request must be sent at the end of this step batch.
     is_due: bool,
 }
 
-impl AskedReads {
+impl ForwardedReads {
     pub(crate) fn count(&self) -> usize {
         self.readers.len()
     }
@@ -143,7 +143,7 @@ impl AskedReads {
     pub(crate) fn add(&mut self, id: ReadId, now: u64) {
         self.readers.insert(
             id,
-            WaitingReader {
+            ForwardedRead {
                 since: now,
                 sent_at: None,
             },
@@ -188,7 +188,7 @@ impl AskedReads {
 
     /// Removes and returns the reads that have timed out.
     pub(crate) fn take_expired(&mut self, now: u64, after_ticks: u64) -> Vec<ReadId> {
-        let late = |asked: &WaitingReader| now.saturating_sub(asked.since) >= after_ticks;
+        let late = |asked: &ForwardedRead| now.saturating_sub(asked.since) >= after_ticks;
         let expired: Vec<ReadId> = self
             .readers
             .iter()

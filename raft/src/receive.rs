@@ -21,7 +21,7 @@ use crate::types::{NodeId, Space, Token};
 
 /// A snapshot being received or installed.
 #[derive(Debug)]
-pub(crate) struct Receiving {
+pub(crate) struct IncomingSnapshot {
     meta: SnapshotMeta,
     /// Everything before this offset was submitted for writing.
     received: u64,
@@ -52,19 +52,19 @@ impl Core {
     /// Handles a snapshot chunk from the current leader.
     pub(crate) fn on_snapshot_chunk(&mut self, from: NodeId, chunk: SnapshotChunk) {
         // A leader can only have committed entries of its own term or earlier ones.
-        if !is_sound(&chunk) || chunk.meta.last.term > self.term {
+        if !is_valid_chunk(&chunk) || chunk.meta.last.term > self.term {
             return;
         }
         // This node's committed entries may be the only copy of writes that were acknowledged to clients.
-        if self.notes_conflict_with_snapshot(from, &chunk.meta) || self.conflict.is_some() {
+        if self.detect_snapshot_conflict(from, &chunk.meta) || self.conflict.is_some() {
             return;
         }
         if self.covers(&chunk.meta) {
-            self.tell_installed(from, &chunk.meta);
+            self.reply_installed(from, &chunk.meta);
             return;
         }
         if self.is_installing() {
-            self.tell_installing(from, &chunk);
+            self.reply_installing(from, &chunk);
             return;
         }
         if self.space == Space::Critical {
@@ -76,14 +76,14 @@ impl Core {
             .as_ref()
             .is_none_or(|receiving| receiving.meta != chunk.meta)
         {
-            self.receiving = Some(Receiving {
+            self.receiving = Some(IncomingSnapshot {
                 meta: chunk.meta.clone(),
                 received: 0,
                 stage: Stage::Pieces,
             });
         }
         let asked = Some(chunk.offset);
-        self.take_piece(chunk);
+        self.accept_chunk(chunk);
         let Some(receiving) = &self.receiving else { return };
         let reply = SnapshotReply {
             last: receiving.meta.last,
@@ -94,13 +94,13 @@ impl Core {
         if self.writes.is_idle() && self.draft.chunk.is_none() {
             self.reply(from, Body::SnapshotReply(reply));
         } else {
-            self.send_durably(from, Body::SnapshotReply(reply));
+            self.send_after_persist(from, Body::SnapshotReply(reply));
         }
     }
 
     /// Confirms to the leader that the file is complete and being installed. A leader that sent another snapshot gets
     /// no confirmation and retries.
-    fn tell_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
+    fn reply_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
         if self
             .receiving
             .as_ref()
@@ -117,7 +117,7 @@ impl Core {
     }
 
     /// Writes a chunk if it is the next one.
-    fn take_piece(&mut self, chunk: SnapshotChunk) {
+    fn accept_chunk(&mut self, chunk: SnapshotChunk) {
         let token = self.writes.next_token();
         let is_reset_early = self.has_bug(Bug::R15);
         let Some(receiving) = &mut self.receiving else {
@@ -157,7 +157,7 @@ impl Core {
     pub(crate) fn advance_install(&mut self) {
         let Some(receiving) = &self.receiving else { return };
         match receiving.stage {
-            Stage::Completing(token) if self.writes.is_durable(token) => self.restart_log(),
+            Stage::Completing(token) if self.writes.is_durable(token) => self.reset_log_to_snapshot(),
             Stage::Resetting(token) if self.writes.is_durable(token) => {
                 let meta = receiving.meta.clone();
                 self.set_stage(Stage::Installing);
@@ -168,7 +168,7 @@ impl Core {
         }
     }
 
-    fn restart_log(&mut self) {
+    fn reset_log_to_snapshot(&mut self) {
         let Some(receiving) = &self.receiving else { return };
         let meta = receiving.meta.clone();
         self.snapshot = Some(meta.clone());
@@ -183,8 +183,8 @@ impl Core {
 
     /// Discards a corrupt snapshot file. The leader gets no reply to the last chunk, resends it, learns that this node
     /// has stored nothing, and starts over.
-    pub(crate) fn on_snapshot_refused(&mut self, meta: &SnapshotMeta) {
-        let is_received = |receiving: &Receiving| {
+    pub(crate) fn on_snapshot_rejected(&mut self, meta: &SnapshotMeta) {
+        let is_received = |receiving: &IncomingSnapshot| {
             receiving.meta == *meta && matches!(receiving.stage, Stage::Pieces | Stage::Completing(_))
         };
         if self.receiving.as_ref().is_some_and(is_received) {
@@ -219,7 +219,7 @@ impl Core {
 
     /// Reports the snapshot as installed. This is an acknowledgement, so it is sent after all writes so far are
     /// durable.
-    pub(crate) fn tell_installed(&mut self, to: NodeId, meta: &SnapshotMeta) {
+    pub(crate) fn reply_installed(&mut self, to: NodeId, meta: &SnapshotMeta) {
         // A snapshot only contains committed entries, so a log that contains its last entry is committed up to there.
         if self.log.holds(meta.last) {
             self.commit_to(meta.last.index);
@@ -234,7 +234,7 @@ impl Core {
         if index <= self.log.durable() {
             self.reply(to, Body::SnapshotReply(reply));
         } else {
-            self.send_durably(to, Body::SnapshotReply(reply));
+            self.send_after_persist(to, Body::SnapshotReply(reply));
         }
     }
 
@@ -246,11 +246,11 @@ impl Core {
 }
 
 /// Returns whether the fields of a chunk are consistent.
-fn is_sound(chunk: &SnapshotChunk) -> bool {
+fn is_valid_chunk(chunk: &SnapshotChunk) -> bool {
     let end = chunk.offset.checked_add(chunk.data.len() as u64);
     let fits = end.is_some_and(|end| end <= chunk.meta.size_bytes);
     let is_plausible = chunk.meta.last.index.0 > 0
-        && chunk.meta.last.index.0 < crate::core::PLAUSIBLE_MAX
+        && chunk.meta.last.index.0 < crate::core::TERM_AND_INDEX_MAX
         && chunk.meta.configuration.is_sound();
     fits && is_plausible && chunk.checksum == crc32fast::hash(&chunk.data)
 }

@@ -4,14 +4,14 @@
 //! its match index is known. Then entries are pipelined, within a window. A peer that needs entries no longer in the
 //! log gets a snapshot.
 
-use crate::core::{Core, LoadFor};
-use crate::effects::LoadWhat;
+use crate::core::{Core, LoadPurpose};
+use crate::effects::LoadTarget;
 use crate::entry::Entry;
 use crate::input::Loaded;
 use crate::leader::Leader;
 use crate::message::{Append, Body, HeartbeatReply};
 use crate::progress::{Mode, Progress};
-use crate::send::Sending;
+use crate::send::OutgoingSnapshot;
 use crate::types::{EntryId, Index, LoadId, NodeId, Space};
 
 /// Maximum size of the entries in an append to a member whose disk is nearly full; the member enforces it as well.
@@ -49,18 +49,18 @@ impl Leader {
             };
             match next_step(peer, core) {
                 Step::Wait => return,
-                Step::Idle => return tell_commit(core, id, peer, round),
+                Step::Idle => return announce_commit(core, id, peer, round),
                 Step::Probe => return probe(core, id, peer, round),
                 Step::Entries => {
                     if !send_entries(core, id, peer, round) {
-                        return tell_commit(core, id, peer, round);
+                        return announce_commit(core, id, peer, round);
                     }
                 }
                 Step::Snapshot => {
                     if !matches!(peer.mode, Mode::Snapshot(_)) {
                         peer.inflight.clear();
                         peer.load = None;
-                        peer.mode = Mode::Snapshot(Sending::boxed(core.config.election_ticks));
+                        peer.mode = Mode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
                     }
                     return self.send_snapshot(core, id);
                 }
@@ -73,7 +73,7 @@ impl Leader {
     /// A slow disk looks the same: the peer has received the entries and is waiting for the sync. So the entries are
     /// not resent immediately. An empty append is sent instead, which the peer rejects if it is missing the entries, or
     /// acknowledges once they are durable.
-    pub(crate) fn wake(&mut self, core: &mut Core, from: NodeId, reply: HeartbeatReply) {
+    pub(crate) fn resume_replication(&mut self, core: &mut Core, from: NodeId, reply: HeartbeatReply) {
         let round = self.round;
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
@@ -110,7 +110,7 @@ impl Leader {
         let meets_at = if hint.index < core.log.base().id.index {
             hint.index
         } else {
-            core.log.agreeable(hint).index
+            core.log.last_possible_match(hint).index
         };
         peer.probe_from(meets_at.next().min(asked));
     }
@@ -122,7 +122,7 @@ impl Leader {
         };
         match &mut peer.mode {
             Mode::Probe { .. } => {}
-            Mode::Replicate => peer.start_over(),
+            Mode::Replicate => peer.restart_replication(),
             Mode::Snapshot(sending) => sending.on_unreachable(),
         }
     }
@@ -139,7 +139,7 @@ impl Leader {
         peer.load = None;
         match loaded {
             Loaded::Entries(entries)
-                if are_ours(core, peer.next, &entries) && has_room_for(peer, &entries[0]) =>
+                if entries_match_log(core, peer.next, &entries) && peer_has_space_for(peer, &entries[0]) =>
             {
                 send(core, id, peer, entries, round);
             }
@@ -175,7 +175,7 @@ fn next_step(peer: &Progress, core: &Core) -> Step {
                 || core
                     .log
                     .cached(peer.next)
-                    .is_some_and(|entry| !has_room_for(peer, entry));
+                    .is_some_and(|entry| !peer_has_space_for(peer, entry));
             if has_entries && !is_blocked {
                 Step::Entries
             } else {
@@ -187,7 +187,7 @@ fn next_step(peer: &Progress, core: &Core) -> Step {
 
 /// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would reject it after each
 /// heartbeat, and a large entry would be sent ten times a second in vain.
-fn has_room_for(peer: &Progress, entry: &Entry) -> bool {
+fn peer_has_space_for(peer: &Progress, entry: &Entry) -> bool {
     match peer.space {
         Space::Ample => true,
         Space::Low => entry.size_bytes() <= LOW_SPACE_BATCH_BYTES_MAX,
@@ -212,11 +212,11 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
         return true;
     }
     let stop = core.log.first_cached().min(end);
-    let what = LoadWhat::Entries {
+    let what = LoadTarget::Entries {
         range: peer.next..stop,
         bytes_max,
     };
-    peer.load = Some(core.load(LoadFor::Peer(id), what));
+    peer.load = Some(core.load(LoadPurpose::Peer(id), what));
     false
 }
 
@@ -253,7 +253,7 @@ fn send_empty(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
 }
 
 /// Announces the commit index immediately, because followers serve new data as soon as they know that it is committed.
-fn tell_commit(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
+fn announce_commit(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     if matches!(peer.mode, Mode::Replicate) && peer.commit_told < core.committed {
         send_empty(core, id, peer, round);
     }
@@ -269,7 +269,7 @@ fn probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     let has_room = core
         .log
         .cached(peer.next)
-        .is_some_and(|entry| has_room_for(peer, entry));
+        .is_some_and(|entry| peer_has_space_for(peer, entry));
     let entries = if is_retry || !has_room {
         None
     } else {
@@ -284,7 +284,7 @@ fn probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
 
 /// Returns whether these entries belong to the log from `from` on: intact, chained, and with the expected terms. The
 /// log may have changed since the read was requested, and the disk may return wrong data.
-pub(crate) fn are_ours(core: &Core, from: Index, entries: &[Entry]) -> bool {
+pub(crate) fn entries_match_log(core: &Core, from: Index, entries: &[Entry]) -> bool {
     if entries.is_empty() {
         return false;
     }

@@ -8,8 +8,8 @@
 use std::collections::VecDeque;
 
 use crate::bugs::Bug;
-use crate::core::{Core, LoadFor, Making};
-use crate::effects::{LoadWhat, SnapshotWork};
+use crate::core::{Core, LoadPurpose, PendingSnapshot};
+use crate::effects::{LoadTarget, SnapshotWork};
 use crate::input::Loaded;
 use crate::leader::Leader;
 use crate::message::{Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
@@ -18,7 +18,7 @@ use crate::types::{Index, LoadId, NodeId, Space};
 
 /// Progress of a snapshot being sent to a peer.
 #[derive(Debug)]
-pub(crate) struct Sending {
+pub(crate) struct OutgoingSnapshot {
     /// The snapshot; `None` while no snapshot is recent enough for the log to continue from it.
     meta: Option<SnapshotMeta>,
     /// The peer has written everything before this offset.
@@ -41,11 +41,11 @@ pub(crate) struct Sending {
 }
 
 /// Maximum number of remembered offsets. Only queries can become so numerous, and these are all equivalent.
-const UNANSWERED_MAX: usize = 64;
+const INFLIGHT_OFFSETS_MAX: usize = 64;
 
-impl Sending {
-    pub(crate) fn boxed(election_ticks: u32) -> Box<Sending> {
-        Box::new(Sending {
+impl OutgoingSnapshot {
+    pub(crate) fn boxed(election_ticks: u32) -> Box<OutgoingSnapshot> {
+        Box::new(OutgoingSnapshot {
             meta: None,
             acked: 0,
             sent: 0,
@@ -63,7 +63,7 @@ impl Sending {
     }
 
     /// Schedules a progress query, because chunks or replies may be lost.
-    fn ask_again(&mut self) {
+    fn schedule_progress_query(&mut self) {
         self.is_asked = false;
         self.idle = 0;
         self.rewound = None;
@@ -72,7 +72,7 @@ impl Sending {
     /// Handles a possible loss of in-flight chunks, which would then never get a reply.
     pub(crate) fn on_unreachable(&mut self) {
         self.unanswered.clear();
-        self.ask_again();
+        self.schedule_progress_query();
     }
 
     /// Returns whether the reply proves that an earlier chunk was lost.
@@ -88,8 +88,8 @@ impl Sending {
 }
 
 /// Records that a chunk or query with this offset was sent.
-fn note_sent(unanswered: &mut VecDeque<u64>, offset: u64) {
-    if unanswered.len() == UNANSWERED_MAX {
+fn record_sent_offset(unanswered: &mut VecDeque<u64>, offset: u64) {
+    if unanswered.len() == INFLIGHT_OFFSETS_MAX {
         unanswered.pop_front();
     }
     unanswered.push_back(offset);
@@ -105,25 +105,25 @@ impl Core {
         {
             return Some(meta.clone());
         }
-        let patience = u64::from(self.config.election_ticks) * SNAPSHOT_PATIENCE_TIMEOUTS;
+        let patience = u64::from(self.config.election_ticks) * SNAPSHOT_RETRY_TIMEOUTS;
         if self
             .making
             .is_none_or(|making| self.now - making.asked >= patience)
         {
             let (asked, from) = (self.now, self.applied);
-            let first = self.making.unwrap_or(Making { asked, from });
-            self.making = Some(Making { asked, ..first });
+            let first = self.making.unwrap_or(PendingSnapshot { asked, from });
+            self.making = Some(PendingSnapshot { asked, ..first });
             self.out.snapshot = Some(SnapshotWork::Make { at_least: base });
         }
         None
     }
 
     /// Handles the driver's result of creating a snapshot; `None` on failure.
-    pub(crate) fn on_snapshot_made(&mut self, made: Option<SnapshotMeta>) {
+    pub(crate) fn on_snapshot_created(&mut self, made: Option<SnapshotMeta>) {
         let Some(meta) = made else {
             // The snapshot is requested again after a while, because the cause of the failure probably still exists.
             let asked = self.now;
-            self.making = self.making.map(|making| Making { asked, ..making });
+            self.making = self.making.map(|making| PendingSnapshot { asked, ..making });
             return;
         };
         self.making = None;
@@ -156,13 +156,13 @@ impl Core {
 }
 
 /// Number of election timeouts after which a missing snapshot is requested again.
-const SNAPSHOT_PATIENCE_TIMEOUTS: u64 = 4;
+const SNAPSHOT_RETRY_TIMEOUTS: u64 = 4;
 
 /// Maximum time without a reply, in election timeouts, after which a peer's progress is queried again.
-const PATIENCE_TIMEOUTS_MAX: u32 = 20;
+const PROGRESS_QUERY_TIMEOUTS_MAX: u32 = 20;
 
 /// Number of election timeouts for which entries are retained for an unresponsive member.
-const SILENCE_TIMEOUTS_MAX: u32 = 20;
+const UNRESPONSIVE_TIMEOUTS_MAX: u32 = 20;
 
 impl Leader {
     /// Sends the next chunks to a peer in snapshot mode.
@@ -180,7 +180,7 @@ impl Leader {
         let Some(meta) = &sending.meta else { return };
         if !sending.is_asked {
             sending.is_asked = true;
-            note_sent(&mut sending.unanswered, sending.sent);
+            record_sent_offset(&mut sending.unanswered, sending.sent);
             let chunk = SnapshotChunk {
                 meta: meta.clone(),
                 offset: sending.sent,
@@ -200,12 +200,12 @@ impl Leader {
             return;
         }
         // Only one chunk is read at a time, because chunks must be sent in order.
-        let what = LoadWhat::Chunk {
+        let what = LoadTarget::Chunk {
             meta: meta.clone(),
             offset: sending.sent,
             bytes_max: chunk_bytes,
         };
-        peer.load = Some(core.load(LoadFor::Chunk(id), what));
+        peer.load = Some(core.load(LoadPurpose::Chunk(id), what));
     }
 
     /// Handles a chunk that was read for a peer.
@@ -225,7 +225,7 @@ impl Leader {
         match loaded {
             Loaded::Chunk(data) if !data.is_empty() && data.len() as u64 <= rest => {
                 let offset = sending.sent;
-                note_sent(&mut sending.unanswered, offset);
+                record_sent_offset(&mut sending.unanswered, offset);
                 sending.sent += data.len() as u64;
                 let checksum = crc32fast::hash(&data);
                 core.send(
@@ -243,7 +243,7 @@ impl Leader {
                 if core.snapshot.as_ref() == Some(&meta) {
                     core.snapshot = None;
                 }
-                peer.mode = Mode::Snapshot(Sending::boxed(core.config.election_ticks));
+                peer.mode = Mode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
             }
         }
     }
@@ -291,14 +291,14 @@ impl Leader {
     /// Queries the progress of peers that have not replied for a long time, since chunks or replies may be lost
     /// silently.
     pub(crate) fn tick_snapshots(&mut self, core: &Core) {
-        let patience_max = core.config.election_ticks * PATIENCE_TIMEOUTS_MAX;
+        let patience_max = core.config.election_ticks * PROGRESS_QUERY_TIMEOUTS_MAX;
         for peer in self.peers.values_mut() {
             let Mode::Snapshot(sending) = &mut peer.mode else {
                 continue;
             };
             sending.idle += 1;
             if sending.idle >= sending.patience {
-                sending.ask_again();
+                sending.schedule_progress_query();
                 if sending.is_known {
                     sending.patience = (2 * sending.patience).min(patience_max);
                 }
@@ -320,7 +320,7 @@ impl Leader {
                 .min();
             limit = needed
                 .map_or(wanted, |needed| wanted.min(needed))
-                .max(core.log.kept_from(core.keep_bytes_max))
+                .max(core.log.index_before_last_bytes(core.keep_bytes_max))
                 .min(wanted);
         }
         for peer in self.peers.values_mut() {
@@ -328,7 +328,7 @@ impl Leader {
                 && sending.meta().is_some_and(|meta| meta.last.index < limit)
             {
                 peer.load = None;
-                peer.mode = Mode::Snapshot(Sending::boxed(core.config.election_ticks));
+                peer.mode = Mode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
             }
         }
         limit
@@ -338,7 +338,7 @@ impl Leader {
 /// The index after which a member still needs the log. `None` if the member has been unresponsive for too long, or if
 /// the index is unknown.
 fn needs_log_after(peer: &Progress, core: &Core) -> Option<Index> {
-    if !peer.is_active(core.now, core.config.election_ticks * SILENCE_TIMEOUTS_MAX) {
+    if !peer.is_active(core.now, core.config.election_ticks * UNRESPONSIVE_TIMEOUTS_MAX) {
         return None;
     }
     match &peer.mode {

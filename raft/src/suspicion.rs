@@ -13,18 +13,18 @@
 
 use crate::bugs::Bug;
 use crate::core::Core;
-use crate::message::Held;
+use crate::message::AcknowledgedEntry;
 use crate::types::{EntryId, Index, NodeId, Term};
 
 impl Core {
     /// The last entry that member `id` has acknowledged to this leader; `index` is its index.
-    pub(crate) fn held_by(&self, id: NodeId, index: Index) -> Option<Held> {
+    pub(crate) fn last_acknowledged_by(&self, id: NodeId, index: Index) -> Option<AcknowledgedEntry> {
         if index == Index(0) || self.has_bug(Bug::R53) {
             return None;
         }
         let term = self.log.term(index).unwrap_or(Term(0));
         let incarnation = self.configuration().incarnation_of(id)?;
-        Some(Held {
+        Some(AcknowledgedEntry {
             incarnation,
             entry: EntryId { term, index },
         })
@@ -32,7 +32,7 @@ impl Core {
 
     /// Returns whether this node has lost an entry that it had acknowledged to the current leader. Only that leader
     /// could remove the entry from the log, and it never does. So the check is also valid for delayed heartbeats.
-    pub(crate) fn lacks(&self, held: Held) -> bool {
+    pub(crate) fn has_lost_entry(&self, held: AcknowledgedEntry) -> bool {
         if held.incarnation != self.identity.incarnation || self.suspicion.is_some() {
             return false;
         }

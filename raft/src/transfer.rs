@@ -58,7 +58,7 @@ impl Leader {
     }
 
     /// Transfers leadership because the disk of this node is nearly full, if another member has enough space.
-    pub(crate) fn hand_over(&mut self, core: &Core) {
+    pub(crate) fn transfer_on_low_space(&mut self, core: &Core) {
         if self.transfer.is_none() {
             self.transfer = self.best_target(core).map(|to| Transfer {
                 to,
@@ -70,7 +70,7 @@ impl Leader {
 
     /// Transfers leadership because this node was removed from the membership, so that the others need not wait for an
     /// election timeout.
-    pub(crate) fn part(&mut self, core: &mut Core) {
+    pub(crate) fn transfer_on_removal(&mut self, core: &mut Core) {
         if !core.is_voter()
             && let Some(to) = self.best_target(core)
         {

@@ -6,7 +6,7 @@ use crate::types::{HardState, Index, NodeId, Term, Token};
 
 /// A pending write with the part of the log that its completion confirms.
 #[derive(Clone, Copy, Debug)]
-struct Claim {
+struct PendingWrite {
     token: Token,
     /// The log is durable up to this index when the token is confirmed.
     ///
@@ -26,7 +26,7 @@ pub(crate) struct Writes {
     /// Newest confirmed token; 0 before the first one.
     confirmed: Token,
     /// Pending writes, oldest first.
-    claims: VecDeque<Claim>,
+    claims: VecDeque<PendingWrite>,
     /// Term and vote in the last write that contains them, with its token.
     promise: (Term, Option<NodeId>),
     promise_token: Token,
@@ -62,13 +62,13 @@ impl Writes {
     }
 
     /// Returns whether this term and vote were submitted to the disk.
-    pub(crate) fn is_promised(&self, term: Term, vote: Option<NodeId>) -> bool {
+    pub(crate) fn is_vote_submitted(&self, term: Term, vote: Option<NodeId>) -> bool {
         self.promise == (term, vote)
     }
 
     /// Returns whether this term and vote would survive a crash.
-    pub(crate) fn is_promise_durable(&self, term: Term, vote: Option<NodeId>) -> bool {
-        self.is_promised(term, vote) && self.is_durable(self.promise_token)
+    pub(crate) fn is_vote_durable(&self, term: Term, vote: Option<NodeId>) -> bool {
+        self.is_vote_submitted(term, vote) && self.is_durable(self.promise_token)
     }
 
     pub(crate) fn submitted(&self) -> Index {
@@ -84,7 +84,7 @@ impl Writes {
             self.promise_token = token;
         }
         self.submitted = last;
-        self.claims.push_back(Claim { token, last });
+        self.claims.push_back(PendingWrite { token, last });
         token
     }
 

@@ -18,7 +18,6 @@ mod sim {
     pub(crate) mod batch;
     pub(crate) mod bug;
     pub(crate) mod counters;
-    pub(crate) mod dice;
     pub(crate) mod disk;
     mod drive;
     mod faults;
@@ -29,12 +28,13 @@ mod sim {
     mod node;
     mod oracle;
     mod plan;
+    pub(crate) mod rng;
     mod workload;
     pub(crate) mod world;
 }
 
 use sim::batch::{self, Batch, env_number};
-use sim::world::Wish;
+use sim::world::SimOptions;
 
 /// Number of steps per seed before the healing phase.
 const STEPS: u64 = 5_000;
@@ -53,7 +53,7 @@ fn fixed_seeds() {
         seeds: FIXED_SEEDS,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS),
     };
-    batch::demand("fixed", &batch);
+    batch::assert_batch_passes("fixed", &batch);
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn fresh_seeds() {
         seeds,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS),
     };
-    batch::demand("fresh", &batch);
+    batch::assert_batch_passes("fresh", &batch);
 }
 
 #[test]
@@ -80,16 +80,16 @@ fn one_seed() {
     let outcome = batch::run_seed(
         seed,
         steps,
-        Wish {
+        SimOptions {
             trace,
-            ..Wish::default()
+            ..SimOptions::default()
         },
     );
     if let Err(violation) = outcome.result {
         panic!("seed {seed}: {}: {}", violation.invariant, violation.text);
     }
     // The same seed must produce the same run.
-    let again = batch::run_seed(seed, steps, Wish::default());
+    let again = batch::run_seed(seed, steps, SimOptions::default());
     assert_eq!(format!("{:?}", outcome.counters), format!("{:?}", again.counters));
 }
 
@@ -97,11 +97,11 @@ fn one_seed() {
 #[test]
 fn seeded_bugs_around_the_core_are_found() {
     for bug in sim::bug::SimBug::ALL {
-        batch::demand_found(
+        batch::assert_bug_detected(
             &format!("{bug:?}"),
-            Wish {
+            SimOptions {
                 sim_bug: Some(bug),
-                ..Wish::default()
+                ..SimOptions::default()
             },
             FIXED_SEEDS,
             STEPS,
@@ -114,11 +114,11 @@ fn seeded_bugs_around_the_core_are_found() {
 #[test]
 fn seeded_bugs_of_the_core_are_found() {
     for bug in raft::Bug::ALL {
-        batch::demand_found(
+        batch::assert_bug_detected(
             &format!("{bug:?}"),
-            Wish {
+            SimOptions {
                 core_bug: Some(bug),
-                ..Wish::default()
+                ..SimOptions::default()
             },
             FIXED_SEEDS,
             STEPS,

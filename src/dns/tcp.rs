@@ -11,20 +11,20 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Answerer, ERROR_PAUSE};
+use super::{DnsResponder, SOCKET_ERROR_DELAY};
 use engine::clock;
 use engine::metrics::DnsOutcome;
 use engine::shutdown::Shutdown;
-use engine::zone::{QUESTION_BYTES_MAX, Scratch, Transport};
+use engine::zone::{QUERY_BYTES_MAX, Scratch, Transport};
 
 /// Maximum number of connections. An additional one evicts the longest-idle connection, so that idle connections never
 /// lock out a client. Their file descriptors are among those that the node reserves for itself.
 const CONNECTIONS_MAX: usize = 256;
 /// Timeout for receiving the next query and sending its response.
-const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Accepts connections; never returns.
-pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks: Shutdown) {
+pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, tasks: Shutdown) {
     let began = clock::now();
     let mut open: Vec<(Arc<AtomicU64>, JoinHandle<()>)> = Vec::new();
     loop {
@@ -32,7 +32,7 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks:
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::debug!(%error, "failed to accept DNS connection");
-                sleep(ERROR_PAUSE).await;
+                sleep(SOCKET_ERROR_DELAY).await;
                 continue;
             }
         };
@@ -66,11 +66,11 @@ struct Connection {
     began: Instant,
     /// Time from `began` to the last query, or to the start of the connection.
     heard_us: Arc<AtomicU64>,
-    answerer: Arc<Answerer>,
+    answerer: Arc<DnsResponder>,
 }
 
 impl Connection {
-    fn new(stream: TcpStream, asker: IpAddr, began: Instant, answerer: Arc<Answerer>) -> Connection {
+    fn new(stream: TcpStream, asker: IpAddr, began: Instant, answerer: Arc<DnsResponder>) -> Connection {
         answerer.counters.connections.fetch_add(1, Relaxed);
         let connection = Connection {
             stream,
@@ -79,11 +79,11 @@ impl Connection {
             heard_us: Arc::default(),
             answerer,
         };
-        connection.hear();
+        connection.record_activity();
         connection
     }
 
-    fn hear(&self) {
+    fn record_activity(&self) {
         let since = clock::now() - self.began;
         self.heard_us.store(since.as_micros() as u64, Relaxed);
     }
@@ -94,7 +94,7 @@ impl Connection {
             return error;
         }
         loop {
-            match timeout(EXCHANGE_WITHIN, self.exchange()).await {
+            match timeout(EXCHANGE_TIMEOUT, self.exchange()).await {
                 // A large response takes a fraction of a millisecond, and a client may pipeline thousands of queries.
                 Ok(Ok(())) => tokio::task::yield_now().await,
                 Ok(Err(error)) => return error,
@@ -105,13 +105,13 @@ impl Connection {
 
     async fn exchange(&mut self) -> io::Result<()> {
         let length = usize::from(self.stream.read_u16().await?);
-        let mut buffer = [0; QUESTION_BYTES_MAX];
+        let mut buffer = [0; QUERY_BYTES_MAX];
         let Some(message) = buffer.get_mut(..length) else {
             self.answerer.counters.count_tcp(DnsOutcome::Malformed);
             return Err(io::Error::other("the message is too large"));
         };
         self.stream.read_exact(message).await?;
-        self.hear();
+        self.record_activity();
         let framed = self.answer(message)?;
         self.stream.write_all(&framed).await
     }

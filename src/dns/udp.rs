@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::net::UdpSocket;
 use tokio::time::sleep;
 
-use super::{Answerer, ERROR_PAUSE};
+use super::{DnsResponder, SOCKET_ERROR_DELAY};
 use engine::clock;
 use engine::metrics::DnsOutcome;
 use engine::zone::{Budgets, Scratch, Transport};
@@ -16,7 +16,7 @@ use engine::zone::{Budgets, Scratch, Transport};
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
 
 /// Serves UDP queries. Never returns.
-pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
+pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
     let (mut buffer, mut scratch) = (vec![0; DATAGRAM_BYTES_MAX], Scratch::default());
     let (mut budgets, began) = (Budgets::default(), clock::now());
     loop {
@@ -26,7 +26,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
             Err(error) if error.kind() == ErrorKind::ConnectionReset => continue,
             Err(error) => {
                 tracing::debug!(%error, "failed to receive DNS query");
-                sleep(ERROR_PAUSE).await;
+                sleep(SOCKET_ERROR_DELAY).await;
                 continue;
             }
         };

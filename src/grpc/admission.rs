@@ -11,10 +11,12 @@ use std::task::Poll;
 
 use serde::Deserialize;
 
-use super::dispatch::{self, Call, EncodedAnswer, Row};
+use super::dispatch::{self, Call, EncodedResponse, Row};
 use super::guard;
-use crate::service::clients::admission::{Arrival, Client, Lifeline, Request, Seat, Turn};
-use crate::service::clients::busiest::Tally;
+use crate::service::clients::admission::{
+    AdmissionPermit, Client, ConnectionSlot, ExemptRequest, PendingRequest, Request,
+};
+use crate::service::clients::busiest::ClientCounterKey;
 use engine::error::{Error, Result};
 use engine::metrics::Grpc;
 
@@ -22,20 +24,20 @@ use engine::metrics::Grpc;
 pub(super) async fn run(
     row: &'static Row,
     mut call: Call,
-    seat: &Seat,
-    tally: Tally,
+    seat: &ConnectionSlot,
+    tally: ClientCounterKey,
     is_full: bool,
-) -> EncodedAnswer {
+) -> EncodedResponse {
     let services = Arc::clone(call.services());
     let admission = &services.clients.admission;
-    let lifeline = lifeline(row.name, call.payload.json());
-    let lifeline = lifeline.filter(|lifeline| admission.takes_lifeline(seat, *lifeline));
+    let lifeline = exempt_request(row.name, call.payload.json());
+    let lifeline = lifeline.filter(|lifeline| admission.try_exempt(seat, *lifeline));
     let credentials = guard::credentials(&call.payload);
     let who = services
         .access
         .bearer(credentials.token, guard::address(&call))
         .await;
-    let arrival = Arrival {
+    let arrival = PendingRequest {
         request: Request {
             client: client(&call),
             // The password is verified later. A client gains nothing by claiming another user name.
@@ -50,12 +52,12 @@ pub(super) async fn run(
         bytes: call.payload.json().len(),
         tally,
     };
-    let turn: Result<Turn<'_>> = if is_full && lifeline.is_none() {
+    let turn: Result<AdmissionPermit<'_>> = if is_full && lifeline.is_none() {
         call.gateway.metrics.overrun.fetch_add(1, Relaxed);
-        Err(Error::Overloaded(TOO_MANY.to_owned()))
+        Err(Error::Overloaded(TOO_MANY_REQUESTS_MESSAGE.to_owned()))
     } else {
-        let _waiting = Waiting::begin(&call.gateway.metrics);
-        admission.enter(seat, &arrival).await
+        let _waiting = AdmissionWaitGuard::begin(&call.gateway.metrics);
+        admission.admit(seat, &arrival).await
     };
     call.admitted = turn
         .as_ref()
@@ -63,7 +65,7 @@ pub(super) async fn run(
         .map_err(|error| error.clone().into());
     let mut turn = turn.ok();
     let mut answer = pin!(dispatch::handle(row, call));
-    poll_fn(|cx| -> Poll<EncodedAnswer> {
+    poll_fn(|cx| -> Poll<EncodedResponse> {
         let polled = answer.as_mut().poll(cx);
         // The request has started, so the next one may.
         turn.take_if(|turn| !turn.lasts);
@@ -73,7 +75,7 @@ pub(super) async fn run(
 }
 
 /// Error message for requests that exceed the node's concurrency limit.
-pub(super) const TOO_MANY: &str = "too many concurrent requests, nothing was done";
+pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str = "too many concurrent requests, nothing was done";
 
 /// The client that a request is accounted to.
 pub(super) fn client(call: &Call) -> Client {
@@ -105,7 +107,7 @@ pub(super) fn is_write(name: &str) -> bool {
     )
 }
 
-fn lifeline(name: &str, json: &[u8]) -> Option<Lifeline> {
+fn exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
     #[derive(Deserialize)]
     struct Operation<'a> {
         #[serde(rename = "type")]
@@ -115,27 +117,27 @@ fn lifeline(name: &str, json: &[u8]) -> Option<Lifeline> {
     }
     let operation = || serde_json::from_slice::<Operation<'_>>(json).ok();
     let is_upkeep = match name {
-        "HealthCheckRequest" => return Some(Lifeline::Probe),
+        "HealthCheckRequest" => return Some(ExemptRequest::Probe),
         "InstanceRequest" | "PersistentInstanceRequest" => operation()?.kind? == "deregisterInstance",
         "McpServerEndpointRequest" | "AgentEndpointRequest" => operation()?.kind? == "deregisterEndpoint",
         "LockOperationRequest" => matches!(operation()?.of_lock?, "RELEASE" | "RENEW" | "CANCEL_WAIT"),
         _ => false,
     };
-    is_upkeep.then_some(Lifeline::Upkeep)
+    is_upkeep.then_some(ExemptRequest::Upkeep)
 }
 
 /// Excludes a request from the in-flight count while it waits. Otherwise waiting requests would sustain the pressure
 /// that blocks them.
-struct Waiting<'a>(&'a Grpc);
+struct AdmissionWaitGuard<'a>(&'a Grpc);
 
-impl<'a> Waiting<'a> {
-    fn begin(metrics: &'a Grpc) -> Waiting<'a> {
+impl<'a> AdmissionWaitGuard<'a> {
+    fn begin(metrics: &'a Grpc) -> AdmissionWaitGuard<'a> {
         metrics.in_flight.fetch_sub(1, Relaxed);
-        Waiting(metrics)
+        AdmissionWaitGuard(metrics)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for AdmissionWaitGuard<'_> {
     fn drop(&mut self) {
         self.0.in_flight.fetch_add(1, Relaxed);
     }
@@ -146,30 +148,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_keeps_a_client_or_ends_something_is_a_lifeline() {
+    fn only_keepalive_and_teardown_requests_are_exempt() {
         for (name, json, expected) in [
-            ("HealthCheckRequest", "{}", Some(Lifeline::Probe)),
+            ("HealthCheckRequest", "{}", Some(ExemptRequest::Probe)),
             (
                 "InstanceRequest",
                 r#"{"type":"deregisterInstance"}"#,
-                Some(Lifeline::Upkeep),
+                Some(ExemptRequest::Upkeep),
             ),
             ("InstanceRequest", r#"{"type":"registerInstance"}"#, None),
             (
                 "LockOperationRequest",
                 r#"{"lockOperationEnum":"RELEASE"}"#,
-                Some(Lifeline::Upkeep),
+                Some(ExemptRequest::Upkeep),
             ),
             ("LockOperationRequest", r#"{"lockOperationEnum":"ACQUIRE"}"#, None),
             ("ConfigPublishRequest", r#"{"type":"deregisterInstance"}"#, None),
         ] {
-            assert_eq!(lifeline(name, json.as_bytes()), expected, "{name} {json}");
+            assert_eq!(exempt_request(name, json.as_bytes()), expected, "{name} {json}");
         }
     }
 
     /// Every new request type must be listed here or among the writes.
     #[test]
-    fn every_request_is_a_read_or_a_write() {
+    fn every_request_type_is_classified_as_read_or_write() {
         for row in crate::grpc::handlers::rows() {
             let reads = ["Query", "List", "Subscribe", "Watch", "HealthCheck"];
             assert_ne!(

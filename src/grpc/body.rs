@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use engine::clock;
 
 /// Timeout from the headers of a request to the end of its message. When it expires, the stream is reset.
-pub(super) const BODY_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum total size of the requests that this process is reading or handling. Additional requests are rejected.
 pub(super) const BODIES_BYTES_MAX: usize = 256 << 20;
 /// Maximum total size of one connection's requests: three of the largest messages, so that no connection can use the
@@ -52,15 +52,15 @@ impl Budget {
 
 /// The memory reserved for a message, in the budgets of its connection and of the process.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct BodyReservation {
     budgets: [Budget; 2],
     taken: [Option<OwnedSemaphorePermit>; 2],
     bytes: usize,
 }
 
-impl Room {
-    pub(super) fn new(connection: &Budget, process: &Budget) -> Room {
-        Room {
+impl BodyReservation {
+    pub(super) fn new(connection: &Budget, process: &Budget) -> BodyReservation {
+        BodyReservation {
             budgets: [connection.clone(), process.clone()],
             taken: [None, None],
             bytes: 0,
@@ -114,7 +114,7 @@ pub(super) enum BodyError {
     #[error("the stream was interrupted")]
     Gone,
     /// The message did not arrive in time.
-    #[error("the message was not fully received within {} s", BODY_WITHIN.as_secs())]
+    #[error("the message was not fully received within {} s", BODY_TIMEOUT.as_secs())]
     Late,
     /// The bytes are not a gRPC message, or it is too long.
     #[error(transparent)]
@@ -151,7 +151,7 @@ impl BodyError {
 #[derive(Debug)]
 pub(super) struct Body {
     pub(super) bytes: Bytes,
-    _room: Room,
+    _room: BodyReservation,
 }
 
 /// Reads the message of a unary request.
@@ -161,7 +161,7 @@ pub(super) struct Body {
 pub(super) async fn read_one(
     body: &mut RecvStream,
     encoding: Encoding,
-    mut room: Room,
+    mut room: BodyReservation,
 ) -> Result<Body, BodyError> {
     let mut decoder = FrameDecoder::new(MESSAGE_BYTES_MAX);
     let mut deadline = None;
@@ -173,7 +173,7 @@ pub(super) async fn read_one(
         let frame = decoder.next_frame()?;
         if frame.is_none() || read > SMALL_BYTES_MAX {
             // Memory is reserved for the announced length before the bytes arrive.
-            room.grow_to(read.max(decoder.held_bytes().min(SMALL_BYTES_MAX)))?;
+            room.grow_to(read.max(decoder.buffered_bytes().min(SMALL_BYTES_MAX)))?;
         }
         let Some(frame) = frame else { continue };
         let is_compressed = frame.compressed;
@@ -192,7 +192,7 @@ async fn next_chunk(body: &mut RecvStream, deadline: &mut Option<Instant>) -> Re
     let chunk = match here {
         Poll::Ready(chunk) => chunk,
         Poll::Pending => {
-            let deadline = *deadline.get_or_insert_with(|| clock::now() + BODY_WITHIN);
+            let deadline = *deadline.get_or_insert_with(|| clock::now() + BODY_TIMEOUT);
             let next = timeout_at(deadline, poll_fn(|cx| body.poll_data(cx)));
             next.await.map_err(|_| BodyError::Late)?
         }
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_compressed_message_may_be_as_large_as_a_plain_one_and_no_larger() {
+    fn size_limit_applies_after_decompression() {
         let fits = inflate(gzip(&[7; 1000]), Encoding::Gzip, 1000).unwrap();
         assert_eq!(&*fits, &[7; 1000]);
         let bomb = gzip(&vec![0; 4 << 20]);
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_and_unknown_compression_is_refused() {
+    fn corrupt_or_unknown_compression_is_rejected() {
         let mut damaged = gzip(b"some text that is long enough to be damaged");
         damaged.message = damaged.message.slice(..damaged.message.len() - 9);
         assert!(matches!(
@@ -268,21 +268,25 @@ mod tests {
     }
 
     #[test]
-    fn one_connection_takes_no_more_than_its_own_room() {
+    fn connection_cannot_exceed_its_budget() {
         let (connection, process) = (Budget::new(64 << 10), Budget::new(1 << 20));
-        let mut room = Room::new(&connection, &process);
+        let mut room = BodyReservation::new(&connection, &process);
         room.grow_to(1).unwrap();
         room.grow_to(40 << 10).unwrap();
-        assert!(Room::new(&connection, &process).grow_to(40 << 10).is_err());
+        assert!(
+            BodyReservation::new(&connection, &process)
+                .grow_to(40 << 10)
+                .is_err()
+        );
         assert!(connection.take(25 << 10).is_none());
         let other = Budget::new(64 << 10);
-        Room::new(&other, &process).grow_to(60 << 10).unwrap();
+        BodyReservation::new(&other, &process).grow_to(60 << 10).unwrap();
         drop(room);
         assert!(connection.take(64 << 10).is_some() && process.take(1 << 20).is_some());
     }
 
     #[test]
-    fn room_comes_back() {
+    fn dropped_reservation_returns_to_budget() {
         let budget = Budget::new(10 << 10);
         let taken = budget.take(9 << 10).unwrap();
         assert!(budget.take(2 << 10).is_none());

@@ -8,16 +8,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::message_queue::MessageQueue;
 use super::push::Pushes;
-use crate::service::access::shown::ShownLogins;
+use crate::service::access::connection_credentials::ConnectionCredentials;
 use domain::config::ClientLabels;
-use engine::listener::Line;
+use engine::listener::ConnectionHandle;
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
 
 /// A registered client, that is, one that has sent its setup on the stream of its connection.
 ///
 /// It stays registered as long as the stream is open. Code that keeps a reference for longer must check
-/// [`Client::is_gone`].
+/// [`Client::is_unregistered`].
 #[derive(Debug)]
 pub struct Client {
     /// `<epochMillis>_<remoteIp>_<remotePort>`, known to the client and shown in consoles.
@@ -28,12 +28,12 @@ pub struct Client {
     pub setup: Setup,
     /// Registration time, as Unix time in milliseconds.
     pub registered_ms: i64,
-    pub(super) line: Arc<Line>,
-    /// Time of the last message, as [`Line::age_ms`].
+    pub(super) line: Arc<ConnectionHandle>,
+    /// Time of the last message, as [`ConnectionHandle::age_ms`].
     heard_ms: AtomicU64,
     pub(super) pushes: Pushes,
     /// The credentials that the client has presented. They determine which pushes it may receive.
-    pub(super) logins: ShownLogins,
+    pub(super) logins: ConnectionCredentials,
     /// True if pushes are withheld from the client until it has permission for them.
     pub(super) lacks_rights: AtomicBool,
     /// True once a lagging node has asked the client to move.
@@ -71,7 +71,7 @@ impl Setup {
     }
 
     /// Returns whether the client supports this feature.
-    pub fn can(&self, ability: &str) -> bool {
+    pub fn has_ability(&self, ability: &str) -> bool {
         let table = self.abilities.as_ref();
         table
             .and_then(|table| table.get(ability))
@@ -86,7 +86,7 @@ type Extensions = Vec<(TypeId, Arc<dyn Any + Send + Sync>)>;
 impl Client {
     pub(super) fn new(
         id: Arc<str>,
-        line: Arc<Line>,
+        line: Arc<ConnectionHandle>,
         setup: Setup,
         queue: Arc<MessageQueue>,
         metrics: Arc<Grpc>,
@@ -99,7 +99,7 @@ impl Client {
             heard_ms: AtomicU64::new(line.age_ms()),
             line,
             pushes: Pushes::new(queue, metrics),
-            logins: ShownLogins::default(),
+            logins: ConnectionCredentials::default(),
             lacks_rights: AtomicBool::new(false),
             is_evacuated: AtomicBool::new(false),
             is_to_be_reviewed: AtomicBool::new(false),
@@ -134,31 +134,31 @@ impl Client {
     }
 
     /// Returns whether the client is unregistered.
-    pub fn is_gone(&self) -> bool {
+    pub fn is_unregistered(&self) -> bool {
         self.extensions().is_none()
     }
 
     /// Closes the connection. The state kept for the client is dropped soon after.
     pub fn close(&self) {
-        self.line.hang_up();
+        self.line.disconnect();
     }
 
     /// Milliseconds since the last message of the client.
-    pub fn silent_ms(&self) -> u64 {
-        self.line.age_ms().saturating_sub(self.heard_ms())
+    pub fn idle_ms(&self) -> u64 {
+        self.line.age_ms().saturating_sub(self.last_message_ms())
     }
 
-    /// Time of the last message, as [`Line::age_ms`].
-    pub(super) fn heard_ms(&self) -> u64 {
+    /// Time of the last message, as [`ConnectionHandle::age_ms`].
+    pub(super) fn last_message_ms(&self) -> u64 {
         self.heard_ms.load(Ordering::Relaxed)
     }
 
-    pub(super) fn heard(&self) {
+    pub(super) fn record_message(&self) {
         self.heard_ms.store(self.line.age_ms(), Ordering::Relaxed);
     }
 
     /// Drops all state kept for the client. Returns false if this has already happened.
-    fn forget(&self) -> bool {
+    fn drop_extensions(&self) -> bool {
         let kept = self.extensions().take();
         self.pushes.end();
         // Dropped after the lock is released, because destructors may access the client.
@@ -204,7 +204,7 @@ impl Connections {
     }
 
     /// Records that the client has presented credentials that are new on its connection.
-    pub(super) fn has_shown_login(&self, client: &Arc<Client>) {
+    pub(super) fn on_new_credentials(&self, client: &Arc<Client>) {
         let lacks = client.lacks_rights.load(Ordering::Acquire);
         if lacks && !client.is_to_be_reviewed.swap(true, Ordering::AcqRel) {
             self.reviews().push(Arc::clone(client));
@@ -213,9 +213,9 @@ impl Connections {
 
     /// Records that a request caused pushes to be withheld from the client. Its permissions are rechecked, since they
     /// may have changed in the meantime.
-    pub(super) fn withholds_from(&self, client: &Arc<Client>) {
+    pub(super) fn mark_withheld(&self, client: &Arc<Client>) {
         client.lacks_rights.store(true, Ordering::Release);
-        self.has_shown_login(client);
+        self.on_new_credentials(client);
     }
 
     /// Takes the clients that were queued for a permission recheck since the last call.
@@ -270,7 +270,7 @@ impl Connections {
         if removed.is_some() {
             self.metrics.registered.fetch_sub(1, Ordering::Relaxed);
         }
-        client.forget();
+        client.drop_extensions();
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<Client>>> {

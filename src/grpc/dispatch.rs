@@ -18,15 +18,15 @@ use super::admission;
 use super::connection::{Client, Connections};
 use super::frame::Frame;
 use super::gateway::Gateway;
-use super::rights::Rights;
+use super::permissions::ClientPermissions;
 use crate::api_code;
 use crate::service::access::{Area, Identity};
-use crate::service::caller::{Asked, Authorization};
+use crate::service::caller::{Authorization, RequestInfo};
 use crate::service::clients::Clients;
-use crate::service::clients::admission::{COST_BYTES, Seat};
-use crate::service::clients::busiest::Counted;
+use crate::service::clients::admission::{COST_BYTES, ConnectionSlot};
+use crate::service::clients::busiest::CountedRequest;
 use crate::service::{Caller, Services};
-use domain::access::{Kind, Visible};
+use domain::access::{Kind, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::clock;
 use engine::cluster::BoxFuture;
@@ -39,7 +39,7 @@ use engine::shutdown::Shutdown;
 pub struct Row {
     /// Name of the type in the metadata of a payload.
     pub name: &'static str,
-    pub(super) run: fn(Call) -> BoxFuture<'static, EncodedAnswer>,
+    pub(super) run: fn(Call) -> BoxFuture<'static, EncodedResponse>,
 }
 
 /// A request of a registered client.
@@ -89,7 +89,7 @@ impl Call {
     }
 
     /// Fails if the request was shed due to load. Must be called before any work is done for the request.
-    pub(super) fn may_start(&self) -> Result<(), Failure> {
+    pub(super) fn check_admitted(&self) -> Result<(), Failure> {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
@@ -106,10 +106,10 @@ impl Call {
     pub fn observed_caller(&self) -> Caller {
         let mut caller = self.caller();
         // The access check has already recorded clients without credentials.
-        let is_recorded =
-            caller.who != Identity::Nobody && self.gateway.access().is_some_and(|access| access.observes());
+        let is_recorded = caller.who != Identity::Nobody
+            && self.gateway.access().is_some_and(|access| access.is_observing());
         caller.asked = is_recorded.then(|| {
-            Arc::new(Asked {
+            Arc::new(RequestInfo {
                 client: self.client.setup.version.to_string(),
                 application: self.client.setup.app_name.to_string(),
                 method: "gRPC",
@@ -120,28 +120,28 @@ impl Call {
     }
 
     /// The filter for lists of this kind in a namespace, according to the caller's permissions.
-    pub(super) fn visible(&self, kind: Kind, namespace: &NamespaceId) -> Result<Visible, Failure> {
+    pub(super) fn visible(&self, kind: Kind, namespace: &NamespaceId) -> Result<VisibilityFilter, Failure> {
         let access = self
             .gateway
             .access()
-            .filter(|access| access.guards(Area::Applications));
+            .filter(|access| access.requires_auth(Area::Applications));
         let Some(access) = access else {
-            return Ok(Visible::everything());
+            return Ok(VisibilityFilter::everything());
         };
         let nobody = Identity::Nobody;
         let who = self.who.get().unwrap_or(&nobody);
         let visible = access.visible(who, kind, Some(namespace.as_str()));
-        visible.map_err(super::guard::refused)
+        visible.map_err(super::guard::denied_failure)
     }
 
     /// The permissions that determine which pushes the client may receive on its connection.
-    pub(super) fn rights(&self) -> Rights<'_> {
-        Rights::of(self.gateway.access(), &self.client)
+    pub(super) fn rights(&self) -> ClientPermissions<'_> {
+        ClientPermissions::of(self.gateway.access(), &self.client)
     }
 
-    /// Compresses JSON for [`Call::answer_with`] if the client accepts gzip. Returns false if there was nothing to do.
+    /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if there was nothing to do.
     pub(super) async fn compress(&self, json: &SharedJson) -> bool {
-        let is_needed = self.takes_gzip && json.awaits_compression();
+        let is_needed = self.takes_gzip && json.needs_compression();
         if is_needed {
             // Boxed, because few requests need it.
             Box::pin(json.compress()).await;
@@ -150,12 +150,17 @@ impl Call {
     }
 
     /// A successful response with one additional field, whose JSON is already encoded.
-    pub(super) fn answer_with(&self, answer: &impl Message, name: &str, json: &SharedJson) -> EncodedAnswer {
-        EncodedAnswer::framed(Frame::with(answer, name, json, self.takes_gzip))
+    pub(super) fn response_with_field(
+        &self,
+        answer: &impl Message,
+        name: &str,
+        json: &SharedJson,
+    ) -> EncodedResponse {
+        EncodedResponse::framed(Frame::with(answer, name, json, self.takes_gzip))
     }
 
     /// Stores the user determined by the access check.
-    pub(super) fn is_by(&self, who: Identity, authorization: Option<Authorization>) {
+    pub(super) fn set_identity(&self, who: Identity, authorization: Option<Authorization>) {
         // Each request is checked only once, so this never replaces a value.
         let _first = self.who.set(who);
         let _first = authorization.map(|authorization| self.authorization.set(authorization));
@@ -230,7 +235,7 @@ impl Failure {
     pub(super) fn into_response<'a, R: Response<'a>>(self) -> Result<R, ErrorResponse<'a>> {
         match self {
             Failure::Exception { code, message }
-                if code == code::UNREGISTERED || is_about_configs(R::TYPE) =>
+                if code == code::UNREGISTERED || is_config_request(R::TYPE) =>
             {
                 Err(ErrorResponse::with_code(code, message))
             }
@@ -243,8 +248,8 @@ impl Failure {
     /// Encodes the failure as the response to a request whose response type is `R`.
     fn render<'a, R: Response<'a>>(self, request_id: Option<Text<'a>>) -> Bytes {
         match self.into_response::<R>() {
-            Ok(answer) => nacos::frame(&answer.answering(request_id)),
-            Err(error) => nacos::frame(&error.answering(request_id)),
+            Ok(answer) => nacos::frame(&answer.with_request_id(request_id)),
+            Err(error) => nacos::frame(&error.with_request_id(request_id)),
         }
     }
 }
@@ -262,7 +267,7 @@ impl From<Error> for Failure {
 
 /// An encoded response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EncodedAnswer {
+pub struct EncodedResponse {
     /// The complete gRPC message.
     pub(super) frame: Frame,
     /// Whether the request succeeded, for the counters.
@@ -271,24 +276,24 @@ pub struct EncodedAnswer {
     pub(super) is_temporary: bool,
 }
 
-impl EncodedAnswer {
+impl EncodedResponse {
     /// Encodes a result as a response of type `R`, or as an `ErrorResponse`.
     pub fn of<'a, R: Response<'a>>(
         result: Result<R, Failure>,
         request_id: Option<Text<'a>>,
-    ) -> EncodedAnswer {
+    ) -> EncodedResponse {
         match result {
-            Ok(answer) => EncodedAnswer::framed(nacos::frame(&answer.answering(request_id)).into()),
+            Ok(answer) => EncodedResponse::framed(nacos::frame(&answer.with_request_id(request_id)).into()),
             Err(failure) => {
                 let is_temporary = failure.is_temporary();
-                EncodedAnswer::failed(failure.render::<R>(request_id), is_temporary)
+                EncodedResponse::failed(failure.render::<R>(request_id), is_temporary)
             }
         }
     }
 
     /// A successful response that is already encoded.
-    pub(super) fn framed(frame: Frame) -> EncodedAnswer {
-        EncodedAnswer {
+    pub(super) fn framed(frame: Frame) -> EncodedResponse {
+        EncodedResponse {
             frame,
             succeeded: true,
             is_temporary: false,
@@ -296,13 +301,13 @@ impl EncodedAnswer {
     }
 
     /// The response of a node that has not loaded its data yet.
-    pub(super) fn starting() -> EncodedAnswer {
-        EncodedAnswer::error(code::STARTING, STARTING)
+    pub(super) fn starting() -> EncodedResponse {
+        EncodedResponse::error(code::STARTING, STARTING)
     }
 
     /// A failure that is already encoded.
-    pub(super) fn failed(frame: Bytes, is_temporary: bool) -> EncodedAnswer {
-        EncodedAnswer {
+    pub(super) fn failed(frame: Bytes, is_temporary: bool) -> EncodedResponse {
+        EncodedResponse {
             is_temporary,
             frame: frame.into(),
             succeeded: false,
@@ -310,8 +315,8 @@ impl EncodedAnswer {
     }
 
     /// An `ErrorResponse`, for any type of request.
-    pub(super) fn error(code: i32, message: &str) -> EncodedAnswer {
-        EncodedAnswer {
+    pub(super) fn error(code: i32, message: &str) -> EncodedResponse {
+        EncodedResponse {
             frame: nacos::frame(&ErrorResponse::with_code(code, message)).into(),
             succeeded: false,
             is_temporary: false,
@@ -349,11 +354,11 @@ impl Table {
 pub(super) async fn run(
     row: &'static Row,
     call: Call,
-    seat: &Seat,
+    seat: &ConnectionSlot,
     clients: &Clients,
     is_full: bool,
-) -> EncodedAnswer {
-    let counted = Counted {
+) -> EncodedResponse {
+    let counted = CountedRequest {
         from: call.client.remote.ip().to_canonical(),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
@@ -376,16 +381,16 @@ pub(super) async fn run(
 }
 
 /// Runs a handler. If it panics, the client receives an error response.
-pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
+pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedResponse {
     let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
-        Ok(work) => Caught(work).await,
+        Ok(work) => CatchPanic(work).await,
         Err(panic) => Err(panic),
     };
     caught.unwrap_or_else(|_panic| {
         // The panic hook has already logged the message.
         metrics.panics.fetch_add(1, Relaxed);
-        EncodedAnswer::error(
+        EncodedResponse::error(
             code::FAILED,
             "internal server error; the outcome of the request is unknown",
         )
@@ -393,10 +398,10 @@ pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
 }
 
 /// Converts panics of a future into errors.
-struct Caught(BoxFuture<'static, EncodedAnswer>);
+struct CatchPanic(BoxFuture<'static, EncodedResponse>);
 
-impl Future for Caught {
-    type Output = Result<EncodedAnswer, Box<dyn Any + Send>>;
+impl Future for CatchPanic {
+    type Output = Result<EncodedResponse, Box<dyn Any + Send>>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match catch_unwind(AssertUnwindSafe(|| self.0.as_mut().poll(cx))) {
@@ -417,7 +422,7 @@ macro_rules! rows {
         &[$($crate::grpc::dispatch::Row {
             name: stringify!($request),
             run: |call| Box::pin(async move {
-                use $crate::grpc::dispatch::{EncodedAnswer, bad_body};
+                use $crate::grpc::dispatch::{EncodedResponse, bad_body};
                 let request: $request<'_> = match call.payload.read() {
                     Ok(request) => request,
                     Err(error) => return bad_body(&call, &error),
@@ -427,7 +432,7 @@ macro_rules! rows {
                     Ok(()) => $handler(&call, request).await,
                     Err(refused) => Err(refused),
                 };
-                EncodedAnswer::of(result, id)
+                EncodedResponse::of(result, id)
             }),
         },)*]
     };
@@ -436,18 +441,18 @@ macro_rules! rows {
 pub(super) use rows;
 
 /// The response to a body that does not match its type.
-pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedAnswer {
+pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedResponse {
     let kind = call.payload.type_name();
     call.gateway
         .malformed(call.client.remote, &format_args!("{kind}: {error}"));
-    EncodedAnswer::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
+    EncodedResponse::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
 }
 
 /// Error message of a node that has not loaded its data yet.
 pub(super) const STARTING: &str = "Server is starting,please try later.";
 
 /// Returns whether the request needs data from the log. Such requests are only answered after this node has caught up.
-pub(super) fn is_about_configs(name: &str) -> bool {
+pub(super) fn is_config_request(name: &str) -> bool {
     name.starts_with("Config")
 }
 

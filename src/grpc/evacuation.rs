@@ -14,11 +14,11 @@ use tokio::time::{Instant, sleep};
 
 use super::connection::Client;
 use super::gateway::Gateway;
-use super::moving::move_in_batches;
+use super::redirect::move_in_batches;
 use engine::clock;
 
 /// Interval between checks for clients that are due to be asked.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between the first and the second request to a client. It doubles with each additional request.
 const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
@@ -63,7 +63,7 @@ pub(super) async fn run(gateway: Arc<Gateway>) {
                 client.is_evacuated.store(true, Relaxed);
             }
             move_in_batches(&clients, None, &gateway.metrics, is_lagging).await;
-            sleep(CHECK_EVERY).await;
+            sleep(CHECK_INTERVAL).await;
         }
     }
 }
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn client_that_returns_is_asked_at_growing_intervals() {
+    fn returning_client_is_asked_with_backoff() {
         let (mut backoffs, start) = (Backoffs::default(), clock::now());
         let shop = || (IpAddr::from([10, 0, 0, 1]), "10.0.0.1".into(), "shop".into());
         let mut is_due = |second: &u64| {

@@ -7,7 +7,7 @@ use engine::shared_json::SharedJson;
 
 /// JSON smaller than this is copied into each message, so that a message that fits into one HTTP/2 frame is sent in
 /// one, as Nacos does. nginx-nacos-upstream cannot read it otherwise.
-const COPIED_BELOW: usize = 16 << 10;
+const COPY_THRESHOLD_BYTES: usize = 16 << 10;
 
 /// A gRPC message with its prefix, as chunks that are sent in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,9 +23,9 @@ impl Frame {
     /// A message with one additional field, whose JSON is already encoded. With `takes_gzip`, the message is compressed
     /// if [`SharedJson::compress`] was called.
     pub(super) fn with<M: Message>(message: &M, name: &str, json: &SharedJson, takes_gzip: bool) -> Frame {
-        let Some(large) = json.large() else {
+        let Some(large) = json.shared_prefix() else {
             return match json.rest().len() {
-                ..COPIED_BELOW => nacos::frame_with(message, name, json.rest()).into(),
+                ..COPY_THRESHOLD_BYTES => nacos::frame_with(message, name, json.rest()).into(),
                 _ => Frame(nacos::frame_around(message, name, json.rest().clone())),
             };
         };
@@ -52,7 +52,7 @@ impl Frame {
     }
 
     /// The non-empty chunks.
-    pub(super) fn into_pieces(self) -> impl Iterator<Item = Bytes> {
+    pub(super) fn into_chunks(self) -> impl Iterator<Item = Bytes> {
         self.0.into_iter().filter(|piece| !piece.is_empty())
     }
 }
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_that_fits_into_one_frame_is_one_piece() {
+    fn small_message_is_one_chunk() {
         let json = Bytes::from(vec![b'1'; 16_000]).into();
         let frame = Frame::with(
             &nacos::naming::QueryServiceResponse::default(),
@@ -71,11 +71,11 @@ mod tests {
             false,
         );
         assert!(frame.len() <= 16_384);
-        assert_eq!(frame.into_pieces().count(), 1);
+        assert_eq!(frame.into_chunks().count(), 1);
     }
 
     #[test]
-    fn pieces_leave_in_order_and_in_any_portions() {
+    fn chunks_are_consumed_in_order_at_any_size() {
         for portion in 1..9 {
             let mut frame = Frame(["abc", "", "defg"].map(|piece| Bytes::from_static(piece.as_bytes())));
             let (mut taken, mut left) = (Vec::new(), frame.len());

@@ -10,17 +10,17 @@ use tracing::warn;
 
 use super::body::{BODIES_BYTES_MAX, Budget};
 use super::connection::{Client, Connections};
-use super::conversation::Conversation;
 use super::dispatch::Table;
 use super::handlers;
+use super::session::GrpcSession;
 use crate::service::Services;
 use crate::service::access::Access;
 use crate::service::clients::Clients;
 use crate::service::readiness::Readiness;
 use engine::clock;
-use engine::cluster::Failures;
-use engine::listener::Line;
-use engine::listener::{Guest, Handler};
+use engine::cluster::FailureLogLimiter;
+use engine::listener::ConnectionHandle;
+use engine::listener::{ConnectionHandler, Handler};
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
 
@@ -39,7 +39,7 @@ pub struct Gateway {
     /// Whether large messages are compressed for clients that accept compression.
     compresses: bool,
     /// Addresses whose malformed requests were logged recently.
-    nonsense: Failures<IpAddr>,
+    nonsense: FailureLogLimiter<IpAddr>,
 }
 
 impl fmt::Debug for Gateway {
@@ -82,17 +82,17 @@ impl Gateway {
             bodies: Budget::new(BODIES_BYTES_MAX),
             stopping,
             compresses,
-            nonsense: Failures::new(),
+            nonsense: FailureLogLimiter::new(),
             services,
         });
         let watched = gateway.clone();
         gateway
             .stopping
-            .spawn_while_running(super::detection::watch(watched));
+            .spawn_while_running(super::liveness::watch(watched));
         let watched = gateway.clone();
         gateway
             .stopping
-            .spawn_while_running(super::rights::watch(watched));
+            .spawn_while_running(super::permissions::watch(watched));
         gateway
             .stopping
             .spawn_while_running(super::evacuation::run(gateway.clone()));
@@ -140,9 +140,9 @@ impl Gateway {
     }
 
     /// Called before the stream of a client is ended.
-    pub(super) fn parting(&self, client: &Client) {
+    pub(super) fn on_stream_ending(&self, client: &Client) {
         if self.services.is_some() {
-            handlers::parting(client);
+            handlers::on_stream_ending(client);
         }
     }
 
@@ -154,19 +154,19 @@ impl Gateway {
     /// Counts a malformed request, and logs it once a minute for each address.
     pub(super) fn malformed(&self, remote: SocketAddr, why: &dyn fmt::Display) {
         self.metrics.malformed.fetch_add(1, Relaxed);
-        self.complain(remote, "sent a malformed message", why);
+        self.log_client_error(remote, "sent a malformed message", why);
     }
 
     /// Logs a client error, at most once a minute per address.
-    pub(super) fn complain(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
-        if let Some(silent) = self.nonsense.note(remote.ip(), clock::now()) {
+    pub(super) fn log_client_error(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
+        if let Some(silent) = self.nonsense.record(remote.ip(), clock::now()) {
             warn!(%remote, silent, "client {what}: {why}");
         }
     }
 }
 
 impl Handler for Gateway {
-    fn open(self: Arc<Self>, line: &Arc<Line>) -> Arc<dyn Guest> {
-        Conversation::new(self, line.clone())
+    fn open(self: Arc<Self>, line: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
+        GrpcSession::new(self, line.clone())
     }
 }

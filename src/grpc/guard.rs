@@ -21,8 +21,8 @@ use proto::nacos::{Json, Payload};
 
 use super::dispatch::{Call, Failure};
 use crate::service::access::bugs;
-use crate::service::access::observed::Refusable;
-use crate::service::access::{Access, Area, Credentials, Denied, Identity, Needs};
+use crate::service::access::observed::UnauthorizedRequest;
+use crate::service::access::{Access, AccessRequirement, Area, Credentials, Denied, Identity};
 use crate::service::config::Name;
 use crate::service::naming::ServiceName;
 use domain::access::{Action, Kind, Resource};
@@ -48,12 +48,12 @@ pub(super) trait Guarded {
 }
 
 /// Checks a single permission.
-pub(super) type Check<'c> = dyn FnMut(Needs<'_>) -> Result<(), Denied> + 'c;
+pub(super) type Check<'c> = dyn FnMut(AccessRequirement<'_>) -> Result<(), Denied> + 'c;
 
 /// Identifies the user and checks the permissions for the request. While authentication is not required, the request is
 /// always allowed, and is recorded if it would be denied.
 pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Failure> {
-    call.may_start()?;
+    call.check_admitted()?;
     let Some(access) = call.gateway.access() else {
         return Ok(());
     };
@@ -62,7 +62,7 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
         true => access.authorize(Area::Applications, check).await?,
         false => (check().await?.0, None),
     };
-    call.is_by(who, authorization);
+    call.set_identity(who, authorization);
     Ok(())
 }
 
@@ -72,8 +72,8 @@ async fn identify_and_check<R: Guarded>(
     access: &Access,
     request: &R,
 ) -> Result<(Identity, bool), Failure> {
-    let is_observed = access.observes();
-    if !is_observed && !access.guards(Area::Applications) {
+    let is_observed = access.is_observing();
+    if !is_observed && !access.requires_auth(Area::Applications) {
         return Ok((Identity::Nobody, false));
     }
     let credentials = credentials(&call.payload);
@@ -90,7 +90,7 @@ async fn identify_and_check<R: Guarded>(
     let check = async || -> (Identity, Result<(), Denied>) {
         match identify(call, access, &credentials).await {
             Ok(who) => {
-                let mut permits = |needs: Needs<'_>| access.permit(&who, &needs);
+                let mut permits = |needs: AccessRequirement<'_>| access.permit(&who, &needs);
                 let permitted = match is_observed {
                     // Operators must be informed of every resource that will be omitted.
                     true => request.needs(&mut permits),
@@ -103,18 +103,18 @@ async fn identify_and_check<R: Guarded>(
     };
     let (mut who, mut permitted) = check().await;
     if let Err(denied) = permitted
-        && access.has_news(&credentials, denied).await
+        && access.should_recheck(&credentials, denied).await
     {
         (who, permitted) = check().await;
     }
     if let Err(denied) = permitted {
-        let (user, reason) = access.explain(&who, &credentials, denied);
+        let (user, reason) = access.explain_rejection(&who, &credentials, denied);
         let refusable = refusable(call, &user);
         if !is_observed {
-            access.observed.note_refused(&refusable, reason);
-            return Err(refused(denied));
+            access.observed.record_rejected(&refusable, reason);
+            return Err(denied_failure(denied));
         }
-        access.observed.note_served(&refusable, reason);
+        access.observed.record_served(&refusable, reason);
     }
     Ok((who, credentials.token.is_none()))
 }
@@ -122,25 +122,27 @@ async fn identify_and_check<R: Guarded>(
 /// Identifies the user and stores the credentials for the connection.
 async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -> Result<Identity, Denied> {
     let shown = &call.client.logins;
-    let (who, is_new) = access.identify_on(shown, credentials, address(call)).await?;
+    let (who, is_new) = access
+        .identify_on_connection(shown, credentials, address(call))
+        .await?;
     if is_new {
-        call.gateway.connections.has_shown_login(&call.client);
+        call.gateway.connections.on_new_credentials(&call.client);
     }
     Ok(who)
 }
 
 /// Records that a part of the request was omitted because the client lacks permission for it.
-pub(super) fn note_left_out(call: &Call) {
+pub(super) fn record_omitted(call: &Call) {
     let who = call.who.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access() {
         access
             .observed
-            .note_refused(&refusable(call, who), Denied::NotAllowed);
+            .record_rejected(&refusable(call, who), Denied::NotAllowed);
     }
 }
 
-fn refusable<'a>(call: &'a Call, user: &'a str) -> Refusable<'a> {
-    Refusable {
+fn refusable<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
+    UnauthorizedRequest {
         from: address(call),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
@@ -150,7 +152,7 @@ fn refusable<'a>(call: &'a Call, user: &'a str) -> Refusable<'a> {
 }
 
 /// True if the request contains credentials, valid or not.
-pub(super) fn brings_login(call: &Call) -> bool {
+pub(super) fn has_credentials(call: &Call) -> bool {
     let credentials = credentials(&call.payload);
     credentials.token.is_some() || credentials.login.is_some()
 }
@@ -161,7 +163,7 @@ pub(super) fn address(call: &Call) -> IpAddr {
 
 /// The response to a client without the required permission. While the node has no user data, clients are made to try
 /// another node.
-pub(super) fn refused(denied: Denied) -> Failure {
+pub(super) fn denied_failure(denied: Denied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();
     }
@@ -176,7 +178,7 @@ pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
     let bearer = given("Authorization").and_then(|text| text.strip_prefix("Bearer "));
     Credentials {
         token: given("accessToken").or(bearer),
-        login: Credentials::of_login(payload.header("username"), payload.header("password")),
+        login: Credentials::user_and_password(payload.header("username"), payload.header("password")),
         server_identity: None,
     }
 }
@@ -197,8 +199,8 @@ fn config(
         data_id: part(data_id),
     };
     match asked.key() {
-        Ok(key) => check(Needs::Resource(Resource::config(&key), action)),
-        Err(_) => check(Needs::Resource(
+        Ok(key) => check(AccessRequirement::Resource(Resource::config(&key), action)),
+        Err(_) => check(AccessRequirement::Resource(
             Resource::all(Kind::Config, NamespaceId::new(tenant).as_str()),
             action,
         )),
@@ -219,8 +221,8 @@ fn service(
         service: Some(name),
     };
     match asked.key() {
-        Ok(key) => check(Needs::Resource(Resource::service(&key), action)),
-        Err(_) => check(Needs::Resource(
+        Ok(key) => check(AccessRequirement::Resource(Resource::service(&key), action)),
+        Err(_) => check(AccessRequirement::Resource(
             Resource::all(Kind::Naming, NamespaceId::new(namespace).as_str()),
             action,
         )),
@@ -240,10 +242,13 @@ fn name_in(json: &Json<'_>) -> String {
 }
 
 /// Checks access to an AI registry resource.
-fn registered(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
+fn ai_resource(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
-    check(Needs::Resource(Resource::ai(&namespace, name), action))
+    check(AccessRequirement::Resource(
+        Resource::ai(&namespace, name),
+        action,
+    ))
 }
 
 /// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it may read,
@@ -252,10 +257,14 @@ pub(super) fn pattern(text: &str, kind: Kind, check: &mut Check<'_>) -> Result<(
     let mut parts = text.split(">>");
     let (namespace, group) = (parts.next().unwrap_or_default(), parts.next());
     if namespace.contains('*') {
-        return check(Needs::Administrator);
+        return check(AccessRequirement::Administrator);
     }
     let group = group.filter(|group| !group.contains('*'));
-    check(Needs::AnyOf(kind, NamespaceId::new(namespace).as_str(), group))
+    check(AccessRequirement::AnyOf(
+        kind,
+        NamespaceId::new(namespace).as_str(),
+        group,
+    ))
 }
 
 macro_rules! guarded {
@@ -274,7 +283,7 @@ guarded! {
     ConfigPublishRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
     ConfigRemoveRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
     ConfigFuzzyWatchRequest(this, check) match &*this.watch_type {
-        "CANCEL_WATCH" => check(Needs::Login),
+        "CANCEL_WATCH" => check(AccessRequirement::Login),
         _ => pattern(&this.group_key_pattern, Kind::Config, check),
     };
     InstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
@@ -283,22 +292,22 @@ guarded! {
     ServiceQueryRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
     SubscribeServiceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
     // The handler filters the list by the caller's permissions.
-    ServiceListRequest(_this, check) check(Needs::Login);
+    ServiceListRequest(_this, check) check(AccessRequirement::Login);
     NamingFuzzyWatchRequest(this, check) match &*this.watch_type {
-        "CANCEL_WATCH" => check(Needs::Login),
+        "CANCEL_WATCH" => check(AccessRequirement::Login),
         _ => pattern(&this.group_key_pattern, Kind::Naming, check),
     };
-    QueryMcpServerRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
-    ReleaseMcpServerRequest(this, check) registered(&this.namespace, &name_in(&this.server), Action::Write, check);
-    McpServerEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
-    QueryAgentCardRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
-    ReleaseAgentCardRequest(this, check) registered(&this.namespace, &name_in(&this.card), Action::Write, check);
-    AgentEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
-    BatchAgentEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
-    QueryPromptRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
+    QueryMcpServerRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
+    ReleaseMcpServerRequest(this, check) ai_resource(&this.namespace, &name_in(&this.server), Action::Write, check);
+    McpServerEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
+    QueryAgentCardRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
+    ReleaseAgentCardRequest(this, check) ai_resource(&this.namespace, &name_in(&this.card), Action::Write, check);
+    AgentEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
+    BatchAgentEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
+    QueryPromptRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
     LockOperationRequest(this, check) {
         let name = Some(&*this.instance.key).filter(|name| !name.is_empty());
-        check(Needs::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
+        check(AccessRequirement::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
     };
 }
 
@@ -306,7 +315,7 @@ impl Guarded for HealthCheckRequest<'_> {
     const IS_OPEN: bool = true;
 
     fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied> {
-        check(Needs::Nothing)
+        check(AccessRequirement::Nothing)
     }
 }
 
@@ -317,7 +326,7 @@ impl Guarded for ConfigBatchListenRequest<'_> {
     }
 
     fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
-        check(Needs::Login)?;
+        check(AccessRequirement::Login)?;
         // Removing a listener needs no permission.
         if !self.listen {
             return Ok(());

@@ -15,7 +15,7 @@ use http::{HeaderMap, HeaderValue};
 use tokio::sync::Notify;
 
 use super::frame::Frame;
-use engine::listener::Line;
+use engine::listener::ConnectionHandle;
 
 /// Maximum size of the queue. A single message may be larger (up to 10 MiB) if the queue is empty. Beyond the limit,
 /// sending fails as busy.
@@ -24,7 +24,7 @@ const WAITING_BYTES_MAX: usize = 64 << 10;
 /// The messages for one client. Dropping it resets the stream, unless the stream was ended before.
 #[derive(Debug)]
 pub(super) struct MessageQueue {
-    line: Arc<Line>,
+    line: Arc<ConnectionHandle>,
     /// Whether messages may be compressed.
     pub(super) takes_gzip: bool,
     state: Mutex<State>,
@@ -47,7 +47,7 @@ struct State {
     /// Whether the first queued message was partially sent. In that case the stream must be reset instead of ended
     /// gracefully.
     is_amid: bool,
-    /// Time since which a message has been waiting, as [`Line::age_ms`].
+    /// Time since which a message has been waiting, as [`ConnectionHandle::age_ms`].
     waiting_since_ms: u64,
     /// Waker of the task that sends waiting messages.
     sender: Option<Waker>,
@@ -55,7 +55,7 @@ struct State {
 
 /// Reason why a message was not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NotTaken {
+pub(super) enum EnqueueError {
     /// The client is not currently reading.
     Busy,
     /// The stream has ended.
@@ -63,7 +63,11 @@ pub(super) enum NotTaken {
 }
 
 impl MessageQueue {
-    pub(super) fn new(line: Arc<Line>, stream: SendStream<Bytes>, takes_gzip: bool) -> MessageQueue {
+    pub(super) fn new(
+        line: Arc<ConnectionHandle>,
+        stream: SendStream<Bytes>,
+        takes_gzip: bool,
+    ) -> MessageQueue {
         MessageQueue {
             line,
             takes_gzip,
@@ -85,25 +89,25 @@ impl MessageQueue {
     ///
     /// # Errors
     /// The message was not accepted and will not be sent.
-    pub(super) fn send(&self, frame: Frame) -> Result<Position, NotTaken> {
+    pub(super) fn send(&self, frame: Frame) -> Result<Position, EnqueueError> {
         let mut state = self.state();
         let state = &mut *state;
-        let stream = state.stream.as_mut().ok_or(NotTaken::Gone)?;
+        let stream = state.stream.as_mut().ok_or(EnqueueError::Gone)?;
         if self.line.is_blocked() {
-            return Err(NotTaken::Busy);
+            return Err(EnqueueError::Busy);
         }
         if state.waiting.is_empty() {
             stream.reserve_capacity(frame.len());
             if stream.capacity() >= frame.len() {
                 state.sent_bytes += frame.len() as u64;
-                for piece in frame.into_pieces() {
-                    stream.send_data(piece, false).map_err(|_| NotTaken::Gone)?;
+                for piece in frame.into_chunks() {
+                    stream.send_data(piece, false).map_err(|_| EnqueueError::Gone)?;
                 }
                 return Ok(Position(state.sent_bytes));
             }
             state.waiting_since_ms = self.line.age_ms();
         } else if state.waiting_bytes + frame.len() > WAITING_BYTES_MAX {
-            return Err(NotTaken::Busy);
+            return Err(EnqueueError::Busy);
         }
         state.waiting_bytes += frame.len();
         state.waiting.push_back(frame);

@@ -11,7 +11,7 @@
 //!
 //! - [`engine::listener`]: accepts and limits connections. `connection_task` is the task of one connection, and `line`
 //!   is the part of its state that other tasks can access.
-//! - `conversation`: a client's connection and its unary requests. Clients rely on the order of its checks.
+//! - `session`: a client's connection and its unary requests. Clients rely on the order of its checks.
 //! - `stream`: a client's bidirectional stream, for its registration, pushes and acknowledgements.
 //! - [`connection`]: registered clients, and the state that handlers keep for each.
 //! - [`push`], `message_queue`: pushes and their acknowledgements. A push to a client that does not read fails as
@@ -19,10 +19,10 @@
 //! - `frame`: messages that share a large list or config with those for other clients.
 //! - [`dispatch`]: the table of request types. `handlers` contains its rows.
 //! - `admission`: delays requests under pressure or when limits apply.
-//! - `moving`: asks clients to switch to another node. `metering` queries their cached configs.
-//! - `detection`: finds clients that are unresponsive or have stopped reading. `service::readiness` decides when
+//! - `redirect`: asks clients to switch to another node. `config_metrics` queries their cached configs.
+//! - `liveness`: finds clients that are unresponsive or have stopped reading. `service::readiness` decides when
 //!   clients are served at all.
-//! - `rights`: withholds pushes after the client has lost the permission for them.
+//! - `permissions`: withholds pushes after the client has lost the permission for them.
 //!
 //! Except for `handlers`, which call services, this module must not know what a config or a service is.
 
@@ -33,23 +33,23 @@
 
 mod admission;
 mod body;
+mod config_metrics;
 pub mod connection;
-mod conversation;
-mod detection;
 pub mod dispatch;
 mod evacuation;
 mod frame;
 mod gateway;
 mod guard;
 mod handlers;
+mod liveness;
 mod message_queue;
-mod metering;
-mod moving;
+mod permissions;
 pub mod push;
+mod redirect;
 mod redo;
-mod rights;
+mod session;
 mod stream;
-mod unserved;
+mod unsupported;
 
 pub use connection::{Client, Connections, Setup};
 pub use gateway::{Gateway, counters};

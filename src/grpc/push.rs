@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::connection::Client;
 use super::frame::Frame;
-use super::message_queue::{MessageQueue, NotTaken, Position};
+use super::message_queue::{EnqueueError, MessageQueue, Position};
 use engine::metrics::Grpc;
 use engine::shared_json::SharedJson;
 
@@ -22,7 +22,7 @@ const WAITING_ACKS_MAX: usize = 1_024;
 
 /// Minimum speed at which a client is expected to read, in bytes per second. Sent data may still be in the buffers of
 /// both machines.
-const READ_PER_SECOND: u64 = 32 << 10;
+const MIN_READ_BYTES_PER_SECOND: u64 = 32 << 10;
 
 /// Reason why a push failed, as far as this node knows. In all cases the caller decides whether to retry with the
 /// latest data.
@@ -60,25 +60,25 @@ struct Acks {
     /// The last request ID. IDs start at 1 and are unique within a connection.
     last: u64,
     /// Pushes that await a response. An entry is removed together with its waiter.
-    waiting: HashMap<u64, Waiting>,
+    waiting: HashMap<u64, PendingPush>,
     ended: bool,
 }
 
 /// The part of the client's response that a pending push needs.
 #[derive(Debug)]
-enum Waiting {
+enum PendingPush {
     /// Only the acknowledgement.
     Ack(oneshot::Sender<Result<(), PushError>>),
     /// The JSON of the response.
     Body(oneshot::Sender<Result<Bytes, PushError>>),
 }
 
-impl Waiting {
+impl PendingPush {
     /// Delivers the result. The receiver may have been dropped.
     fn complete(self, outcome: Result<&[u8], PushError>) {
         match self {
-            Waiting::Ack(waiter) => drop(waiter.send(outcome.map(drop))),
-            Waiting::Body(waiter) => drop(waiter.send(outcome.map(Bytes::copy_from_slice))),
+            PendingPush::Ack(waiter) => drop(waiter.send(outcome.map(drop))),
+            PendingPush::Body(waiter) => drop(waiter.send(outcome.map(Bytes::copy_from_slice))),
         }
     }
 }
@@ -102,8 +102,8 @@ impl Client {
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<(), PushError> {
         let begun = self.pushes.begin(|id| nacos::frame(&message(id)).into())?;
-        let late = self.pushes.is_late(begun.sent, ack_within);
-        self.await_answer(late, begun).await
+        let late = self.pushes.ack_deadline(begun.sent, ack_within);
+        self.await_response(late, begun).await
     }
 
     /// Like [`Client::push`], with an additional field given by its name and its encoded JSON. Large JSON is shared
@@ -122,7 +122,7 @@ impl Client {
         json: SharedJson,
     ) -> Result<(), PushError> {
         let takes_gzip = self.pushes.queue.takes_gzip;
-        if takes_gzip && json.awaits_compression() {
+        if takes_gzip && json.needs_compression() {
             // Boxed, because few pushes need it.
             Box::pin(json.compress()).await;
         }
@@ -132,8 +132,8 @@ impl Client {
         // Compression does not reduce the time that the client needs to parse the list.
         let bytes = begun.sent.bytes.max(json.size_bytes() as u64);
         drop(json);
-        let late = self.pushes.is_late(Sent { bytes, ..begun.sent }, ack_within);
-        self.await_answer(late, begun).await
+        let late = self.pushes.ack_deadline(Sent { bytes, ..begun.sent }, ack_within);
+        self.await_response(late, begun).await
     }
 
     /// Sends a request to the client and returns the JSON of its response. The timeout `within` starts with this call,
@@ -150,14 +150,14 @@ impl Client {
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<Bytes, PushError> {
         let frame = |id| nacos::frame(&message(id)).into();
-        let begun = self.pushes.begin_for(Waiting::Body, frame)?;
-        self.await_answer(sleep(within), begun).await
+        let begun = self.pushes.begin_for(PendingPush::Body, frame)?;
+        self.await_response(sleep(within), begun).await
     }
 
-    async fn await_answer<T>(
+    async fn await_response<T>(
         &self,
         late: impl Future<Output = ()>,
-        begun: Begun<'_, T>,
+        begun: EnqueuedPush<'_, T>,
     ) -> Result<T, PushError> {
         let outcome = tokio::select! {
             biased;
@@ -200,7 +200,7 @@ impl Drop for Waiter<'_> {
 }
 
 /// A push that has been enqueued.
-struct Begun<'a, T> {
+struct EnqueuedPush<'a, T> {
     waiter: Waiter<'a>,
     answer: oneshot::Receiver<Result<T, PushError>>,
     sent: Sent,
@@ -213,8 +213,8 @@ struct Sent {
     bytes: u64,
 }
 
-/// Creates a [`Waiting`] from the channel for the result.
-type Waits<T> = fn(oneshot::Sender<Result<T, PushError>>) -> Waiting;
+/// Creates a [`PendingPush`] from the channel for the result.
+type PendingPushConstructor<T> = fn(oneshot::Sender<Result<T, PushError>>) -> PendingPush;
 
 impl Pushes {
     pub(super) fn new(queue: Arc<MessageQueue>, metrics: Arc<Grpc>) -> Pushes {
@@ -229,15 +229,15 @@ impl Pushes {
         &self.queue
     }
 
-    fn begin(&self, frame: impl FnOnce(Text<'static>) -> Frame) -> Result<Begun<'_, ()>, PushError> {
-        self.begin_for(Waiting::Ack, frame)
+    fn begin(&self, frame: impl FnOnce(Text<'static>) -> Frame) -> Result<EnqueuedPush<'_, ()>, PushError> {
+        self.begin_for(PendingPush::Ack, frame)
     }
 
     fn begin_for<T>(
         &self,
-        waits: Waits<T>,
+        waits: PendingPushConstructor<T>,
         frame: impl FnOnce(Text<'static>) -> Frame,
-    ) -> Result<Begun<'_, T>, PushError> {
+    ) -> Result<EnqueuedPush<'_, T>, PushError> {
         let (sender, receiver) = oneshot::channel();
         let id = {
             let mut acks = self.acks();
@@ -257,7 +257,7 @@ impl Pushes {
         };
         let waiter = Waiter { pushes: self, id };
         let sent = self.send(frame(id.to_string().into()))?;
-        Ok(Begun {
+        Ok(EnqueuedPush {
             waiter,
             answer: receiver,
             sent,
@@ -265,9 +265,9 @@ impl Pushes {
     }
 
     /// Completes when a push without an acknowledgement counts as lost.
-    async fn is_late(&self, sent: Sent, ack_within: Duration) {
+    async fn ack_deadline(&self, sent: Sent, ack_within: Duration) {
         self.queue.sent(sent.end).await;
-        let reads = Duration::from_secs(sent.bytes / READ_PER_SECOND);
+        let reads = Duration::from_secs(sent.bytes / MIN_READ_BYTES_PER_SECOND);
         sleep(ack_within + reads).await;
     }
 
@@ -278,17 +278,17 @@ impl Pushes {
                 self.metrics.pushes.sent.fetch_add(1, Relaxed);
                 Ok(Sent { end, bytes })
             }
-            Err(NotTaken::Busy) => {
+            Err(EnqueueError::Busy) => {
                 self.metrics.pushes.busy.fetch_add(1, Relaxed);
                 Err(PushError::Busy)
             }
-            Err(NotTaken::Gone) => Err(PushError::Gone),
+            Err(EnqueueError::Gone) => Err(PushError::Gone),
         }
     }
 
     /// Handles a response from the client. It is matched to a push by ID, regardless of its type. Responses without a
     /// waiter are ignored.
-    pub(super) fn answered(&self, ack: &Ack<'_>, json: &[u8]) {
+    pub(super) fn on_response(&self, ack: &Ack<'_>, json: &[u8]) {
         let id = ack.request_id.as_ref().and_then(|id| id.parse::<u64>().ok());
         let Some(waiter) = id.and_then(|id| self.acks().waiting.remove(&id)) else {
             return;

@@ -19,7 +19,7 @@ use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::connection::Client;
-use super::dispatch::{EncodedAnswer, Row};
+use super::dispatch::{EncodedResponse, Row};
 use super::handlers;
 use domain::model::ServiceKey;
 
@@ -27,8 +27,8 @@ use domain::model::ServiceKey;
 const RETRYING_SDKS: [&str; 2] = ["Nacos-Java-Client", "Nacos-Python-Client"];
 
 /// Delay before the first round of retries. It doubles with each round and includes jitter.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(8);
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(8);
 
 /// Maximum size of the stored requests, per connection and per process.
 const CONNECTION_BYTES_MAX: usize = 8 << 20;
@@ -56,14 +56,14 @@ struct Redo {
 struct State {
     last_id: u64,
     /// The ID of the newest request for each key, and the request itself once it has been rejected.
-    requests: HashMap<Key, (u64, Option<Refused>)>,
+    requests: HashMap<Key, (u64, Option<RejectedRequest>)>,
     /// Whether a rejected request exceeded the memory budget.
     has_overflowed: bool,
     is_retrying: bool,
 }
 
 #[derive(Debug)]
-struct Refused {
+struct RejectedRequest {
     row: &'static Row,
     payload: Payload,
     _charges: (OwnedSemaphorePermit, SemaphorePermit<'static>),
@@ -71,7 +71,7 @@ struct Refused {
 
 /// A request in progress. Dropping this stops tracking the request, unless it was stored for a retry.
 #[derive(Debug)]
-pub(super) struct Tracked {
+pub(super) struct TrackedRequest {
     redo: Arc<Redo>,
     key: Key,
     id: u64,
@@ -80,7 +80,7 @@ pub(super) struct Tracked {
 }
 
 /// Cancels earlier requests for the same service. `None` for a request that is never retried.
-pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<Tracked> {
+pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<TrackedRequest> {
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "camelCase", default)]
     struct Named<'a> {
@@ -119,7 +119,7 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
         state.requests.insert(key.clone(), (id, None));
         id
     };
-    Some(Tracked {
+    Some(TrackedRequest {
         redo,
         key,
         id,
@@ -128,7 +128,7 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
     })
 }
 
-impl Tracked {
+impl TrackedRequest {
     /// Stores the rejected request. Returns the retry task, unless one is already running.
     pub(super) fn keep(self) -> Option<Retries> {
         let mut state = self.redo.state();
@@ -140,7 +140,7 @@ impl Tracked {
         let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(bytes).ok();
         *slot = own
             .zip(PROCESS_BYTES.try_acquire_many(bytes).ok())
-            .map(|charges| Refused {
+            .map(|charges| RejectedRequest {
                 row: self.row,
                 payload: self.payload.detached(),
                 _charges: charges,
@@ -151,7 +151,7 @@ impl Tracked {
     }
 }
 
-impl Drop for Tracked {
+impl Drop for TrackedRequest {
     fn drop(&mut self) {
         let mut state = self.redo.state();
         if matches!(state.requests.get(&self.key), Some((id, None)) if *id == self.id) {
@@ -167,22 +167,22 @@ pub(super) struct Retries(Arc<Redo>);
 impl Retries {
     /// Returns when no rejected request is left or the client has disconnected. `handle` handles a request of the
     /// client.
-    pub(super) async fn run<F: Future<Output = EncodedAnswer>>(
+    pub(super) async fn run<F: Future<Output = EncodedResponse>>(
         self,
         client: &Client,
         handle: impl Fn(&'static Row, Payload) -> F,
     ) {
-        let mut pause = PAUSE_MIN;
+        let mut pause = RETRY_DELAY_MIN;
         loop {
             tokio::time::sleep(pause.mul_f64(rand::random_range(1.0..1.5))).await;
-            pause = (pause * 2).min(PAUSE_MAX);
-            if client.is_gone() {
+            pause = (pause * 2).min(RETRY_DELAY_MAX);
+            if client.is_unregistered() {
                 return;
             }
             // The first rejection ends the round for that kind of request, so that a round puts little load on an
             // overloaded node.
             let mut blocked = Vec::new();
-            for (key, id) in self.0.refused_in_random_order() {
+            for (key, id) in self.0.rejected_in_random_order() {
                 if !blocked.contains(&key.0)
                     && self
                         .repeat(client, &key, id, &handle)
@@ -198,7 +198,7 @@ impl Retries {
                 state.requests.shrink_to_fit();
                 if std::mem::take(&mut state.has_overflowed) {
                     // On a new connection, the SDK sends all its registrations and subscriptions.
-                    handlers::moving(client);
+                    handlers::on_move_requested(client);
                     client.close();
                 }
                 return;
@@ -207,23 +207,23 @@ impl Retries {
     }
 
     /// Retries a request. `None` if it was cancelled.
-    async fn repeat<F: Future<Output = EncodedAnswer>>(
+    async fn repeat<F: Future<Output = EncodedResponse>>(
         &self,
         client: &Client,
         key: &Key,
         id: u64,
         handle: &impl Fn(&'static Row, Payload) -> F,
-    ) -> Option<EncodedAnswer> {
+    ) -> Option<EncodedResponse> {
         let (row, payload) = self
             .0
             .state()
-            .refused(key, id)
+            .rejected_request(key, id)
             .map(|refused| (refused.row, refused.payload.clone()))?;
         let mut attempt = pin!(handle(row, payload));
         poll_fn(|context| {
             // The lock is held while the handler runs, so that it cannot take effect after a deregistration has cancelled it.
             let mut state = self.0.state();
-            if state.refused(key, id).is_none() {
+            if state.rejected_request(key, id).is_none() {
                 return Poll::Ready(None);
             }
             let answer = std::task::ready!(attempt.as_mut().poll(context));
@@ -241,7 +241,7 @@ impl Retries {
 }
 
 impl Redo {
-    fn refused_in_random_order(&self) -> Vec<(Key, u64)> {
+    fn rejected_in_random_order(&self) -> Vec<(Key, u64)> {
         let state = self.state();
         let refused = state
             .requests
@@ -258,7 +258,7 @@ impl Redo {
 }
 
 impl State {
-    fn refused(&self, key: &Key, id: u64) -> Option<&Refused> {
+    fn rejected_request(&self, key: &Key, id: u64) -> Option<&RejectedRequest> {
         self.requests
             .get(key)
             .filter(|(newest, _)| *newest == id)?

@@ -19,20 +19,20 @@ use proto::nacos::{Message as _, Payload, TextMap};
 use tokio::time::{Sleep, sleep};
 use tracing::debug;
 
-use super::body::{BODY_WITHIN, BodyError, Encoding, Room, STEP_BYTES, inflate};
+use super::body::{BODY_TIMEOUT, BodyError, BodyReservation, Encoding, STEP_BYTES, inflate};
 use super::connection::{Client, Setup};
-use super::conversation::{Conversation, head};
 use super::message_queue::MessageQueue;
+use super::session::{GrpcSession, response_headers};
 use domain::config::ClientLabels;
 use engine::cluster::BoxFuture;
-use engine::listener::{GrpcStatus, refuse};
+use engine::listener::{GrpcStatus, reject};
 
 /// Incomplete messages count against the budget as for unary requests, but only beyond this size. Regular messages on
 /// this stream are smaller. If one arrives in two chunks, it must not be rejected because other clients have exhausted
 /// the budget.
 const UNCOUNTED_BYTES: usize = STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
-const MESSAGES_PER_TURN: usize = 32;
+const MESSAGES_PER_POLL: usize = 32;
 /// Maximum number of labels and abilities in a setup. Additional ones are ignored.
 const LABELS_MAX: usize = 64;
 /// Maximum length in bytes of a string in a setup. Longer ones are truncated.
@@ -40,7 +40,7 @@ const TEXT_BYTES_MAX: usize = 512;
 
 /// Prefix of client versions that send a request in two segments, the second only after the first was acknowledged: the
 /// Rust SDK (0.8.3), which writes headers and body separately without TCP_NODELAY.
-const SENDS_IN_PIECES: &str = "Nacos-Rust-Client";
+const SPLIT_WRITE_CLIENT_PREFIX: &str = "Nacos-Rust-Client";
 
 /// Features that this server reports to clients. Without them, clients use a fallback.
 const ABILITIES: &[&str] = &[
@@ -55,23 +55,23 @@ const ABILITIES: &[&str] = &[
 
 /// Returns the task of a stream that was just opened.
 pub(super) fn begin(
-    conversation: Arc<Conversation>,
+    conversation: Arc<GrpcSession>,
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
 ) -> BoxFuture<'static, ()> {
     if !conversation.take_stream() {
-        refuse(respond, SECOND_STREAM);
+        reject(respond, SECOND_STREAM);
         return Box::pin(ready(()));
     }
     let encoding = Encoding::of(request.headers());
     let takes_gzip = conversation.gateway.may_compress(request.headers());
     // The client treats the stream as open only after it has received the headers.
-    let Ok(stream) = respond.send_response(head(takes_gzip), false) else {
+    let Ok(stream) = respond.send_response(response_headers(takes_gzip), false) else {
         conversation.unregister();
         return Box::pin(ready(()));
     };
     let queue = Arc::new(MessageQueue::new(conversation.line.clone(), stream, takes_gzip));
-    conversation.send_by(queue.clone());
+    conversation.set_queue(queue.clone());
     Box::pin(Stream {
         queue: Some(queue),
         client: None,
@@ -86,7 +86,7 @@ pub(super) fn begin(
 
 /// The open stream of a client. Dropping it unregisters the client.
 struct Stream {
-    conversation: Arc<Conversation>,
+    conversation: Arc<GrpcSession>,
     /// The queue until the client is registered; afterwards the client owns it.
     queue: Option<Arc<MessageQueue>>,
     client: Option<Arc<Client>>,
@@ -94,21 +94,21 @@ struct Stream {
     decoder: FrameDecoder,
     encoding: Encoding,
     /// A message that was only partly received.
-    unfinished: Option<Box<Unfinished>>,
+    unfinished: Option<Box<PartialMessage>>,
     /// Set when the client was already unregistered. A client registered after that belongs to the next stream.
     ended: bool,
 }
 
 /// A message that was only partly received.
-struct Unfinished {
+struct PartialMessage {
     /// Memory reserved for the received part.
-    room: Room,
+    room: BodyReservation,
     /// Deadline for the rest of the message.
     deadline: Pin<Box<Sleep>>,
 }
 
 /// Reason why a stream ends.
-enum End {
+enum StreamEndReason {
     /// The client has ended the stream or disconnected, or the server has already ended it.
     Over,
     /// The node is not currently accepting clients.
@@ -133,107 +133,112 @@ impl Future for Stream {
 }
 
 impl Stream {
-    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<End> {
-        for _ in 0..MESSAGES_PER_TURN {
+    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<StreamEndReason> {
+        for _ in 0..MESSAGES_PER_POLL {
             let queue = match &self.client {
                 Some(client) => Some(client.pushes.queue()),
                 None => self.queue.as_deref(),
             };
             if queue.is_none_or(|queue| queue.poll_send(cx).is_ready()) {
-                return Poll::Ready(End::Over);
+                return Poll::Ready(StreamEndReason::Over);
             }
             let unfinished = self.unfinished.as_mut();
             if unfinished.is_some_and(|message| message.deadline.as_mut().poll(cx).is_ready()) {
-                return Poll::Ready(End::Malformed(BodyError::Late));
+                return Poll::Ready(StreamEndReason::Malformed(BodyError::Late));
             }
             match self.body.poll_data(cx) {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Some(Ok(chunk))) => {
                     if self.body.flow_control().release_capacity(chunk.len()).is_err() {
-                        return Poll::Ready(End::Over);
+                        return Poll::Ready(StreamEndReason::Over);
                     }
                     self.decoder.push(chunk);
-                    if let Err(end) = self.take_messages().and_then(|()| self.count_unfinished()) {
+                    if let Err(end) = self.take_messages().and_then(|()| self.track_partial_message()) {
                         return Poll::Ready(end);
                     }
                 }
-                Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(End::Over),
+                Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(StreamEndReason::Over),
             }
         }
         cx.waker().wake_by_ref();
         Poll::Pending
     }
 
-    fn take_messages(&mut self) -> Result<(), End> {
+    fn take_messages(&mut self) -> Result<(), StreamEndReason> {
         loop {
             let frame = self.decoder.next_frame();
-            let Some(frame) = frame.map_err(|error| End::Malformed(error.into()))? else {
+            let Some(frame) = frame.map_err(|error| StreamEndReason::Malformed(error.into()))? else {
                 return Ok(());
             };
             self.unfinished = None;
-            let message = inflate(frame, self.encoding, MESSAGE_BYTES_MAX).map_err(End::Malformed)?;
+            let message =
+                inflate(frame, self.encoding, MESSAGE_BYTES_MAX).map_err(StreamEndReason::Malformed)?;
             if let Some(client) = &self.client {
-                client.heard();
+                client.record_message();
             }
             match Payload::decode(message) {
                 Ok(payload) => self.take(&payload)?,
                 // The gRPC frame was valid, so the next message can be read.
-                Err(error) => self.complain(&error),
+                Err(error) => self.log_client_error(&error),
             }
         }
     }
 
     /// Reserves memory and sets a deadline for a partly received message, if there is one.
-    fn count_unfinished(&mut self) -> Result<(), End> {
+    fn track_partial_message(&mut self) -> Result<(), StreamEndReason> {
         if self.decoder.is_between_messages() {
             return Ok(());
         }
         let unfinished = self.unfinished.get_or_insert_with(|| {
             let conversation = &self.conversation;
-            Box::new(Unfinished {
-                room: Room::new(&conversation.bodies, &conversation.gateway.bodies),
-                deadline: Box::pin(sleep(BODY_WITHIN)),
+            Box::new(PartialMessage {
+                room: BodyReservation::new(&conversation.bodies, &conversation.gateway.bodies),
+                deadline: Box::pin(sleep(BODY_TIMEOUT)),
             })
         });
-        match self.decoder.held_bytes() {
+        match self.decoder.buffered_bytes() {
             ..=UNCOUNTED_BYTES => Ok(()),
-            held => unfinished.room.grow_to(held).map_err(End::Malformed),
+            held => unfinished.room.grow_to(held).map_err(StreamEndReason::Malformed),
         }
     }
 
-    fn take(&mut self, payload: &Payload) -> Result<(), End> {
+    fn take(&mut self, payload: &Payload) -> Result<(), StreamEndReason> {
         if payload.type_name() == ConnectionSetupRequest::TYPE {
             return match payload.read() {
                 Ok(setup) => self.set_up(payload, &setup),
                 Err(error) => {
-                    self.complain(&error);
-                    Err(End::Refused("malformed connection setup request"))
+                    self.log_client_error(&error);
+                    Err(StreamEndReason::Refused("malformed connection setup request"))
                 }
             };
         }
         // All other messages are treated as responses to a push, which is looked up by ID.
         let Some(client) = &self.client else { return Ok(()) };
         match payload.read::<Ack<'_>>() {
-            Ok(ack) => client.pushes.answered(&ack, payload.json()),
-            Err(error) => self.complain(&error),
+            Ok(ack) => client.pushes.on_response(&ack, payload.json()),
+            Err(error) => self.log_client_error(&error),
         }
         Ok(())
     }
 
-    fn set_up(&mut self, payload: &Payload, setup: &ConnectionSetupRequest<'_>) -> Result<(), End> {
+    fn set_up(
+        &mut self,
+        payload: &Payload,
+        setup: &ConnectionSetupRequest<'_>,
+    ) -> Result<(), StreamEndReason> {
         let gateway = &self.conversation.gateway;
         if gateway.readiness.is_loading() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
-            return Err(End::Refused("this node is starting"));
+            return Err(StreamEndReason::Refused("this node is starting"));
         }
         if gateway.stopping.has_begun() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
-            return Err(End::Refused("this node is stopping"));
+            return Err(StreamEndReason::Refused("this node is stopping"));
         }
         // The Rust SDK sends its setup before the server check.
         if self.client.is_none() && self.conversation.check_limits().is_err() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
-            return Err(End::Refused("too many connections from this address"));
+            return Err(StreamEndReason::Refused("too many connections from this address"));
         }
         // A second setup is ignored.
         let Some(queue) = self.queue.take() else {
@@ -247,8 +252,8 @@ impl Stream {
             queue,
             gateway.metrics.clone(),
         ));
-        if client.setup.version.starts_with(SENDS_IN_PIECES) {
-            client.line.acknowledge_at_once();
+        if client.setup.version.starts_with(SPLIT_WRITE_CLIENT_PREFIX) {
+            client.line.enable_quick_ack();
         }
         debug!(id = %client.id, version = %client.setup.version, "registered client");
         self.client = Some(client.clone());
@@ -264,28 +269,28 @@ impl Stream {
                 ..SetupAckRequest::default()
             });
             // The client waits for this message and would give up without it, so force it to reconnect.
-            sent.map_err(|_| End::Refused("failed to send the setup acknowledgement"))?;
+            sent.map_err(|_| StreamEndReason::Refused("failed to send the setup acknowledgement"))?;
         }
         self.conversation.gateway.registered(&client);
         Ok(())
     }
 
-    fn complain(&self, why: &dyn std::fmt::Display) {
+    fn log_client_error(&self, why: &dyn std::fmt::Display) {
         let conversation = &self.conversation;
         conversation.gateway.malformed(conversation.line.remote, why);
     }
 
-    fn end(&mut self, end: End) {
+    fn end(&mut self, end: StreamEndReason) {
         let line = &self.conversation.line;
         match end {
-            End::Over => {}
-            End::Refused(why) => {
+            StreamEndReason::Over => {}
+            StreamEndReason::Refused(why) => {
                 debug!(remote = %line.remote, "rejected client registration: {why}");
-                line.hang_up();
+                line.disconnect();
             }
-            End::Malformed(error) => {
-                self.complain(&error);
-                line.hang_up();
+            StreamEndReason::Malformed(error) => {
+                self.log_client_error(&error);
+                line.disconnect();
             }
         }
         if let Some(queue) = &self.queue {
@@ -314,17 +319,19 @@ fn read_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::ne
         .unwrap_or_default();
     let client_ip = match payload.client_ip() {
         "" => ip.to_canonical().to_string(),
-        given => cut(given).into(),
+        given => truncate_setup_value(given).into(),
     };
     let abilities = setup.ability_table.as_ref().map(|table| {
         let given = table.iter().take(LABELS_MAX);
-        given.map(|(ability, can)| (cut(ability).into(), *can)).collect()
+        given
+            .map(|(ability, can)| (truncate_setup_value(ability).into(), *can))
+            .collect()
     });
     Setup {
         client_ip: client_ip.into(),
-        version: cut(&setup.client_version).into(),
+        version: truncate_setup_value(&setup.client_version).into(),
         app_name,
-        namespace: cut(&setup.tenant).into(),
+        namespace: truncate_setup_value(&setup.tenant).into(),
         labels: Arc::new(labels),
         abilities,
     }
@@ -332,12 +339,17 @@ fn read_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::ne
 
 fn read_labels(labels: &TextMap<'_>) -> ClientLabels {
     let kept = labels.iter().take(LABELS_MAX);
-    kept.map(|(label, value)| (cut(label).into(), cut(value).into()))
-        .collect()
+    kept.map(|(label, value)| {
+        (
+            truncate_setup_value(label).into(),
+            truncate_setup_value(value).into(),
+        )
+    })
+    .collect()
 }
 
 /// Truncates a string to the maximum length.
-fn cut(text: &str) -> &str {
+fn truncate_setup_value(text: &str) -> &str {
     let end = text.floor_char_boundary(TEXT_BYTES_MAX);
     text.get(..end).unwrap_or_default()
 }

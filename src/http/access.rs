@@ -1,9 +1,9 @@
 //! `/v1/auth`, `/v3/auth`: logins, users, roles and permissions (nacos-protocol.md, "Logins").
 
-mod additions;
 mod audit;
-mod company;
-mod people;
+mod extensions;
+mod oidc;
+mod users;
 
 use std::sync::Arc;
 
@@ -11,29 +11,29 @@ use http::StatusCode;
 use http::header::{AUTHORIZATION, HeaderValue};
 use serde_json::{Value, json};
 
-use super::answer::Answer;
 use super::dialect::Dialect;
+use super::handler_output::HandlerOutput;
 use super::pages::{PageJson, page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT};
 use super::routes::{Call, Route, rows};
 use super::{cookie, guard};
 use crate::service::access::accounts::AccessFilter;
 use crate::service::access::accounts::RolePermission;
-use crate::service::access::users::Welcome;
-use crate::service::access::{Access, Area, Denied, Identity, Needs};
+use crate::service::access::users::LoginGrant;
+use crate::service::access::{Access, AccessRequirement, Area, Denied, Identity};
 use crate::service::{Caller, Services};
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[OWN, additions::ROWS, audit::ROWS, company::ROWS, people::ROWS];
+pub(super) static ROWS: &[&[Route]] = &[AUTH_ROWS, extensions::ROWS, audit::ROWS, oidc::ROWS, users::ROWS];
 
 #[rustfmt::skip]
-static OWN: &[Route] = rows! {
+static AUTH_ROWS: &[Route] = rows! {
     Post   "/v1/auth/login"                     Open        Nothing V1 login;
     Post   "/v1/auth/users/login"               Open        Nothing V1 login;
-    Post   "/v1/auth/users/admin"               Open        Nothing V1 begin;
-    Post   "/v1/auth/admin"                     Open        Nothing V1 begin;
+    Post   "/v1/auth/users/admin"               Open        Nothing V1 create_first_admin;
+    Post   "/v1/auth/admin"                     Open        Nothing V1 create_first_admin;
     Post   "/v1/auth"                           Users       Leader  V1 create_user;
     Put    "/v1/auth"                           OwnPassword Leader  V1 set_password;
     Delete "/v1/auth"                           Users       Leader  V1 delete_user;
@@ -52,7 +52,7 @@ static OWN: &[Route] = rows! {
     Delete "/v1/auth/permissions"               Users       Leader  V1 revoke;
     Get    "/v1/auth/permissions"               Users       Nothing V1 permissions;
     Post   "/v3/auth/user/login"                Open        Nothing V3 login;
-    Post   "/v3/auth/user/admin"                Open        Nothing V3 begin;
+    Post   "/v3/auth/user/admin"                Open        Nothing V3 create_first_admin;
     Post   "/v3/auth/user"                      Users       Leader  V3 create_user;
     Put    "/v3/auth/user"                      OwnPassword Leader  V3 set_password;
     Delete "/v3/auth/user"                      Users       Leader  V3 delete_user;
@@ -70,34 +70,37 @@ static OWN: &[Route] = rows! {
 
 /// POST `/login`: the response is the same in all API versions. The console identifies itself with a header; it gets an
 /// error for a wrong password even while applications need no authentication.
-fn login(call: Call<'_>) -> Result<Answer> {
+fn login(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, request, params) = (call.services, call.request, &call.params);
     let user = params.required("username")?.to_owned();
     let password = params.required("password")?.to_owned();
-    let (from, strict) = (guard::address(request), request.header(cookie::MARK).is_some());
+    let (from, strict) = (
+        guard::address(request),
+        request.header(cookie::CONSOLE_HEADER).is_some(),
+    );
     let services = Arc::clone(services);
     let is_blank = user.trim().is_empty() || password.trim().is_empty();
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         Ok(
             match services.access.login(&user, &password, from, strict).await {
                 Ok(welcome) if strict => {
                     // The token is only sent as a cookie that scripts cannot read.
                     let mut reply = reply::json(JSON_UTF8, &json!({"username": welcome.user}));
-                    cookie::keep(&services, &welcome.token, welcome.ttl_s, reply.headers_mut());
+                    cookie::set_session_cookie(&services, &welcome.token, welcome.ttl_s, reply.headers_mut());
                     reply
                 }
-                Ok(welcome) => welcomed(&welcome),
+                Ok(welcome) => login_success_reply(&welcome),
                 // Nacos 2 has a different message for a blank name or password.
                 Err(Denied::NoUser) if is_blank => {
                     reply::reply(StatusCode::FORBIDDEN, Some(TEXT), Denied::NoUser.to_string())
                 }
-                Err(denied) => refused(denied),
+                Err(denied) => login_denied_reply(denied),
             },
         )
     }))
 }
 
-fn welcomed(welcome: &Welcome) -> Reply {
+fn login_success_reply(welcome: &LoginGrant) -> Reply {
     let mut reply = reply::json(
         JSON_UTF8,
         &json!({
@@ -113,7 +116,7 @@ fn welcomed(welcome: &Welcome) -> Reply {
     reply
 }
 
-fn refused(denied: Denied) -> Reply {
+fn login_denied_reply(denied: Denied) -> Reply {
     let status = match denied {
         Denied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
         denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
@@ -128,27 +131,31 @@ fn refused(denied: Denied) -> Reply {
 }
 
 /// POST `/users/admin`: creates the first administrator. Requires the setup code from the log of a node.
-fn begin(call: Call<'_>) -> Result<Answer> {
+fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     let password = call.params.get("password").map(str::to_owned);
     let code = call.params.get("setupCode").unwrap_or_default().to_owned();
     let (services, from) = (Arc::clone(call.services), guard::address(call.request));
-    Ok(Answer::later(async move {
-        if services.access.has_begun() {
-            return Ok(begun(dialect));
+    Ok(HandlerOutput::later(async move {
+        if services.access.is_initialized() {
+            return Ok(admin_exists_reply(dialect));
         }
         if !services.access.is_setup_code(&code) {
             let text =
                 "the setup code (parameter setupCode) is missing or wrong: every node prints it in its log";
             return Err(Error::Invalid(text.to_owned()));
         }
-        let (user, password) = services.access.accounts.begin(password.as_deref(), from).await?;
+        let (user, password) = services
+            .access
+            .accounts
+            .create_first_administrator(password.as_deref(), from)
+            .await?;
         Ok(dialect.reply(json!({"username": user, "password": password})))
     }))
 }
 
 /// The error response if an administrator already exists.
-fn begun(dialect: Dialect) -> Reply {
+fn admin_exists_reply(dialect: Dialect) -> Reply {
     let (message, data) = match dialect {
         Dialect::V3 => (Some("have admin user cannot use it."), None),
         _ => (None, Some("have admin user cannot use it")),
@@ -158,7 +165,7 @@ fn begun(dialect: Dialect) -> Reply {
 }
 
 /// POST `/users`.
-fn create_user(call: Call<'_>) -> Result<Answer> {
+fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
     let (user, password) = (
         call.params.required("username")?.to_owned(),
         call.params.required("password")?.to_owned(),
@@ -175,16 +182,16 @@ fn create_user(call: Call<'_>) -> Result<Answer> {
 /// PUT `/users`: administrators can set any password, other users only their own. With `keepTokens=true`, existing
 /// tokens stay valid until they expire. With `oldPassword`, the current password must match it. Console users must
 /// provide it to change their own password, because another person may be using their session.
-fn set_password(call: Call<'_>) -> Result<Answer> {
+fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
     let (user, password) = (
         call.params.required("username")?.to_owned(),
         call.params.required("newPassword")?.to_owned(),
     );
     let is_own = matches!(&call.who, Identity::User(name) if **name == *user);
     let access = &call.services.access;
-    if access.guards(Area::Access)
+    if access.requires_auth(Area::Access)
         && !is_own
-        && let Err(denied) = access.permit(&call.who, &Needs::Administrator)
+        && let Err(denied) = access.permit(&call.who, &AccessRequirement::Administrator)
     {
         return Err(denied.into());
     }
@@ -207,7 +214,7 @@ fn set_password(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE `/users`.
-fn delete_user(call: Call<'_>) -> Result<Answer> {
+fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
     changed(call, "delete user ok!", move |services, caller| async move {
         services.access.accounts.delete_user(&user, &caller).await
@@ -215,7 +222,7 @@ fn delete_user(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST `/roles`.
-fn bind(call: Call<'_>) -> Result<Answer> {
+fn bind(call: Call<'_>) -> Result<HandlerOutput> {
     let (role, user) = (
         call.params.required("role")?.to_owned(),
         call.params.required("username")?.to_owned(),
@@ -226,7 +233,7 @@ fn bind(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE `/roles`: removes a role from a user, or deletes the role.
-fn unbind(call: Call<'_>) -> Result<Answer> {
+fn unbind(call: Call<'_>) -> Result<HandlerOutput> {
     let role = call.params.required("role")?.to_owned();
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let done = format!("delete role of user {user} ok!");
@@ -236,16 +243,16 @@ fn unbind(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST `/permissions`.
-fn grant(call: Call<'_>) -> Result<Answer> {
+fn grant(call: Call<'_>) -> Result<HandlerOutput> {
     permission(call, "add permission ok!", true)
 }
 
 /// DELETE `/permissions`.
-fn revoke(call: Call<'_>) -> Result<Answer> {
+fn revoke(call: Call<'_>) -> Result<HandlerOutput> {
     permission(call, "delete permission ok!", false)
 }
 
-fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer> {
+fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<HandlerOutput> {
     let (role, resource) = (
         call.params.required("role")?.to_owned(),
         call.params.required("resource")?.to_owned(),
@@ -266,7 +273,7 @@ fn changed<Work>(
     call: Call<'_>,
     done: impl Into<String>,
     work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
-) -> Result<Answer>
+) -> Result<HandlerOutput>
 where
     Work: Future<Output = Result<()>> + Send + 'static,
 {
@@ -276,7 +283,7 @@ where
 }
 
 /// GET `/users`.
-fn users(call: Call<'_>) -> Result<Answer> {
+fn users(call: Call<'_>) -> Result<HandlerOutput> {
     listed(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
         let shown = |user: String| json!({"username": user, "password": ""});
@@ -285,7 +292,7 @@ fn users(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/roles`.
-fn roles(call: Call<'_>) -> Result<Answer> {
+fn roles(call: Call<'_>) -> Result<HandlerOutput> {
     listed(call, |access, wanted, page| {
         access
             .accounts
@@ -295,7 +302,7 @@ fn roles(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/permissions`: a list of permissions, or (v1, without `search`) whether a certain one exists.
-fn permissions(call: Call<'_>) -> Result<Answer> {
+fn permissions(call: Call<'_>) -> Result<HandlerOutput> {
     if call.route.dialect != Dialect::V3 && call.params.get("search").is_none() {
         return has_permission(call);
     }
@@ -306,7 +313,7 @@ fn permissions(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/permission`: whether a role has exactly this permission. The format is that of v3 also in v1.
-fn has_permission(call: Call<'_>) -> Result<Answer> {
+fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let (role, resource) = (params.required("role")?, params.required("resource")?);
     let actions = params.required("action")?;
@@ -315,13 +322,13 @@ fn has_permission(call: Call<'_>) -> Result<Answer> {
         .access
         .accounts
         .has_permission(role, resource, actions);
-    Ok(Answer::Ready(Dialect::V3.reply(has)))
+    Ok(HandlerOutput::Ready(Dialect::V3.reply(has)))
 }
 
 fn listed(
     call: Call<'_>,
     list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Value>,
-) -> Result<Answer> {
+) -> Result<HandlerOutput> {
     let wanted = AccessFilter {
         user: call.params.get("username").unwrap_or_default(),
         role: call.params.get("role").unwrap_or_default(),
@@ -334,7 +341,7 @@ fn listed(
 }
 
 /// GET `/users/search`: names that contain a substring, for autocompletion.
-fn user_names(call: Call<'_>) -> Result<Answer> {
+fn user_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("username")?;
     let wanted = AccessFilter {
         user: part,
@@ -346,7 +353,7 @@ fn user_names(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/roles/search`.
-fn role_names(call: Call<'_>) -> Result<Answer> {
+fn role_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("role")?;
     let wanted = AccessFilter {
         role: part,

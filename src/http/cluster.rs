@@ -2,10 +2,10 @@
 
 mod health;
 mod loader;
+mod maintenance;
 mod nodes;
 pub(super) mod operation;
 mod server_list;
-mod upkeep;
 
 use super::routes::Route;
 
@@ -16,5 +16,5 @@ pub(super) static ROWS: &[&[Route]] = &[
     nodes::ROWS,
     operation::ROWS,
     server_list::ROWS,
-    upkeep::ROWS,
+    maintenance::ROWS,
 ];

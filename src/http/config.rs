@@ -3,9 +3,9 @@
 //! A handler that all API versions share is defined next to its routes. `v1`, `v2` and `v3` contain the
 //! version-specific handlers.
 
+mod atomic_changes;
 mod attributes;
 mod capacity;
-mod chosen;
 mod client_metrics;
 mod gray;
 mod history;
@@ -17,8 +17,8 @@ mod publishing;
 mod reading;
 mod releases;
 mod removal;
+mod selection;
 mod syntax;
-mod together;
 mod transfer;
 mod v1;
 mod v2;
@@ -39,7 +39,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     releases::ROWS,
     removal::ROWS,
     syntax::ROWS,
-    together::ROWS,
+    atomic_changes::ROWS,
     transfer::ROWS,
     v1::ROWS,
     v2::ROWS,

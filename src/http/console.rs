@@ -4,7 +4,9 @@
 mod backup;
 mod bundle;
 mod cluster;
+mod dependencies;
 mod dns;
+mod environments;
 mod files;
 mod find;
 mod follow;
@@ -13,11 +15,9 @@ mod limits;
 mod lost;
 mod maintenance;
 mod namespaces;
-mod neighbours;
-mod notes;
 mod preview;
+mod service_stats;
 mod session;
-mod stages;
 mod webhooks;
 
 use super::routes::Route;
@@ -36,9 +36,9 @@ pub(super) static ROWS: &[&[Route]] = &[
     lost::ROWS,
     maintenance::ROWS,
     namespaces::ROWS,
-    neighbours::ROWS,
-    notes::ROWS,
+    dependencies::ROWS,
+    service_stats::ROWS,
     session::ROWS,
-    stages::ROWS,
+    environments::ROWS,
     webhooks::ROWS,
 ];

@@ -11,7 +11,7 @@ use http_body_util::Full;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::service::clients::expensive::Room;
+use crate::service::clients::expensive::ExpensiveReadPermit;
 use engine::error::{Error, Result};
 
 /// Size of a part, in bytes.
@@ -22,7 +22,7 @@ const PARTS_MAX: usize = 4;
 
 /// Bodies up to this size are buffered and sent with their length. Longer ones are streamed in parts, so that the
 /// memory use of a response does not depend on the size of a list.
-const WHOLE_BYTES_MAX: usize = 1 << 20;
+const BUFFERED_BYTES_MAX: usize = 1 << 20;
 
 /// A response body.
 #[derive(Debug)]
@@ -35,13 +35,13 @@ pub(super) enum Content {
     /// client cannot mistake a truncated response for a complete one.
     Parts(mpsc::Receiver<io::Result<Part>>),
     /// The body of an expensive read. It holds its permit until the last byte is written to the socket.
-    Counted(Box<Content>, Arc<Room>),
+    Counted(Box<Content>, Arc<ExpensiveReadPermit>),
 }
 
 /// Bytes of a [`Content::Counted`] on their way to the socket.
 struct CountedBytes {
     bytes: Bytes,
-    _room: Arc<Room>,
+    _room: Arc<ExpensiveReadPermit>,
 }
 
 impl AsRef<[u8]> for CountedBytes {
@@ -81,18 +81,18 @@ impl Content {
 
 /// A body of unknown length: buffered while it is small, and streamed once it grows large.
 #[derive(Debug)]
-pub(super) struct Draft {
+pub(super) struct AdaptiveBodyWriter {
     gathered: BytesMut,
     /// Receives the body, or an error that occurred before its first part. `None` once streaming has started.
     content: Option<oneshot::Sender<Result<Content>>>,
     parts: Option<PartWriter>,
 }
 
-impl Draft {
+impl AdaptiveBodyWriter {
     /// Creates a writer and a receiver for its body. The writer blocks, so it must be used on a blocking thread.
-    pub(super) fn new() -> (Draft, oneshot::Receiver<Result<Content>>) {
+    pub(super) fn new() -> (AdaptiveBodyWriter, oneshot::Receiver<Result<Content>>) {
         let (content, made) = oneshot::channel();
-        let draft = Draft {
+        let draft = AdaptiveBodyWriter {
             gathered: BytesMut::new(),
             content: Some(content),
             parts: None,
@@ -121,13 +121,13 @@ impl Draft {
     }
 }
 
-impl Write for Draft {
+impl Write for AdaptiveBodyWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if let Some(parts) = &mut self.parts {
             return parts.write(bytes);
         }
         self.gathered.extend_from_slice(bytes);
-        if self.gathered.len() > WHOLE_BYTES_MAX
+        if self.gathered.len() > BUFFERED_BYTES_MAX
             && let Some(content) = self.content.take()
         {
             let (mut parts, body) = Content::parts();
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_a_body_that_was_ended_is_whole() {
+    async fn only_ended_body_is_complete() {
         let whole = received(|mut writer| {
             let made = writer.write_all(&vec![7; 1 << 20]);
             writer.end(made);

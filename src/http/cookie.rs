@@ -1,7 +1,7 @@
 //! The session cookie of the web console: a token that scripts cannot read.
 //!
 //! A browser adds cookies to every request to this host, even if another site has caused the request. The cookie is
-//! therefore only accepted together with the header [`MARK`], which other sites cannot set.
+//! therefore only accepted together with the header [`CONSOLE_HEADER`], which other sites cannot set.
 
 use http::HeaderMap;
 use http::header::{COOKIE, HeaderValue, SET_COOKIE};
@@ -10,11 +10,11 @@ use super::request::Request;
 use crate::service::Services;
 
 /// Header by which the console identifies its requests.
-pub(super) const MARK: &str = "x-rnacos-console";
+pub(super) const CONSOLE_HEADER: &str = "x-rnacos-console";
 
 /// The token from the console's cookie.
 pub(super) fn token<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
-    request.header(MARK)?;
+    request.header(CONSOLE_HEADER)?;
     value(request, &services.node.session_name())
 }
 
@@ -28,7 +28,7 @@ fn value<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
 }
 
 /// Sets the cookie with a token, or removes it if the token is empty.
-pub(super) fn keep(services: &Services, token: &str, seconds: u32, headers: &mut HeaderMap) {
+pub(super) fn set_session_cookie(services: &Services, token: &str, seconds: u32, headers: &mut HeaderMap) {
     let name = services.node.session_name();
     let cookie = format!("{name}={token}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict");
     if let Ok(cookie) = HeaderValue::try_from(cookie) {
@@ -37,21 +37,21 @@ pub(super) fn keep(services: &Services, token: &str, seconds: u32, headers: &mut
 }
 
 /// The cookie that holds the SSO login state while the user is at the identity provider. It grants no access, so it
-/// needs no [`MARK`].
-pub(super) fn departure<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
-    value(request, &departure_name(services))
+/// needs no [`CONSOLE_HEADER`].
+pub(super) fn sso_state<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
+    value(request, &sso_state_cookie_name(services))
 }
 
 /// Sets the SSO state cookie, or removes it if the value is empty. The provider's page redirects back to this server,
 /// and browsers send a `SameSite=Strict` cookie only with requests that originate from this server.
-pub(super) fn keep_departure(
+pub(super) fn set_sso_state_cookie(
     services: &Services,
     text: &str,
     seconds: u64,
     is_secure: bool,
     headers: &mut HeaderMap,
 ) {
-    let name = departure_name(services);
+    let name = sso_state_cookie_name(services);
     let secure = if is_secure { "; Secure" } else { "" };
     let cookie = format!("{name}={text}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
     if let Ok(cookie) = HeaderValue::try_from(cookie) {
@@ -59,6 +59,6 @@ pub(super) fn keep_departure(
     }
 }
 
-fn departure_name(services: &Services) -> String {
+fn sso_state_cookie_name(services: &Services) -> String {
     format!("{}-away", services.node.session_name())
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use http::StatusCode;
 
-use super::cookie::MARK;
+use super::cookie::CONSOLE_HEADER;
 use super::reply::Reply;
 use super::request::Request;
 use super::routes::{Access, Call, Route, Verb};
@@ -17,7 +17,7 @@ const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test
 
 /// The error response if the request must be rejected. A client that presents credentials is trusted, because another
 /// site has none.
-pub(super) fn refusal(call: &Call<'_>) -> Option<Box<Reply>> {
+pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let (node, request) = (&call.services.node, call.request);
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
     let why = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
@@ -52,7 +52,7 @@ fn is_cross_site(request: &Request) -> bool {
     // its own header, which other sites cannot set.
     let Some(origin) = request
         .header("origin")
-        .filter(|_| request.header(MARK).is_none())
+        .filter(|_| request.header(CONSOLE_HEADER).is_none())
     else {
         return false;
     };

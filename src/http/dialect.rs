@@ -112,7 +112,7 @@ impl Dialect {
         };
         head.truncate(head.len() - braces.len());
         let head = format!("{head},\"{name}\":");
-        let shared = json.large().into_iter().chain([json.rest()]).cloned();
+        let shared = json.shared_prefix().into_iter().chain([json.rest()]).cloned();
         let pieces = [head.into()].into_iter().chain(shared).chain([braces.into()]);
         Ok(reply::with_pieces(self.content_type(), pieces))
     }
@@ -175,7 +175,7 @@ impl Dialect {
     }
 
     /// The error for a wrong method. In most API versions its status is 500, as recorded from Nacos.
-    pub(super) fn render_other_method(self, method: &str, path: &str) -> Reply {
+    pub(super) fn render_wrong_method(self, method: &str, path: &str) -> Reply {
         let method = api_code::quoted(method);
         let caused = |text: String| format!("caused: {};", api_code::escape(&text));
         match self {

@@ -7,9 +7,9 @@ use std::time::Duration;
 use hyper::body::Body as _;
 use serde::Serialize;
 
-use super::answer::Answer;
 use super::content::Content;
 use super::guard;
+use super::handler_output::HandlerOutput;
 use super::reply::Reply;
 use super::routes::Call;
 use crate::service::Services;
@@ -23,42 +23,47 @@ const READ_US: u128 = 100;
 
 /// The time that an expensive read took until its response started.
 #[derive(Clone, Copy)]
-struct Worked(Duration);
+struct ExpensiveReadDuration(Duration);
 
 impl Call<'_> {
     /// Like [`Call::reply_blocking`], for a value that is expensive to read.
     pub(super) fn reply_searching<Value: Serialize>(
         &self,
         read: impl FnOnce(&Services) -> Result<Value> + Send + 'static,
-    ) -> Result<Answer> {
+    ) -> Result<HandlerOutput> {
         self.expensive(LIST_BYTES, self.reply_blocking(read)?)
     }
 
     /// Responds with an export, which `begin` starts once a permit is available.
-    pub(super) fn reply_exporting(&self, begin: impl FnOnce() -> Reply + Send + 'static) -> Result<Answer> {
-        self.expensive(LIST_BYTES, Answer::later(async move { Ok(begin()) }))
+    pub(super) fn reply_exporting(
+        &self,
+        begin: impl FnOnce() -> Reply + Send + 'static,
+    ) -> Result<HandlerOutput> {
+        self.expensive(LIST_BYTES, HandlerOutput::later(async move { Ok(begin()) }))
     }
 
     /// Starts a response only once a permit is available. `bytes` is the maximum memory needed to build it.
-    pub(super) fn expensive(&self, bytes: usize, answer: Answer) -> Result<Answer> {
-        let Answer::Later(making) = answer else {
+    pub(super) fn expensive(&self, bytes: usize, answer: HandlerOutput) -> Result<HandlerOutput> {
+        let HandlerOutput::Later(making) = answer else {
             return Ok(answer);
         };
         let (clients, address) = (Arc::clone(&self.services.clients), guard::address(self.request));
-        Ok(Answer::later(async move {
-            let mut room = clients.expensive.enter(address, bytes).await?;
+        Ok(HandlerOutput::later(async move {
+            let mut room = clients.expensive.acquire(address, bytes).await?;
             // The work cannot be cancelled, so it runs in its own task, which holds the permit even if the client
             // disconnects.
             let made = clients.tasks.spawn(async move {
                 let began = clock::now();
                 let mut reply = making.await?;
-                reply.extensions_mut().insert(Worked(clock::now() - began));
+                reply
+                    .extensions_mut()
+                    .insert(ExpensiveReadDuration(clock::now() - began));
                 let length = reply.body().size_hint().exact();
                 let length = length.map_or(LIST_BYTES, |length| length as usize);
                 if length < COST_BYTES {
                     return Ok(reply);
                 }
-                room.keep(length);
+                room.shrink_to(length);
                 Ok(reply.map(|content| Content::Counted(Box::new(content), Arc::new(room))))
             });
             made.await
@@ -70,7 +75,7 @@ impl Call<'_> {
 /// The additional cost of a response, in units of simple reads, based on its size and on the duration of an expensive
 /// read.
 pub(super) fn cost(reply: &Reply) -> usize {
-    let worked = reply.extensions().get::<Worked>();
-    let by_time = worked.map_or(0, |Worked(time)| time.as_micros() / READ_US);
+    let worked = reply.extensions().get::<ExpensiveReadDuration>();
+    let by_time = worked.map_or(0, |ExpensiveReadDuration(time)| time.as_micros() / READ_US);
     reply.body().size_hint().lower() as usize / COST_BYTES + by_time as usize
 }

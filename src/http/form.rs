@@ -17,7 +17,7 @@ pub(super) const PARAMETERS_MAX: usize = 10_000;
 
 /// Why a form cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Broken {
+pub(super) enum FormError {
     /// A `%` is not followed by two hexadecimal digits.
     #[error("invalid percent-encoding in the parameters: % must be followed by two hexadecimal digits")]
     Escape,
@@ -76,9 +76,9 @@ impl<'a> Params<'a> {
     /// Parses a query and a form body.
     ///
     /// # Errors
-    /// See [`Broken`]. A single invalid parameter makes the whole request invalid, because guessing could publish
+    /// See [`FormError`]. A single invalid parameter makes the whole request invalid, because guessing could publish
     /// content that the user never wrote.
-    pub(super) fn parse(query: &'a [u8], body: &'a [u8]) -> Result<Params<'a>, Broken> {
+    pub(super) fn parse(query: &'a [u8], body: &'a [u8]) -> Result<Params<'a>, FormError> {
         let mut params = Params {
             pairs: Vec::with_capacity(8),
             ..Params::default()
@@ -99,7 +99,10 @@ impl<'a> Params<'a> {
     ///
     /// # Errors
     /// As [`Params::parse`].
-    pub(super) fn with_parts(query: &'a [u8], mut parts: MultipartFields<'a>) -> Result<Params<'a>, Broken> {
+    pub(super) fn with_parts(
+        query: &'a [u8],
+        mut parts: MultipartFields<'a>,
+    ) -> Result<Params<'a>, FormError> {
         let mut params = Params::parse(query, b"")?;
         for part in parts.by_ref() {
             params.add(part)?;
@@ -113,9 +116,9 @@ impl<'a> Params<'a> {
         Params { version, ..self }
     }
 
-    fn add(&mut self, pair: Result<(Cow<'a, str>, Cow<'a, str>), Broken>) -> Result<(), Broken> {
+    fn add(&mut self, pair: Result<(Cow<'a, str>, Cow<'a, str>), FormError>) -> Result<(), FormError> {
         if self.pairs.len() == PARAMETERS_MAX {
-            return Err(Broken::TooMany);
+            return Err(FormError::TooMany);
         }
         self.pairs.push(pair?);
         Ok(())
@@ -248,7 +251,7 @@ pub(super) fn number<Number: FromStr>(text: &str, kind: &'static str) -> engine:
     })
 }
 
-fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Broken> {
+fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), FormError> {
     let mut parts = pair.splitn(2, |byte| *byte == b'=');
     let name = parts.next().unwrap_or_default();
     let value = parts.next().unwrap_or_default();
@@ -256,11 +259,11 @@ fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Broken> {
 }
 
 /// Decodes `+` to a space and `%xx` to a byte. The result must be UTF-8.
-pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
+pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, FormError> {
     let Some(first) = memchr::memchr2(b'%', b'+', text) else {
         return std::str::from_utf8(text)
             .map(Cow::Borrowed)
-            .map_err(|_| Broken::Encoding);
+            .map_err(|_| FormError::Encoding);
     };
     let mut decoded = Vec::with_capacity(text.len());
     let (plain, mut rest) = text.split_at(first);
@@ -272,8 +275,8 @@ pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
                 tail
             }
             b'%' => {
-                let (digits, tail) = tail.split_at_checked(2).ok_or(Broken::Escape)?;
-                decoded.push(hex(digits).ok_or(Broken::Escape)?);
+                let (digits, tail) = tail.split_at_checked(2).ok_or(FormError::Escape)?;
+                decoded.push(hex(digits).ok_or(FormError::Escape)?);
                 tail
             }
             _ => {
@@ -286,7 +289,7 @@ pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
     }
     String::from_utf8(decoded)
         .map(Cow::Owned)
-        .map_err(|_| Broken::Encoding)
+        .map_err(|_| FormError::Encoding)
 }
 
 fn hex(digits: &[u8]) -> Option<u8> {
@@ -315,7 +318,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn query_wins_over_body_and_the_first_value_counts() {
+    fn query_precedes_body_and_first_value_wins() {
         let params = Params::parse(b"a=1&b=&a=2", b"a=3&c=x%20y+z&d").unwrap();
         assert_eq!(params.get("a"), Some("1"));
         assert_eq!(params.get("b"), Some(""));
@@ -326,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_that_belongs_to_the_version_counts() {
+    fn parameter_of_api_version_takes_precedence() {
         let read = |query: &'static str, version| {
             let params = Params::parse(query.as_bytes(), b"").unwrap().of(version);
             (
@@ -351,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_with_two_values_is_ambiguous() {
+    fn repeated_parameter_is_ambiguous() {
         let ambiguous = |query: &'static str| {
             let params = Params::parse(query.as_bytes(), b"").unwrap().of(ApiVersion::V3);
             params.ambiguous().map(str::to_owned)
@@ -377,21 +380,24 @@ mod tests {
     }
 
     #[test]
-    fn decoding_borrows_where_it_can() {
+    fn decoding_borrows_when_possible() {
         assert!(matches!(decode(b"plain=text"), Ok(Cow::Borrowed("plain=text"))));
         assert_eq!(decode("%e5%90%8D=名+%2B".as_bytes()).unwrap(), "名=名 +");
         assert_eq!(decode(b"").unwrap(), "");
     }
 
     #[test]
-    fn broken_input_is_an_error_and_no_panic() {
+    fn malformed_input_fails_without_panic() {
         for broken in ["%", "%4", "%zz", "a%2", "%+1", "%-1"] {
-            assert_eq!(decode(broken.as_bytes()), Err(Broken::Escape), "{broken}");
+            assert_eq!(decode(broken.as_bytes()), Err(FormError::Escape), "{broken}");
         }
-        assert_eq!(decode(b"%ff"), Err(Broken::Encoding));
-        assert_eq!(decode(b"\xff"), Err(Broken::Encoding));
+        assert_eq!(decode(b"%ff"), Err(FormError::Encoding));
+        assert_eq!(decode(b"\xff"), Err(FormError::Encoding));
         let many = "a&".repeat(PARAMETERS_MAX + 1);
-        assert_eq!(Params::parse(many.as_bytes(), b"").unwrap_err(), Broken::TooMany);
+        assert_eq!(
+            Params::parse(many.as_bytes(), b"").unwrap_err(),
+            FormError::TooMany
+        );
     }
 
     /// Any form-encoded string decodes to the original.

@@ -9,19 +9,19 @@ use http::StatusCode;
 use http::header::{AUTHORIZATION, HeaderValue, RETRY_AFTER};
 
 use super::dialect::Dialect;
-use super::door::proxying::Proxying;
 use super::form::Params;
 use super::reply::{self, JSON, JSON_UTF8, Reply, coded};
 use super::request::Request;
 use super::routes::{Access, Call, Route, Verb};
+use super::server::proxying::Proxying;
 use super::{cookie, names};
 use crate::service::Services;
-pub(super) use crate::service::access::Rights;
-use crate::service::access::observed::Refusable;
-use crate::service::access::{self as service, Area, Credentials, Denied, Identity, Needs};
-use crate::service::caller::{Asked, Authorization, Caller};
+pub(super) use crate::service::access::CallerPermissions;
+use crate::service::access::observed::UnauthorizedRequest;
+use crate::service::access::{self as service, AccessRequirement, Area, Credentials, Denied, Identity};
+use crate::service::caller::{Authorization, Caller, RequestInfo};
 use crate::service::routing::Routing;
-use domain::access::{Action, Kind, Resource, Visible};
+use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::error::Result;
 
@@ -71,11 +71,11 @@ fn check(
     class: Access,
     params: &Params<'_>,
 ) -> std::result::Result<(), Denied> {
-    let permit = |needs: Needs<'_>| access.permit(who, &needs);
+    let permit = |needs: AccessRequirement<'_>| access.permit(who, &needs);
     let one_config = |action| {
         let name = names::config(params);
         match name.key() {
-            Ok(key) => permit(Needs::Resource(Resource::config(&key), action)),
+            Ok(key) => permit(AccessRequirement::Resource(Resource::config(&key), action)),
             // The name is incomplete or invalid. A missing part then requires permission for all its values.
             Err(_) => {
                 let given = |text: Option<&'_ str>| {
@@ -90,12 +90,12 @@ fn check(
                     name: data_id.as_deref(),
                     ..Resource::all(Kind::Config, namespace.as_str())
                 };
-                permit(Needs::Resource(resource, action))
+                permit(AccessRequirement::Resource(resource, action))
             }
         }
     };
     let service = |action| match names::service(params).key() {
-        Ok(key) => permit(Needs::Resource(Resource::service(&key), action)),
+        Ok(key) => permit(AccessRequirement::Resource(Resource::service(&key), action)),
         Err(_) => {
             let namespace = NamespaceId::from(params.get("namespaceId"));
             let group = params
@@ -106,14 +106,14 @@ fn check(
                 group,
                 ..Resource::all(Kind::Naming, namespace.as_str())
             };
-            permit(Needs::Resource(resource, action))
+            permit(AccessRequirement::Resource(resource, action))
         }
     };
     match class {
         Access::Open => Ok(()),
         Access::ConfigRead => one_config(Action::Read),
         Access::ConfigWrite => one_config(Action::Write),
-        Access::ConfigReadOrList if names::is_list(params) => permit(Needs::Login),
+        Access::ConfigReadOrList if names::is_list(params) => permit(AccessRequirement::Login),
         Access::ConfigReadOrList => one_config(Action::Read),
         Access::NamingRead => service(Action::Read),
         Access::NamingWrite => service(Action::Write),
@@ -123,15 +123,15 @@ fn check(
         | Access::ConfigList
         | Access::NamingList
         | Access::OwnPassword
-        | Access::NamespaceRead => permit(Needs::Login),
+        | Access::NamespaceRead => permit(AccessRequirement::Login),
         Access::NamespaceWrite | Access::Operator | Access::OperatorWrite | Access::Users => {
-            permit(Needs::Administrator)
+            permit(AccessRequirement::Administrator)
         }
     }
 }
 
 /// True if only the handler knows which permissions the request needs.
-pub(super) fn left_to_handler(call: &Call<'_>) -> bool {
+pub(super) fn is_checked_by_handler(call: &Call<'_>) -> bool {
     match call.route.access {
         Access::Checked | Access::Shown | Access::ConfigList | Access::NamingList => true,
         Access::ConfigReadOrList => names::is_list(&call.params),
@@ -168,8 +168,8 @@ async fn identify_and_check(
     params: &Params<'_>,
 ) -> std::result::Result<(Identity, bool), Box<Reply>> {
     let access = &services.access;
-    let is_observed = area == Area::Applications && access.observes();
-    if !access.guards(area) && !is_observed {
+    let is_observed = area == Area::Applications && access.is_observing();
+    if !access.requires_auth(area) && !is_observed {
         return Ok((Identity::Nobody, false));
     }
     let basic = basic(request);
@@ -194,26 +194,27 @@ async fn identify_and_check(
     };
     let (mut who, mut checked) = attempt().await;
     if let Err(denied) = checked
-        && Box::pin(access.has_news(&credentials, denied)).await
+        && Box::pin(access.should_recheck(&credentials, denied)).await
     {
         (who, checked) = attempt().await;
     }
     let Err(denied) = checked else {
         return Ok((who, by_password));
     };
-    let (user, reason) = access.explain(&who, &credentials, denied);
+    let (user, reason) = access.explain_rejection(&who, &credentials, denied);
     let refusable = refusable(route, request, &user);
     if is_observed {
-        access.observed.note_served(&refusable, reason);
+        access.observed.record_served(&refusable, reason);
         return Ok((who, by_password));
     }
     if area == Area::Applications {
-        access.observed.note_refused(&refusable, reason);
+        access.observed.record_rejected(&refusable, reason);
     }
     // No user can log in before an administrator exists. Applications get the Nacos messages.
-    let is_early = denied == Denied::NoUser && area != Area::Applications && !access.directory().has_begun();
+    let is_early =
+        denied == Denied::NoUser && area != Area::Applications && !access.directory().is_initialized();
     let denied = if is_early { Denied::NoAdministrator } else { denied };
-    Err(Box::new(refusal(route, request.uri.path(), denied)))
+    Err(Box::new(denied_reply(route, request.uri.path(), denied)))
 }
 
 /// User and password from HTTP Basic authentication, for tools that support nothing else.
@@ -251,8 +252,8 @@ fn credentials<'a>(
     Credentials {
         token: token.filter(|token| !token.is_empty()),
         login: match basic {
-            Some((user, password)) => Credentials::of_login(Some(user), Some(password)),
-            None => Credentials::of_login(
+            Some((user, password)) => Credentials::user_and_password(Some(user), Some(password)),
+            None => Credentials::user_and_password(
                 params.get("username").or_else(|| request.header("username")),
                 params.get("password").or_else(|| request.header("password")),
             ),
@@ -268,7 +269,7 @@ pub(super) fn token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
 
 /// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses
 /// `{code,message,data}` as in Nacos 3.2.
-pub(super) fn refusal(route: &Route, path: &str, denied: Denied) -> Reply {
+pub(super) fn denied_reply(route: &Route, path: &str, denied: Denied) -> Reply {
     let status = match denied {
         denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
         Denied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
@@ -300,8 +301,8 @@ pub(super) fn refusal(route: &Route, path: &str, denied: Denied) -> Reply {
     reply
 }
 
-fn refusable<'a>(route: &'static Route, request: &'a Request, user: &'a str) -> Refusable<'a> {
-    Refusable {
+fn refusable<'a>(route: &'static Route, request: &'a Request, user: &'a str) -> UnauthorizedRequest<'a> {
+    UnauthorizedRequest {
         from: address(request),
         client: request.header("user-agent").unwrap_or_default(),
         application: request.application(),
@@ -317,13 +318,13 @@ impl Call<'_> {
     }
 
     /// The part of a list that the client may see, in one namespace or in all.
-    pub(super) fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<Visible> {
+    pub(super) fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
         self.rights().visible(kind, namespace)
     }
 
     /// The client's permissions, for work that continues after the request.
-    pub(super) fn rights(&self) -> Rights {
-        Rights::new(&self.services.access, self.caller())
+    pub(super) fn rights(&self) -> CallerPermissions {
+        CallerPermissions::new(&self.services.access, self.caller())
     }
 
     /// The client, for the service layer.
@@ -333,9 +334,9 @@ impl Call<'_> {
         // `admit` has already recorded clients without credentials, and the permissions that it checked.
         let is_recorded = area == Area::Applications
             && self.who != Identity::Nobody
-            && left_to_handler(self)
-            && (access.observes() || access.guards(area));
-        let asked = is_recorded.then(|| Asked {
+            && is_checked_by_handler(self)
+            && (access.is_observing() || access.requires_auth(area));
+        let asked = is_recorded.then(|| RequestInfo {
             client: self.request.header("user-agent").unwrap_or_default().to_owned(),
             application: self.request.application().to_owned(),
             method: self.route.verb.as_str(),

@@ -1,28 +1,28 @@
 //! The HTTP server: adapters for the API of Nacos, based on hyper.
 //!
-//! `door` reads a `Request` from a connection, `router` finds its route in [`table`], and `guard` checks the
+//! `server` reads a `Request` from a connection, `router` finds its route in [`table`], and `guard` checks the
 //! permissions of the client. The handler of the route then parses the parameters, calls the service layer and renders
 //! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
 //! directory with its handlers and routes.
 
-mod answer;
 mod content;
 mod cookie;
 mod cross_site;
 mod dialect;
-mod door;
 mod expensive;
 mod file;
 mod form;
 mod guard;
+mod handler_output;
 mod multipart;
 mod names;
 mod pages;
+mod release_options;
 mod reply;
 mod request;
 mod router;
 pub mod routes;
-mod routing;
+mod server;
 pub mod table;
 
 mod access;
@@ -34,7 +34,7 @@ mod console;
 mod namespace;
 mod naming;
 
-pub use door::{Entrance, Port, Startup, serve};
+pub use server::{HttpAcceptor, Port, Startup, serve};
 
 /// Counters for all routes.
 pub fn counters() -> engine::metrics::Http {

@@ -8,10 +8,10 @@ use std::borrow::Cow;
 use encoding_rs::{Encoding, UTF_8};
 use memchr::memmem;
 
-use super::form::Broken;
-pub(super) use cutter::Cutter;
+use super::form::FormError;
+pub(super) use file_extractor::FileExtractor;
 
-mod cutter;
+mod file_extractor;
 
 /// Name of the part with a file of configs. It is not a parameter and need not be text.
 const FILE: &str = "file";
@@ -32,14 +32,14 @@ impl<'a> MultipartFields<'a> {
     ///
     /// # Errors
     /// The boundary is missing in the header or in the body.
-    pub(super) fn new(content_type: &[u8], body: &'a [u8]) -> Result<MultipartFields<'a>, Broken> {
+    pub(super) fn new(content_type: &[u8], body: &'a [u8]) -> Result<MultipartFields<'a>, FormError> {
         let boundary = parameter(content_type, b"boundary").filter(|boundary| !boundary.is_empty());
-        let delimiter = [b"\r\n--", boundary.ok_or(Broken::NoBoundary)?.as_ref()].concat();
+        let delimiter = [b"\r\n--", boundary.ok_or(FormError::NoBoundary)?.as_ref()].concat();
         // The first delimiter has no line break before it, unless there is a preamble.
         let first = delimiter.get(2..).unwrap_or_default();
         let at_once = body.strip_prefix(first).and_then(end_of_line);
         let rest = at_once.or_else(|| Some(split(body, &delimiter)?.1));
-        let rest = Some(rest.ok_or(Broken::Unfinished)?);
+        let rest = Some(rest.ok_or(FormError::Unfinished)?);
         let mut parts = MultipartFields {
             rest,
             delimiter,
@@ -54,12 +54,12 @@ impl<'a> MultipartFields<'a> {
         self.rest = self.rest.filter(|rest| !rest.starts_with(b"--"));
     }
 
-    fn read(&mut self, from: &'a [u8]) -> Result<Part<'a>, Broken> {
+    fn read(&mut self, from: &'a [u8]) -> Result<Part<'a>, FormError> {
         // A part without headers begins with an empty line, whose line break also ends the line of the delimiter.
-        let (part, rest) = split(from, &self.delimiter).ok_or(Broken::Unfinished)?;
+        let (part, rest) = split(from, &self.delimiter).ok_or(FormError::Unfinished)?;
         self.rest = Some(rest);
         self.close();
-        let end = memmem::find(part, b"\r\n\r\n").ok_or(Broken::NoName)?;
+        let end = memmem::find(part, b"\r\n\r\n").ok_or(FormError::NoName)?;
         let (headers, value) = part.split_at(end);
         Ok(Part {
             headers,
@@ -76,7 +76,7 @@ impl<'a> MultipartFields<'a> {
     ///
     /// # Errors
     /// The body is incomplete, or a part has no name.
-    pub(super) fn file(mut self) -> Result<Option<&'a [u8]>, Broken> {
+    pub(super) fn file(mut self) -> Result<Option<&'a [u8]>, FormError> {
         while let Some(from) = self.rest.take() {
             let part = self.read(from)?;
             if part.name()? == FILE {
@@ -88,7 +88,7 @@ impl<'a> MultipartFields<'a> {
 }
 
 impl<'a> Iterator for MultipartFields<'a> {
-    type Item = Result<Field<'a>, Broken>;
+    type Item = Result<Field<'a>, FormError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -156,14 +156,14 @@ impl<'a> Part<'a> {
         })
     }
 
-    fn name(&self) -> Result<Cow<'a, str>, Broken> {
+    fn name(&self) -> Result<Cow<'a, str>, FormError> {
         let disposition = self.header(b"content-disposition");
         let name = disposition.and_then(|value| parameter(value, b"name"));
-        let name = match name.ok_or(Broken::NoName)? {
+        let name = match name.ok_or(FormError::NoName)? {
             Cow::Borrowed(name) => std::str::from_utf8(name).ok().map(Cow::Borrowed),
             Cow::Owned(name) => String::from_utf8(name).ok().map(Cow::Owned),
         };
-        name.ok_or(Broken::Encoding)
+        name.ok_or(FormError::Encoding)
     }
 
     fn is_file(&self) -> bool {
@@ -172,7 +172,7 @@ impl<'a> Part<'a> {
     }
 
     /// Name and value as text; `None` for [`FILE`].
-    fn field(&self) -> Result<Option<Field<'a>>, Broken> {
+    fn field(&self) -> Result<Option<Field<'a>>, FormError> {
         let name = self.name()?;
         if name == FILE {
             return Ok(None);
@@ -180,14 +180,14 @@ impl<'a> Part<'a> {
         let encoding = self.header(b"content-transfer-encoding").unwrap_or(b"binary");
         let plain = [&b"binary"[..], b"8bit", b"7bit"];
         if !plain.iter().any(|plain| encoding.eq_ignore_ascii_case(plain)) {
-            return Err(Broken::TransferEncoding(name.into_owned()));
+            return Err(FormError::TransferEncoding(name.into_owned()));
         }
         let charset = self
             .header(b"content-type")
             .and_then(|value| parameter(value, b"charset"));
         match text(self.value, charset.as_deref()) {
             Some(value) => Ok(Some((name, value))),
-            None => Err(Broken::Charset(name.into_owned())),
+            None => Err(FormError::Charset(name.into_owned())),
         }
     }
 }

@@ -7,9 +7,9 @@ use super::form::{ApiVersion, Params};
 use super::routes::Call;
 use crate::service::config::Name;
 use crate::service::naming::ServiceName;
-use domain::archive::Form;
+use domain::archive::ManifestFormat;
 use domain::config::Client;
-use domain::model::{ConfigKey, NamespaceId, ServiceKey, new_names, validate};
+use domain::model::{ConfigKey, NamespaceId, ServiceKey, reserved_names, validate};
 use engine::error::{Error, Result};
 
 /// The unvalidated name of a config. A handler that needs a valid one calls [`Call::config`].
@@ -35,8 +35,8 @@ pub(super) fn service<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
 }
 
 /// The archive format, if a GET `/v1/cs/configs` request is an export.
-pub(super) fn export(params: &Params<'_>) -> Option<Form> {
-    let markers = [("export", Form::V1), ("exportV2", Form::V2)];
+pub(super) fn export(params: &Params<'_>) -> Option<ManifestFormat> {
+    let markers = [("export", ManifestFormat::V1), ("exportV2", ManifestFormat::V2)];
     let asked = markers
         .into_iter()
         .find(|(marker, _)| params.get(marker) == Some("true"));
@@ -63,7 +63,7 @@ impl Call<'_> {
             }
         }
         let key = name.key()?;
-        match new_names::check(&key) {
+        match reserved_names::check(&key) {
             Err(invalid)
                 if self
                     .services

@@ -1,6 +1,6 @@
 //! Namespaces.
 
-mod holdings;
+mod counts;
 mod v1;
 mod v2;
 mod v3;
@@ -8,4 +8,4 @@ mod v3;
 use super::routes::Route;
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[v1::ROWS, v2::ROWS, v3::ROWS, holdings::ROWS];
+pub(super) static ROWS: &[&[Route]] = &[v1::ROWS, v2::ROWS, v3::ROWS, counts::ROWS];

@@ -5,29 +5,29 @@
 
 pub(super) mod admission;
 mod batch;
-pub(super) mod beat;
 mod catalog;
 mod clients_v2;
 mod clients_v3;
 mod cluster;
 mod health;
+pub(super) mod heartbeat;
 mod instance;
+mod json;
 mod metadata;
 mod operator;
 mod params;
 mod prometheus;
 mod service;
-mod shapes;
 mod v2;
 mod v3;
 
 use super::routes::Route;
-pub(super) use shapes::{HealthJson, WithHealth};
+pub(super) use json::{HealthJson, WithHealth};
 
 /// Routes of this module.
 pub(super) static ROWS: &[&[Route]] = &[
     batch::ROWS,
-    beat::ROWS,
+    heartbeat::ROWS,
     catalog::ROWS,
     clients_v2::ROWS,
     clients_v3::ROWS,

@@ -20,7 +20,7 @@ pub(super) fn page(params: &Params<'_>, default: Option<PageRequest>) -> Result<
     };
     let number = |name: &'static str, default: Option<usize>| match params.get(name) {
         None | Some("") => default.ok_or(Error::Missing { name, kind: "int" }),
-        Some(text) => whole_number(text, kind),
+        Some(text) => non_negative_integer(text, kind),
     };
     let (page, size) = (
         number("pageNo", default.map(|page| page.number))?,
@@ -61,7 +61,7 @@ pub(super) fn page_v3(params: &Params<'_>) -> Result<PageRequest> {
 }
 
 /// Parses a non-negative integer. A negative value counts as 0, because callers reject both in the same way.
-fn whole_number(text: &str, kind: &'static str) -> Result<usize> {
+fn non_negative_integer(text: &str, kind: &'static str) -> Result<usize> {
     let unreadable = || Error::Unreadable {
         kind,
         text: text.to_owned(),
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_are_read_as_the_java_server_reads_them() {
+    fn page_parameters_are_parsed_like_java_server() {
         let read = |query: &str, default| page(&Params::parse(query.as_bytes(), b"").unwrap(), default);
         let wanted = |number, size| Ok(PageRequest { number, size });
         assert_eq!(read("pageNo=2&pageSize=10", None), wanted(2, 10));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_have_defaults_and_begin_at_one() {
+    fn pages_have_defaults_and_start_at_one() {
         let read = |query: &str| page_v3(&Params::parse(query.as_bytes(), b"").unwrap());
         assert_eq!(read("pageNo=&x=1"), Ok(DEFAULT_PAGE));
         let wanted = |number, size| Ok(PageRequest { number, size });

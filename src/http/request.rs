@@ -6,10 +6,10 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Method, Uri};
 
-use super::door::proxying::Proxying;
 use super::file::Upload;
 use super::form::{self, Params};
 use super::multipart::MultipartFields;
+use super::server::proxying::Proxying;
 use engine::error::{Error, Result};
 
 /// A request whose body has been read.
@@ -46,8 +46,10 @@ impl Request {
         let params = match self.headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes) {
             // A body without a content type is treated as a form.
             None => Params::parse(query, &self.body),
-            Some(kind) if is(kind, b"application/x-www-form-urlencoded") => Params::parse(query, &self.body),
-            Some(kind) if is(kind, b"multipart/form-data") => {
+            Some(kind) if is_content_type(kind, b"application/x-www-form-urlencoded") => {
+                Params::parse(query, &self.body)
+            }
+            Some(kind) if is_content_type(kind, b"multipart/form-data") => {
                 MultipartFields::new(kind, &self.body).and_then(|parts| Params::with_parts(query, parts))
             }
             Some(_) => Params::parse(query, &[]),
@@ -61,7 +63,7 @@ impl Request {
     /// The form cannot be parsed.
     pub(super) fn file(&self) -> Result<Option<Bytes>> {
         let kind = self.headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes);
-        let Some(kind) = kind.filter(|kind| is(kind, b"multipart/form-data")) else {
+        let Some(kind) = kind.filter(|kind| is_content_type(kind, b"multipart/form-data")) else {
             return Ok(None);
         };
         let file = MultipartFields::new(kind, &self.body).and_then(MultipartFields::file);
@@ -145,7 +147,7 @@ impl Request {
 }
 
 /// True if a content type, which may have parameters, is `wanted`.
-fn is(content_type: &[u8], wanted: &[u8]) -> bool {
+fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
     let kind = content_type.get(..wanted.len());
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(wanted))
 }
@@ -187,7 +189,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_body_counts_only_as_a_form() {
+    fn only_form_bodies_provide_parameters() {
         let form = [("content-type", "Application/X-WWW-form-urlencoded; charset=UTF-8")];
         assert_eq!(
             request(Method::POST, "/", &form, "a=1")
@@ -216,7 +218,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_last_segment_of_a_path_is_a_text() {
+    fn last_path_segment_is_decoded() {
         let last = |uri: &str| request(Method::GET, uri, &[], "").last_segment();
         assert_eq!(last("/a/g%40%40s?x=1"), Ok("g@@s".to_owned()));
         assert_eq!(last("/a/b+c/"), Ok("b+c".to_owned()));
@@ -225,7 +227,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn client_ip_prefers_what_proxies_say() {
+    fn client_ip_prefers_forwarding_headers() {
         let ip = |headers: &[(&'static str, &str)]| request(Method::GET, "/", headers, "").client_ip();
         assert_eq!(ip(&[]), "10.0.0.9");
         assert_eq!(ip(&[("x-real-ip", "10.1.1.1")]), "10.1.1.1");
@@ -240,7 +242,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn clients_are_notified_where_the_connection_or_a_trusted_proxy_says() {
+    fn notification_address_comes_from_connection_or_trusted_proxy() {
         let headers = [("x-forwarded-for", "10.2.2.2")];
         let mut request = request(Method::GET, "/", &headers, "");
         let mut seen = |proxying: Proxying| {

@@ -7,7 +7,7 @@ use http::Method;
 
 use super::request::without_context;
 use super::routes::{Route, Verb};
-use super::table::{ROUTES, WHATEVER_METHOD};
+use super::table::{ANY_METHOD_PATHS, ROUTES};
 
 /// Result of looking up a request.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
         _ => return RouteMatch::OtherMethod(any),
     };
     let row = |verb: Verb| methods[verb as usize].and_then(|at| Some((at, ROUTES.get(at)?)));
-    match row(verb).or_else(|| row(Verb::Get).filter(|_| WHATEVER_METHOD.contains(&any.path))) {
+    match row(verb).or_else(|| row(Verb::Get).filter(|_| ANY_METHOD_PATHS.contains(&any.path))) {
         Some((at, route)) => RouteMatch::Route(at, route, head),
         None => RouteMatch::OtherMethod(any),
     }
@@ -90,7 +90,7 @@ pub(super) fn allowed(path: &str) -> String {
     let Some((methods, any)) = look_up(path) else {
         return String::new();
     };
-    if WHATEVER_METHOD.contains(&any.path) {
+    if ANY_METHOD_PATHS.contains(&any.path) {
         return "GET, POST, PUT, DELETE, PATCH".to_owned();
     }
     let verbs = methods.iter().flatten().filter_map(|at| ROUTES.get(*at));
@@ -104,7 +104,7 @@ pub(super) fn allowed(path: &str) -> String {
 mod tests {
     use super::*;
 
-    fn leads_to(method: Method, path: &str) -> Option<&'static str> {
+    fn matched_path(method: Method, path: &str) -> Option<&'static str> {
         match find(&method, path) {
             RouteMatch::Route(_, route, _) => Some(route.path),
             _ => None,
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn every_row_is_found_with_and_without_context_and_final_slash() {
+    fn routes_match_with_and_without_context_and_trailing_slash() {
         for (position, route) in ROUTES.iter().enumerate() {
             let method = Method::from_bytes(route.verb.as_str().as_bytes()).unwrap();
             for path in [
@@ -129,21 +129,21 @@ mod tests {
     }
 
     #[test]
-    fn probes_answer_options_like_get() {
+    fn probes_treat_options_like_get() {
         for path in [
             "/health",
             "/actuator/health",
             "/v1/console/health/liveness",
             "/v3/console/health/readiness",
         ] {
-            assert_eq!(leads_to(Method::OPTIONS, path), Some(path));
+            assert_eq!(matched_path(Method::OPTIONS, path), Some(path));
         }
-        assert_eq!(leads_to(Method::OPTIONS, "/v1/cs/configs"), None);
+        assert_eq!(matched_path(Method::OPTIONS, "/v1/cs/configs"), None);
     }
 
     #[test]
-    fn some_reads_are_served_whatever_the_method() {
-        for path in WHATEVER_METHOD {
+    fn some_reads_accept_any_method() {
+        for path in ANY_METHOD_PATHS {
             for method in [
                 Method::GET,
                 Method::POST,
@@ -151,24 +151,24 @@ mod tests {
                 Method::DELETE,
                 Method::PATCH,
             ] {
-                assert_eq!(leads_to(method, path), Some(*path));
+                assert_eq!(matched_path(method, path), Some(*path));
             }
-            assert_eq!(leads_to(Method::TRACE, path), None);
+            assert_eq!(matched_path(Method::TRACE, path), None);
         }
     }
 
     #[test]
-    fn the_context_alone_is_the_page() {
+    fn bare_context_path_serves_console() {
         for path in ["/nacos", "/nacos/", "/"] {
-            assert_eq!(leads_to(Method::GET, path), Some("/"), "{path}");
+            assert_eq!(matched_path(Method::GET, path), Some("/"), "{path}");
         }
     }
 
     /// In Nacos, unusual spellings of a path could pass the permission check of a different path.
     #[test]
-    fn odd_spellings_of_a_path_meet_nothing() {
+    fn non_canonical_paths_do_not_match() {
         assert_eq!(
-            leads_to(Method::GET, "/nacos/v1/cs/configs"),
+            matched_path(Method::GET, "/nacos/v1/cs/configs"),
             Some("/v1/cs/configs")
         );
         for odd in [
@@ -187,24 +187,24 @@ mod tests {
             "/nacosv1/cs/configs",
             "",
         ] {
-            assert_eq!(leads_to(Method::GET, odd), None, "{odd}");
+            assert_eq!(matched_path(Method::GET, odd), None, "{odd}");
         }
     }
 
     #[test]
-    fn a_key_is_one_segment() {
+    fn key_matches_one_segment() {
         let statuses = "/v2/ns/instance/statuses/{key}";
         for path in ["g@@s", "g%40%40s", "{key}", "g@@s/"] {
             let path = format!("/nacos/v2/ns/instance/statuses/{path}");
-            assert_eq!(leads_to(Method::GET, &path), Some(statuses), "{path}");
+            assert_eq!(matched_path(Method::GET, &path), Some(statuses), "{path}");
         }
         for path in ["", "/", "/a/b", "//", "/a//"] {
             let path = format!("/v2/ns/instance/statuses{path}");
-            assert_eq!(leads_to(Method::GET, &path), None, "{path}");
+            assert_eq!(matched_path(Method::GET, &path), None, "{path}");
         }
         let of_service = "/prometheus/namespaceId/{key}/service/{key}";
         assert_eq!(
-            leads_to(Method::GET, "/nacos/prometheus/namespaceId/a/service/b"),
+            matched_path(Method::GET, "/nacos/prometheus/namespaceId/a/service/b"),
             Some(of_service)
         );
         for path in [
@@ -215,12 +215,12 @@ mod tests {
             "/a/b",
         ] {
             let path = format!("/prometheus/namespaceId{path}");
-            assert_eq!(leads_to(Method::GET, &path), None, "{path}");
+            assert_eq!(matched_path(Method::GET, &path), None, "{path}");
         }
     }
 
     #[test]
-    fn head_is_served_where_get_is_and_other_methods_are_recognized() {
+    fn head_matches_get_routes_and_wrong_methods_are_detected() {
         assert!(matches!(
             find(&Method::HEAD, "/v1/cs/configs"),
             RouteMatch::Route(_, _, true)

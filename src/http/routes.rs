@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::answer::{Answer, List};
 use super::dialect::Dialect;
 use super::form::Params;
+use super::handler_output::{HandlerOutput, List};
 use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
@@ -42,7 +42,7 @@ impl Route {
 
     /// True for API v3 routes that delete or copy the resources that the parameters name. These reject a parameter with
     /// two values, as Nacos 3.3 does, because the first value might name a resource that the client wants to keep.
-    pub(super) fn needs_clear_names(&self) -> bool {
+    pub(super) fn rejects_ambiguous_params(&self) -> bool {
         let copies = ["/clone", "/import", "/export", "/export2"];
         let is_chosen = self.verb == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
         self.dialect == Dialect::V3 && is_chosen
@@ -151,43 +151,45 @@ pub(super) struct Call<'a> {
 
 impl Call<'_> {
     /// The response to a query, in the format of the route.
-    pub(super) fn reply(&self, value: impl Serialize) -> Result<Answer> {
-        Ok(Answer::Ready(self.route.dialect.reply(value)))
+    pub(super) fn reply(&self, value: impl Serialize) -> Result<HandlerOutput> {
+        Ok(HandlerOutput::Ready(self.route.dialect.reply(value)))
     }
 
     /// Like [`Call::reply`], for a value that must be awaited.
     pub(super) fn reply_later<Value: Serialize>(
         &self,
         value: impl Future<Output = Result<Value>> + Send + 'static,
-    ) -> Result<Answer> {
+    ) -> Result<HandlerOutput> {
         let dialect = self.route.dialect;
-        Ok(Answer::later(async move { Ok(dialect.reply(value.await?)) }))
+        Ok(HandlerOutput::later(
+            async move { Ok(dialect.reply(value.await?)) },
+        ))
     }
 
     /// Like [`Call::reply`], for a value from tables or many configs, which are read on a blocking thread.
     pub(super) fn reply_blocking<Value: Serialize>(
         &self,
         read: impl FnOnce(&Services) -> Result<Value> + Send + 'static,
-    ) -> Result<Answer> {
+    ) -> Result<HandlerOutput> {
         let dialect = self.route.dialect;
         let read = move |services: &Services| Ok(dialect.reply(read(services)?));
-        Ok(Answer::blocking(self.services, read))
+        Ok(HandlerOutput::blocking(self.services, read))
     }
 
     /// Like [`Call::reply_blocking`], for a list of any length. `write` writes the list, and a long one is streamed.
     pub(super) fn reply_listing(
         &self,
         write: impl FnOnce(&Services, &mut List) -> Result<()> + Send + 'static,
-    ) -> Result<Answer> {
+    ) -> Result<HandlerOutput> {
         self.expensive(
             LIST_BYTES,
-            Answer::listing(self.services, self.route.dialect, write),
+            HandlerOutput::listing(self.services, self.route.dialect, write),
         )
     }
 
     /// The response to a successful change, in the format of the route.
-    pub(super) fn done(&self, value: impl Serialize) -> Result<Answer> {
-        Ok(Answer::Ready(self.route.dialect.done(value)))
+    pub(super) fn done(&self, value: impl Serialize) -> Result<HandlerOutput> {
+        Ok(HandlerOutput::Ready(self.route.dialect.done(value)))
     }
 
     /// Waits for a change and then responds like [`Call::done`].
@@ -195,9 +197,9 @@ impl Call<'_> {
         &self,
         change: impl Future<Output = Result<()>> + Send + 'static,
         value: impl Serialize + Send + 'static,
-    ) -> Result<Answer> {
+    ) -> Result<HandlerOutput> {
         let dialect = self.route.dialect;
-        Ok(Answer::later(async move {
+        Ok(HandlerOutput::later(async move {
             change.await?;
             Ok(dialect.done(value))
         }))
@@ -210,7 +212,7 @@ impl Call<'_> {
 }
 
 /// A handler parses the parameters, calls the service layer and renders the response.
-pub(super) type Handler = fn(Call<'_>) -> Result<Answer>;
+pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
 /// Defines routes, one on each line: method, path, required permission, required data, API version, and handler.
 macro_rules! rows {

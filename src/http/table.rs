@@ -22,7 +22,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
 });
 
 /// GET routes that also accept any other method, as in the Java server. Probes and scripts use POST for them.
-pub static WHATEVER_METHOD: &[&str] = &[
+pub static ANY_METHOD_PATHS: &[&str] = &[
     "/v1/ns/catalog/instances",
     "/v1/ns/health/server",
     "/v1/ns/instance/statuses",

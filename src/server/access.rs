@@ -8,20 +8,20 @@ use crate::service::access::Access;
 use crate::service::failure_log::FailureLog;
 use crate::service::node::ThisNode;
 use crate::service::wall_clock::WallClock;
-use domain::access::{Edit, PasswordHash, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenKeys};
+use domain::access::{CONFIGURED_SECRETS_MAX, Edit, PasswordHash, SECRET_TEXT_MAX, SecretsChange, TokenKeys};
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings;
 
 /// Interval between checks until setup is complete.
-const CHECK_EVERY: Duration = Duration::from_millis(50);
+const SETUP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Interval between checks of the token secrets in normal operation.
-const CHECK_SECRETS_EVERY: Duration = Duration::from_secs(1);
+const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Timeout for applying a change. When it expires, the next check retries.
-const WITHIN: Duration = Duration::from_secs(10);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepares access control, and maintains the token secrets until its task is stopped.
 pub(super) async fn prepare(
@@ -41,7 +41,7 @@ pub(super) async fn prepare(
     let cluster = node.cluster_name();
     tokio::join!(
         begin(&handle, &reader, &access, &node, &settings),
-        keep_secrets(&handle, &reader, cluster, &settings, &wall_clock),
+        maintain_secrets(&handle, &reader, cluster, &settings, &wall_clock),
     );
 }
 
@@ -55,21 +55,21 @@ async fn begin(
     settings: &settings::Access,
 ) {
     if let Some((user, password)) = &settings.first_administrator {
-        say_if_quoted(reader, user, password).await;
+        warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
     loop {
         let directory = reader.access();
-        let has_administrator = directory.has_begun() || settings.first_administrator.is_none();
+        let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
         if directory.secret().is_some() && has_administrator {
             break;
         }
-        tokio::time::sleep(CHECK_EVERY).await;
+        tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
         if reader.feature_level() < ACCESS_LEVEL || !handle.status().leads() {
             continue;
         }
         if directory.secret().is_none() {
-            // From level 3 on, `keep_secrets` does this.
+            // From level 3 on, `maintain_secrets` does this.
             if reader.feature_level() < LEVEL_3 {
                 propose(handle, &failures, Edit::KeepSecret(new_secret().into())).await;
             }
@@ -93,7 +93,7 @@ async fn begin(
     if let Some(code) = access.setup_code() {
         let url = node.url();
         // Without authentication, the console does not ask for the code.
-        if access.lacks_administrator() {
+        if access.needs_first_administrator() {
             tracing::info!("Open {url} and enter the code {code}");
         }
         tracing::info!(
@@ -104,7 +104,7 @@ async fn begin(
 }
 
 /// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.
-async fn say_if_quoted(reader: &Reader, user: &str, password: &settings::Secret) {
+async fn warn_if_password_quoted(reader: &Reader, user: &str, password: &settings::Secret) {
     let stored = reader.access().user(user).map(|user| user.password.clone());
     let (Some(stored), Some(quoted)) = (stored, password.expose_quoted()) else {
         return;
@@ -122,7 +122,7 @@ async fn say_if_quoted(reader: &Reader, user: &str, password: &settings::Secret)
 
 /// Reports once to the cluster which secrets this node has configured, and replaces the secret of a cluster that was
 /// restored from a backup ([`domain::access::TokenSecrets`]). The leader also deletes previous secrets.
-async fn keep_secrets(
+async fn maintain_secrets(
     handle: &Handle,
     reader: &Reader,
     cluster: &str,
@@ -133,7 +133,7 @@ async fn keep_secrets(
     let own = own.unwrap_or_default().iter();
     let set: Vec<_> = own
         .filter(|secret| secret.len() <= SECRET_TEXT_MAX)
-        .take(SET_MAX)
+        .take(CONFIGURED_SECRETS_MAX)
         .cloned()
         .collect();
     let mut is_stored = false;
@@ -142,9 +142,9 @@ async fn keep_secrets(
         let directory = reader.access();
         let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
         let pause = if is_urgent {
-            CHECK_EVERY
+            SETUP_CHECK_INTERVAL
         } else {
-            CHECK_SECRETS_EVERY
+            SECRETS_CHECK_INTERVAL
         };
         tokio::time::sleep(pause).await;
         if reader.feature_level() < LEVEL_3 {
@@ -152,7 +152,7 @@ async fn keep_secrets(
         }
         let (directory, now_s) = (reader.access(), clock::wall_ms().unsigned_abs() / 1_000);
         let secrets = directory.secrets();
-        is_stored |= directory.secret().is_some() && secrets.fits(cluster, &set);
+        is_stored |= directory.secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
             // Nodes are reconfigured one by one, and those with the old settings continue to sign tokens.
@@ -167,7 +167,7 @@ async fn keep_secrets(
         } else if let Some(now_s) = wall_clock
             .settled_ms()
             .map(|now_ms| now_ms.unsigned_abs() / 1_000)
-            && secrets.has_ended(now_s)
+            && secrets.has_expired_secret(now_s)
             && handle.status().leads()
         {
             propose(handle, &failures, Edit::ForgetSecrets(now_s)).await;
@@ -183,7 +183,7 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: Edit) -> bool {
     };
     let command = Command::Access(Box::new(edit));
     let proposed = handle
-        .propose_by(Some(author), command, clock::now() + WITHIN)
+        .propose_by(Some(author), command, clock::now() + APPLY_TIMEOUT)
         .await;
     match failures.check(proposed) {
         Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,

@@ -13,21 +13,21 @@ use std::time::Duration;
 use crate::service::backup::Backups;
 use crate::service::wall_clock::WallClock;
 use domain::model::date_time;
-use engine::backup::{Backup, BackupScope, Manifest, Unfinished};
+use engine::backup::{Backup, BackupScope, Manifest, PartialBackup};
 use engine::clock;
 use engine::settings::Backups as Plan;
 
 /// Interval between checks for a due backup.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Retry delay after a failure.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// The last backup counts as future-dated if it is ahead by more than this. Smaller clock corrections are normal.
-const FUTURE_FROM_MS: i64 = 60_000;
+const CLOCK_TOLERANCE_MS: i64 = 60_000;
 
 /// Creates backups until its task is stopped.
-pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
+pub(super) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
     if let Err(error) = super::blocking(move || resume(&of_node, &dir)).await {
@@ -35,11 +35,11 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
     }
     let mut last = clock::now();
     loop {
-        tokio::time::sleep(CHECK_EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let age_ms = wall_clock
             .trusted_ms()
             .map(|now_ms| now_ms.saturating_sub(backups.results().good_ms));
-        if age_ms.is_some_and(|age_ms| age_ms < -FUTURE_FROM_MS) {
+        if age_ms.is_some_and(|age_ms| age_ms < -CLOCK_TOLERANCE_MS) {
             tracing::warn!(
                 "the timestamp of the last backup is in the future, so the clock is or was wrong; creating a backup \
                  now"
@@ -51,9 +51,9 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
         let started = clock::now();
         let is_current = backups.is_current().await;
         let (made_by, into) = (Arc::clone(&backups), plan.clone());
-        let made = tokio::task::spawn_blocking(move || make_one(&made_by, &into, is_current)).await;
+        let made = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
         let made = made.unwrap_or_else(|error| Err(error.to_string()));
-        backups.note(made.clone());
+        backups.record_result(made.clone());
         match made {
             Ok((_, bytes)) => {
                 last = started;
@@ -61,7 +61,7 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
             }
             Err(error) => {
                 tracing::error!(dir = %plan.dir.display(), "failed to create backup, will retry: {error}");
-                tokio::time::sleep(AGAIN_AFTER).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -71,7 +71,7 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
 fn resume(backups: &Backups, dir: &Path) {
     let (own, foreign) = list(backups, dir);
     match (own.last(), foreign.last()) {
-        (Some(newest), _) => backups.note(Ok((newest.manifest.made_ms, newest.bytes))),
+        (Some(newest), _) => backups.record_result(Ok((newest.manifest.made_ms, newest.bytes))),
         (None, Some(other)) => tracing::warn!(
             cluster = backups.cluster_id(),
             other_cluster = other.manifest.cluster,
@@ -83,14 +83,14 @@ fn resume(backups: &Backups, dir: &Path) {
 }
 
 /// A backup file in the directory.
-struct Listed {
+struct BackupFileEntry {
     path: PathBuf,
     manifest: Manifest,
     bytes: u64,
 }
 
 /// The readable backups with this node's ID, oldest first: those of this cluster, and those of other clusters.
-fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
+fn list(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<BackupFileEntry>) {
     let prefix = format!("rnacos-node{}-", backups.node_id());
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -106,7 +106,7 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
         .flatten()
         .filter(|entry| entry.file_name().to_str().is_some_and(is_named));
     let open = |path: PathBuf| match Backup::open(&path) {
-        Ok(backup) => Some(Listed {
+        Ok(backup) => Some(BackupFileEntry {
             path,
             bytes: backup.size_bytes(),
             manifest: backup.manifest,
@@ -116,10 +116,10 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
             None
         }
     };
-    let mut found: Vec<Listed> = paths.map(|entry| entry.path()).filter_map(open).collect();
+    let mut found: Vec<BackupFileEntry> = paths.map(|entry| entry.path()).filter_map(open).collect();
     // Backups at the same position have the same content. Of those, future-dated ones are deleted first.
-    let future_ms = clock::wall_ms().saturating_add(FUTURE_FROM_MS);
-    found.sort_by_key(|Listed { manifest, .. }| {
+    let future_ms = clock::wall_ms().saturating_add(CLOCK_TOLERANCE_MS);
+    found.sort_by_key(|BackupFileEntry { manifest, .. }| {
         (
             manifest.term,
             manifest.index,
@@ -148,7 +148,7 @@ fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
 }
 
 /// Creates a backup. Returns its start time and its size in bytes.
-fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u64), String> {
+fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u64), String> {
     let node = backups.node_id();
     let at = |path: &Path| {
         let path = path.display().to_string();
@@ -167,14 +167,14 @@ fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u6
         ));
     }
     let path = plan.dir.join(format!("rnacos-node{node}.unfinished"));
-    let mut unfinished = Unfinished::create(path.clone()).map_err(|error| error.to_string())?;
+    let mut unfinished = PartialBackup::create(path.clone()).map_err(|error| error.to_string())?;
     let scope = BackupScope {
         users: true,
         secrets: backups.with_secrets(),
     };
     let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
-    let kept = unfinished.keep_as(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
+    let kept = unfinished.persist_as(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
     let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
     let (mut older, _) = list(backups, &plan.dir);
     older.retain(|file| file.manifest != manifest);

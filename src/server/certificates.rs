@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use super::blocking;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
-use engine::tls::{Files, Pair, Protocol, Reread, Tls};
+use engine::tls::{CertificateKeyPair, Files, Protocol, Reloadable, Tls};
 
 /// TLS of both ports. A port without a certificate has none.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ impl Certificates {
                 client_authorities: network.tls_client_authorities.clone(),
             };
             let folder = folder.clone();
-            let loaded = blocking(move || Tls::load_or_kept(files, protocol, Some(&folder))).await?;
+            let loaded = blocking(move || Tls::load_or_saved(files, protocol, Some(&folder))).await?;
             Ok(Some(loaded.with_context(|| {
                 format!("invalid TLS configuration: fix or unset {names}")
             })?))
@@ -49,7 +49,9 @@ impl Certificates {
             );
         }
         let http = match &grpc {
-            Some(grpc) if network.http_tls == network.grpc_tls => Some(grpc.also_for(Protocol::Http1)?),
+            Some(grpc) if network.http_tls == network.grpc_tls => {
+                Some(grpc.clone_for_protocol(Protocol::Http1)?)
+            }
             _ => {
                 let names = "RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE";
                 load(&network.http_tls, Protocol::Http1, names).await?
@@ -62,8 +64,8 @@ impl Certificates {
     }
 
     /// Certificate and key of the gRPC port.
-    pub(super) fn own(&self) -> Option<Arc<Reread<Pair>>> {
-        self.grpc.as_ref().map(|tls| tls.pair().clone())
+    pub(super) fn grpc_key_pair(&self) -> Option<Arc<Reloadable<CertificateKeyPair>>> {
+        self.grpc.as_ref().map(|tls| tls.key_pair().clone())
     }
 
     /// TLS of the ports that have a certificate.
@@ -72,7 +74,7 @@ impl Certificates {
     }
 
     /// Reloads the files when they change, and stores copies of valid ones in the data directory, which must exist.
-    pub(super) fn follow(&self, shutdown: &Shutdown) {
+    pub(super) fn watch_for_changes(&self, shutdown: &Shutdown) {
         let ports = self.clone();
         shutdown.spawn_while_running(async move {
             // A failure is logged where it occurs.
@@ -80,11 +82,15 @@ impl Certificates {
         });
         for tls in self.distinct() {
             let (kept, folder) = (tls.clone(), self.folder.clone());
-            let keep = move || kept.keep(&folder);
-            shutdown.spawn_while_running(tls.pair().clone().follow("the TLS certificate", keep.clone()));
-            if let Some(clients) = tls.clients() {
+            let keep = move || kept.save_copies(&folder);
+            shutdown.spawn_while_running(
+                tls.key_pair()
+                    .clone()
+                    .watch_files("the TLS certificate", keep.clone()),
+            );
+            if let Some(clients) = tls.client_cas() {
                 let name = "the client CA bundle (RNACOS_TLS_CLIENT_CA_FILE)";
-                shutdown.spawn_while_running(clients.clone().follow(name, keep));
+                shutdown.spawn_while_running(clients.clone().watch_files(name, keep));
             }
         }
     }
@@ -92,8 +98,8 @@ impl Certificates {
     fn store_copies(&self) {
         for protocol in [Protocol::Http2, Protocol::Http1] {
             match self.distinct().find(|tls| tls.port() == protocol.name()) {
-                Some(tls) => tls.keep(&self.folder),
-                None => Tls::forget(&self.folder, protocol),
+                Some(tls) => tls.save_copies(&self.folder),
+                None => Tls::delete_copies(&self.folder, protocol),
             }
         }
     }
@@ -102,7 +108,7 @@ impl Certificates {
     fn distinct(&self) -> impl Iterator<Item = &Arc<Tls>> {
         let http = self.http.iter().filter(|http| {
             let grpc = self.grpc.as_ref();
-            grpc.is_none_or(|grpc| !Arc::ptr_eq(grpc.pair(), http.pair()))
+            grpc.is_none_or(|grpc| !Arc::ptr_eq(grpc.key_pair(), http.key_pair()))
         });
         self.grpc.iter().chain(http)
     }

@@ -12,7 +12,7 @@ use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval between clock checks.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the clock must be wrong before leadership is transferred.
 const TRANSFER_AFTER: Duration = Duration::from_secs(15);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -22,7 +22,7 @@ pub(super) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
     let failures = FailureLog::new("transferring leadership to a node with a correct clock");
     let (mut severity, mut since) = (0, clock::now());
     loop {
-        tokio::time::sleep(CHECK_EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let verdict = wall_clock.verdict();
         if verdict.severity() != severity {
             (severity, since) = (verdict.severity(), clock::now());

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use raft::NodeId;
 
 use super::blocking;
-use crate::service::follow::notices::Changes;
+use crate::service::follow::pending::LocalChanges;
 use crate::service::naming::lost::LostServices;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
-use engine::discovery::{Discovery, DiscoveryParts, Form, OnEvents};
+use engine::discovery::{Discovery, DiscoveryParts, OnEvents, ResponseFormat};
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 
@@ -29,7 +29,7 @@ pub(super) async fn open(
 ) -> anyhow::Result<Arc<Discovery>> {
     let rows = move || {
         let mut rows = Vec::new();
-        match state.for_each_of_naming(|row| rows.push(row)) {
+        match state.for_each_naming_item(|row| rows.push(row)) {
             Ok(_up_to) => Ok(rows),
             Err(error) => Err(Error::Internal(error.to_string())),
         }
@@ -50,7 +50,7 @@ pub(super) fn notify(
     udp: Arc<UdpPush>,
     grpc: Arc<NamingPush>,
     lost: Arc<LostServices>,
-    followed: Arc<Changes>,
+    followed: Arc<LocalChanges>,
 ) -> OnEvents {
     Box::new(move |events| {
         udp.on_events(&events);
@@ -77,12 +77,12 @@ pub(super) fn on_change(discovery: &Discovery, events: &[Event]) {
         }
     }
     if !changes.is_empty() {
-        discovery.feed(&changes);
+        discovery.apply_replicated(&changes);
     }
 }
 
 /// Passes the members to the registry, at startup and after each change. Runs until its task is stopped.
-pub(super) async fn follow_members(handle: Handle, discovery: Arc<Discovery>) {
+pub(super) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
     let mut statuses = handle.status_changes();
     let mut known = BTreeSet::new();
     loop {
@@ -104,6 +104,10 @@ pub(super) async fn follow_members(handle: Handle, discovery: Arc<Discovery>) {
 /// advance.
 pub(super) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
-    let render = |service: &ServiceKey| discovery.list(service, &everything, Form::Grpc).size_bytes();
+    let render = |service: &ServiceKey| {
+        discovery
+            .list(service, &everything, ResponseFormat::Grpc)
+            .size_bytes()
+    };
     push.run(render).await;
 }

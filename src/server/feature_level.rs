@@ -23,20 +23,20 @@ use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
 
 /// Interval between checks. A longer one would only delay the first use of new features.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Check interval right after startup. Tools that set up a new server use new features as soon as it is ready.
-const CHECK_AT_FIRST_EVERY: Duration = Duration::from_millis(20);
+const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Duration of the startup phase, after which the node checks less often.
-const FIRST: Duration = Duration::from_secs(10);
+const STARTUP_PHASE: Duration = Duration::from_secs(10);
 
 /// Timeout for applying the command. When it expires, the next check retries.
-const RAISE_WITHIN: Duration = Duration::from_secs(10);
+const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The highest level to which this node allows the cluster to go: the level supported by its binary, or the operator's
 /// limit.
-pub(super) fn held(known: u32, settings: &Cluster) -> u32 {
+pub(super) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
     let held = settings.feature_level_max.unwrap_or(known).min(known);
     if held < known {
         tracing::info!(
@@ -55,15 +55,20 @@ pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>
     let started = clock::now();
     let failures = FailureLog::new("raising the feature level");
     loop {
-        let is_new = clock::now().saturating_duration_since(started) < FIRST;
-        tokio::time::sleep(if is_new { CHECK_AT_FIRST_EVERY } else { CHECK_EVERY }).await;
+        let is_new = clock::now().saturating_duration_since(started) < STARTUP_PHASE;
+        tokio::time::sleep(if is_new {
+            STARTUP_CHECK_INTERVAL
+        } else {
+            CHECK_INTERVAL
+        })
+        .await;
         let level = reader.feature_level();
         let Some(next) = common_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {
             continue;
         };
         let command = Command::RaiseFeatureLevel(next);
-        match failures.check(handle.propose(command, clock::now() + RAISE_WITHIN).await) {
+        match failures.check(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
             Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,
@@ -106,7 +111,7 @@ mod tests {
     use raft::{Boot, Configuration, Incarnation, Member, NodeId, PeerStatus, RoleKind, Space, Status};
 
     use super::*;
-    use engine::cluster::{Identity, Kind, Local, PeerIdentity, PeerService as _};
+    use engine::cluster::{CallerKind, Identity, LocalIdentity, PeerIdentity, PeerService as _};
 
     fn identity(id: u64, incarnation: u64, feature_level: u32) -> Identity {
         Identity {
@@ -121,8 +126,8 @@ mod tests {
     }
 
     fn meet(peers: &Peers, id: u64, incarnation: u64, feature_level: u32) {
-        peers.met(&PeerIdentity {
-            kind: Kind::Member,
+        peers.on_peer_authenticated(&PeerIdentity {
+            kind: CallerKind::Member,
             version: 1,
             identity: identity(id, incarnation, feature_level),
             remote: SocketAddr::from(([127, 0, 0, 1], 1)),
@@ -170,8 +175,8 @@ mod tests {
     }
 
     #[test]
-    fn the_slowest_member_decides_learners_too() {
-        let peers = Peers::new(Local::new(identity(1, 1, 3)));
+    fn lowest_member_level_applies_including_learners() {
+        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 3)));
         let level = |status: &NodeStatus| common_level(status, &peers, 3);
         meet(&peers, 2, 2, 3);
         assert_eq!(level(&leading(None)), None, "the learner was never met");
@@ -186,8 +191,8 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_passed_over_and_only_a_leader_decides() {
-        let peers = Peers::new(Local::new(identity(1, 1, 2)));
+    fn raise_requires_leader_and_all_members() {
+        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 2)));
         meet(&peers, 2, 2, 2);
         meet(&peers, 3, 3, 2);
         assert_eq!(common_level(&leading(None), &peers, 2), Some(2));

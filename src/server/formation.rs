@@ -6,41 +6,41 @@ use std::time::Duration;
 
 use anyhow::bail;
 use raft::{Boot, Configuration, Incarnation, Member, NodeId};
-use storage::{ClusterId, Folder, Stage};
+use storage::{ClusterId, DataDir, InitStage};
 
-use super::gathering;
+use super::bootstrap;
 use super::peers::Conflict;
 use crate::http::Startup;
 use engine::clock;
 use engine::cluster::{
-    Call, CallReply, ClusterToken, Credentials, DialError, HandshakeError, Identity, Kind, PeerClient,
-    Refused, Target, WhyRefused,
+    Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
+    HandshakeError, HandshakeRejection, Identity, PeerClient,
 };
 use engine::error::with_causes;
 use engine::{platform, settings};
 
 /// How long a bootstrapping node with a cluster token listens for members of an existing cluster that list it. Members
 /// try to connect to an unreachable member at least once a second.
-pub(super) const FOUNDER_LISTENS: Duration = Duration::from_secs(5);
+pub(super) const BOOTSTRAP_LISTEN_PERIOD: Duration = Duration::from_secs(5);
 
 /// Timeout for joining. The other nodes may also be starting.
-pub(super) const JOIN_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout for one join attempt: connection, handshake, and the leader's commit of the change.
-const ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
+const JOIN_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Interval of log lines about why a node has not joined yet.
-const LOG_EVERY: Duration = Duration::from_secs(5);
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Maximum number of leader redirects that a joining node follows without a delay. Otherwise two nodes that each
 /// consider the other the leader would keep it in a busy loop.
-const HINTS_MAX: u32 = 3;
+const LEADER_REDIRECTS_MAX: u32 = 3;
 
 /// Timeout for a name lookup that is only needed for a hint to the operator.
-const RESOLVE_WITHIN: Duration = Duration::from_secs(1);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Delay between join attempts.
-const ATTEMPT_PAUSE: Duration = Duration::from_millis(300);
+const JOIN_RETRY_DELAY: Duration = Duration::from_millis(300);
 
 /// The action required before the data directory can be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,15 +63,15 @@ pub(super) enum FormationPlan {
 ///
 /// # Errors
 /// The directory belongs to another node, or the settings do not say what to do with an empty directory.
-pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
+pub(super) fn plan(folder: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
     let node_id = NodeId(settings.node_id);
     match folder.stage()? {
-        Stage::Formed => Ok(FormationPlan::Open),
-        Stage::Begun { node_id: found, .. } if found != node_id => bail!(
+        InitStage::Formed => Ok(FormationPlan::Open),
+        InitStage::Begun { node_id: found, .. } if found != node_id => bail!(
             "the data directory belongs to node {found}, but this is node {node_id}: set \
              RNACOS_RAFT_NODE_ID={found}, or set RNACOS_DATA_DIR to another directory"
         ),
-        Stage::Begun {
+        InitStage::Begun {
             incarnation,
             cluster_id: Some(cluster_id),
             ..
@@ -80,7 +80,7 @@ pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Res
             cluster_id,
             begun: true,
         }),
-        Stage::Begun {
+        InitStage::Begun {
             incarnation,
             cluster_id: None,
             ..
@@ -88,24 +88,26 @@ pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Res
             incarnation,
             begun: true,
         }),
-        Stage::Begun { incarnation, .. } => Ok(FormationPlan::Gather {
+        InitStage::Begun { incarnation, .. } => Ok(FormationPlan::Gather {
             incarnation,
             begun: true,
         }),
-        Stage::Empty if !settings.members.is_empty() => Ok(FormationPlan::Gather {
+        InitStage::Empty if !settings.members.is_empty() => Ok(FormationPlan::Gather {
             incarnation: Incarnation(random_id()),
             begun: false,
         }),
-        Stage::Empty if settings.auto_init => may_found(settings).map(|()| FormationPlan::Found {
+        InitStage::Empty if settings.auto_init => {
+            check_may_bootstrap(settings).map(|()| FormationPlan::Found {
+                incarnation: Incarnation(random_id()),
+                cluster_id: new_cluster(),
+                begun: false,
+            })
+        }
+        InitStage::Empty if settings.join_address.is_some() => Ok(FormationPlan::Join {
             incarnation: Incarnation(random_id()),
-            cluster_id: new_cluster(),
             begun: false,
         }),
-        Stage::Empty if settings.join_address.is_some() => Ok(FormationPlan::Join {
-            incarnation: Incarnation(random_id()),
-            begun: false,
-        }),
-        Stage::Empty => bail!(
+        InitStage::Empty => bail!(
             "the data directory is empty and node {node_id} is not configured to bootstrap or join a cluster: set \
              RNACOS_RAFT_JOIN_ADDR to the gRPC address of a member, or RNACOS_RAFT_AUTO_INIT=true on the one node \
              that bootstraps the cluster, or RNACOS_RAFT_MEMBERS to the addresses of all nodes"
@@ -119,7 +121,7 @@ pub(super) const ONLY_ON_LINUX: &str = "on Windows and macOS, rnacos runs as a s
 
 /// On a development-only platform, logs a notice and rejects a plan that involves other nodes.
 pub(super) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
-    if platform::IS_FOR_PRODUCTION {
+    if platform::IS_PRODUCTION_PLATFORM {
         return Ok(());
     }
     if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Gather { .. }) {
@@ -133,7 +135,7 @@ pub(super) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
 
 /// Fails if the settings request authentication in a way that has no effect, because the new cluster would be
 /// unprotected.
-fn may_found(settings: &settings::Cluster) -> anyhow::Result<()> {
+fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
     match &settings.founding_refusal {
         Some(refusal) => bail!("{refusal}"),
         None => Ok(()),
@@ -145,14 +147,14 @@ fn may_found(settings: &settings::Cluster) -> anyhow::Result<()> {
 /// # Errors
 /// The settings forbid it, or the disk fails. After a disk failure, the next start can complete the attempt or start
 /// over.
-pub(super) fn found(
-    folder: &mut Folder,
+pub(super) fn bootstrap_cluster(
+    folder: &mut DataDir,
     settings: &settings::Cluster,
     incarnation: Incarnation,
     cluster_id: ClusterId,
     begun: bool,
 ) -> anyhow::Result<()> {
-    may_found(settings)?;
+    check_may_bootstrap(settings)?;
     let id = NodeId(settings.node_id);
     if !begun {
         folder.begin(id, incarnation, Some(cluster_id))?;
@@ -181,7 +183,7 @@ pub(super) fn found(
 }
 
 /// The error message for a bootstrapping node that another cluster lists as a member.
-pub(super) fn conflict_sentence(conflict: &Conflict, node: u64) -> String {
+pub(super) fn conflict_message(conflict: &Conflict, node: u64) -> String {
     let Conflict {
         cluster_id,
         reported_by,
@@ -212,7 +214,7 @@ pub(super) struct Joining {
 /// # Errors
 /// A node rejects the join permanently (the error contains its message), or no node responds within a minute.
 pub(super) async fn join(
-    folder: &mut Folder,
+    folder: &mut DataDir,
     settings: &settings::Cluster,
     token: &ClusterToken,
     joining: Joining,
@@ -240,7 +242,7 @@ pub(super) async fn join(
     startup.set(&format!(
         "this node is joining the cluster through {join_address}"
     ));
-    if through.is_none() && is_own(join_address, &settings.node_address).await {
+    if through.is_none() && is_own_address(join_address, &settings.node_address).await {
         bail!(
             "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: set it to the address of a cluster \
              member, or set the same RNACOS_RAFT_MEMBERS on all nodes instead"
@@ -252,9 +254,9 @@ pub(super) async fn join(
         folder.begin(id, incarnation, None)?;
     }
     if through.is_some() {
-        gathering::replace_former(&member, join_address, settings, token).await?;
+        bootstrap::replace_previous_incarnation(&member, join_address, settings, token).await?;
     }
-    let cluster_id = ask_to_join(join_address, token, member, feature_level, startup).await?;
+    let cluster_id = request_join(join_address, token, member, feature_level, startup).await?;
     folder.finish(cluster_id, None)?;
     tracing::info!(cluster = %cluster_id, node = id.0, "joined the cluster as a learner");
     Ok(())
@@ -262,12 +264,12 @@ pub(super) async fn join(
 
 /// The addresses of `host:port`; empty if the name does not resolve yet, as for a pod that is not ready.
 async fn resolved(address: &str) -> Vec<SocketAddr> {
-    let found = tokio::time::timeout(RESOLVE_WITHIN, tokio::net::lookup_host(address)).await;
+    let found = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host(address)).await;
     found.into_iter().flatten().flatten().collect()
 }
 
 /// Whether an address resolves only to this node.
-async fn is_own(address: &str, own: &str) -> bool {
+async fn is_own_address(address: &str, own: &str) -> bool {
     let (found, own_found) = tokio::join!(resolved(address), resolved(own));
     domain::model::address::same(address, own)
         || (!found.is_empty() && found.iter().all(|one| own_found.contains(one)))
@@ -287,7 +289,7 @@ pub(super) async fn warn_of_ipv6(settings: &settings::Settings) {
 }
 
 /// Retries the request until the leader has added `member`. Returns the cluster ID.
-async fn ask_to_join(
+async fn request_join(
     join_address: &str,
     token: &ClusterToken,
     member: Member,
@@ -303,8 +305,8 @@ async fn ask_to_join(
         address: member.address.clone(),
         ..Identity::operator()
     };
-    let credentials = Credentials::new(token.clone(), Kind::Joiner, identity);
-    let deadline = clock::now() + JOIN_WITHIN;
+    let credentials = Credentials::new(token.clone(), CallerKind::Joiner, identity);
+    let deadline = clock::now() + JOIN_TIMEOUT;
     let mut address = join_address.to_owned();
     let mut next_log = clock::now();
     let mut hints = 0;
@@ -312,7 +314,7 @@ async fn ask_to_join(
         let obstacle = match attempt(&address, &credentials, &member).await {
             Attempt::Joined(cluster_id) => return Ok(cluster_id),
             Attempt::AskInstead(leader)
-                if leader != address && leader != member.address && hints < HINTS_MAX =>
+                if leader != address && leader != member.address && hints < LEADER_REDIRECTS_MAX =>
             {
                 hints += 1;
                 address = leader;
@@ -336,21 +338,21 @@ async fn ask_to_join(
                  running at that address, that RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000) and that \
                  no firewall blocks the connection; then restart this node",
                 member.id,
-                JOIN_WITHIN.as_secs()
+                JOIN_TIMEOUT.as_secs()
             );
         }
         if clock::now() >= next_log {
-            next_log = clock::now() + LOG_EVERY;
+            next_log = clock::now() + LOG_INTERVAL;
             tracing::warn!(
                 obstacle,
                 "not joined yet, retrying for up to {} s: check that a member is running at {address} and that \
                  RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000)",
-                JOIN_WITHIN.as_secs()
+                JOIN_TIMEOUT.as_secs()
             );
         }
         hints = 0;
         join_address.clone_into(&mut address);
-        tokio::time::sleep(ATTEMPT_PAUSE).await;
+        tokio::time::sleep(JOIN_RETRY_DELAY).await;
     }
 }
 
@@ -362,23 +364,34 @@ enum Attempt {
 }
 
 async fn attempt(address: &str, credentials: &Credentials, member: &Member) -> Attempt {
-    let mut client = match PeerClient::connect(address, credentials, Target::default(), ATTEMPT_WITHIN).await
+    let mut client = match PeerClient::connect(
+        address,
+        credentials,
+        ExpectedPeer::default(),
+        JOIN_ATTEMPT_TIMEOUT,
+    )
+    .await
     {
         Ok(client) => client,
         Err(error) if is_final(&error) => return Attempt::Refused(error.to_string()),
         Err(error) => return Attempt::NotNow(with_causes(&error)),
     };
-    match client.call(&Call::Join(member.clone()), ATTEMPT_WITHIN).await {
+    match client
+        .call(&Call::Join(member.clone()), JOIN_ATTEMPT_TIMEOUT)
+        .await
+    {
         Ok(CallReply::Done(done)) => match done.cluster_id {
             Some(cluster_id) => Attempt::Joined(cluster_id),
             None => Attempt::NotNow("the response contains no cluster ID".to_owned()),
         },
         Ok(CallReply::Refused(refused)) => match refused.why {
-            WhyRefused::NotLeader(Some(leader)) => Attempt::AskInstead(leader.address),
-            WhyRefused::NotLeader(None) | WhyRefused::Unavailable => Attempt::NotNow(refused.sentence),
-            WhyRefused::Core(_) | WhyRefused::NotAllowed | WhyRefused::UnknownCall => {
-                Attempt::Refused(refused.sentence)
+            CallRejectionReason::NotLeader(Some(leader)) => Attempt::AskInstead(leader.address),
+            CallRejectionReason::NotLeader(None) | CallRejectionReason::Unavailable => {
+                Attempt::NotNow(refused.sentence)
             }
+            CallRejectionReason::Core(_)
+            | CallRejectionReason::NotAllowed
+            | CallRejectionReason::UnknownCall => Attempt::Refused(refused.sentence),
         },
         Ok(other) => Attempt::Refused(format!("unexpected response: {other:?}")),
         Err(error) => Attempt::NotNow(with_causes(&error)),
@@ -390,7 +403,7 @@ pub(super) fn is_final(error: &DialError) -> bool {
     match error {
         DialError::TokenNeeded { .. } | DialError::Tls { .. } => true,
         DialError::Handshake { source, .. } => match source {
-            HandshakeError::Refused(Refused::NotFormed { .. }) | HandshakeError::NoDoor => false,
+            HandshakeError::Refused(HandshakeRejection::NotFormed { .. }) | HandshakeError::NoDoor => false,
             HandshakeError::Refused(_) | HandshakeError::Unproved => true,
         },
         _ => false,

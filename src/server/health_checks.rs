@@ -9,12 +9,12 @@ use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
-use engine::probe::{Allowed, Asker, Guard, Probes, ProbesParts};
+use engine::probe::{AddressGuard, AllowedChecks, Prober, Probes, ProbesParts};
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
 /// Timeout for applying a result. When it expires, the next check reports the result again.
-const APPLIED_WITHIN: Duration = Duration::from_secs(5);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The health checks, with access to the log as soon as there is one.
 #[derive(Clone, Debug)]
@@ -33,21 +33,21 @@ impl Checks {
     ) -> anyhow::Result<Checks> {
         let log: Arc<OnceLock<Handle>> = Arc::default();
         let way = Arc::clone(&log);
-        let guard = Guard::new(settings.check_networks.clone(), settings.check_ports.clone());
+        let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
         let probes = Probes::new(ProbesParts {
             allowed: match settings.health_checks {
-                HealthChecks::Off => Allowed::Off,
-                HealthChecks::Tcp => Allowed::Tcp,
-                HealthChecks::All => Allowed::All,
+                HealthChecks::Off => AllowedChecks::Off,
+                HealthChecks::Tcp => AllowedChecks::Tcp,
+                HealthChecks::All => AllowedChecks::All,
             },
-            asker: Arc::new(Asker::new(guard)),
+            asker: Arc::new(Prober::new(guard)),
             is_ours: Box::new(move |service| discovery.is_responsible(service)),
             report: Box::new(move |changes| {
                 let handle = way.get().cloned();
                 Box::pin(async move {
                     let Some(handle) = handle else { return };
                     let command = Command::Naming(NamingCommand::Health(changes));
-                    if let Err(error) = handle.propose(command, clock::now() + APPLIED_WITHIN).await {
+                    if let Err(error) = handle.propose(command, clock::now() + APPLY_TIMEOUT).await {
                         tracing::warn!(%error, "failed to write health status changes to the Raft log; the next health checks will \
                              detect them again");
                     }
@@ -77,11 +77,11 @@ impl Checks {
     }
 
     fn reload(&self) {
-        if self.probes.is_off() {
+        if self.probes.is_disabled() {
             return;
         }
         let mut rows = Vec::new();
-        match self.reader.for_each_of_naming(|row| rows.push(row)) {
+        match self.reader.for_each_naming_item(|row| rows.push(row)) {
             Ok(_up_to) => self.probes.replace_all(rows),
             Err(error) => tracing::error!(%error, "failed to read persistent instances: restart this node"),
         }

@@ -8,15 +8,15 @@ use super::blocking;
 use super::ports::Ports;
 use crate::service::access::Access;
 use engine::error::Error;
-use engine::local_command::{Arrivals, LocalAnswer, LocalCommand, NodeAddress};
+use engine::local_command::{DirectoryWatcher, LocalCommand, LocalResponse, NodeAddress};
 use engine::settings::Settings;
 
 /// Retry delay after a request could not be executed.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Executes requests until the server stops.
 pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
-    let arrivals = match Arrivals::of(&folder) {
+    let arrivals = match DirectoryWatcher::new(&folder) {
         Ok(arrivals) => arrivals,
         Err(error) => {
             return tracing::error!(%error, "`rnacos user`, `role` and `permission` are unavailable until the next restart");
@@ -35,7 +35,7 @@ pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
                     tracing::warn!(%error, "failed to execute a request from `rnacos user`, `role` or `permission`; retrying");
                     logged = error;
                 }
-                tokio::time::sleep(AGAIN_AFTER).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -43,18 +43,18 @@ pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
 
 async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
     let from = folder.to_path_buf();
-    let found = blocking(move || LocalCommand::find(&from)).await;
+    let found = blocking(move || LocalCommand::read_pending(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
     let Some(command) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
     let answer = match access.run(command.clone()).await {
-        Ok(lines) => LocalAnswer::Done(lines),
-        Err(Error::Invalid(refusal)) => LocalAnswer::Refused(refusal),
+        Ok(lines) => LocalResponse::Done(lines),
+        Err(Error::Invalid(refusal)) => LocalResponse::Refused(refusal),
         Err(error) => return Err(error.to_string()),
     };
     let to = folder.to_path_buf();
-    let answered = blocking(move || answer.give(&command, &to)).await;
+    let answered = blocking(move || answer.respond_to(&command, &to)).await;
     let answered = answered.map_err(|error| error.to_string())?;
     answered.map_err(|error| error.to_string())
 }

@@ -11,25 +11,25 @@ use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval between checks, which is also the maximum delay after a lease has expired.
-const CHECK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Timeout for applying a command. When it expires, the next check retries.
-const WITHIN: Duration = Duration::from_secs(5);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Releases expired leases. Runs until its task is stopped.
-pub(super) async fn end(handle: Handle, locks: Arc<AppliedLocks>) {
+pub(super) async fn expire_leases(handle: Handle, locks: Arc<AppliedLocks>) {
     let failures = FailureLog::new("releasing expired lock leases");
     loop {
-        locks.exist().await;
-        tokio::time::sleep(CHECK_EVERY).await;
+        locks.wait_for_any_lock().await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         if !handle.status().leads() {
             continue;
         }
-        let over = locks.over(LOCK_ENDS_MAX);
+        let over = locks.expired_steps(LOCK_ENDS_MAX);
         if over.is_empty() {
             continue;
         }
         let command = Command::Lock(Box::new(Edit::End(over)));
-        failures.check(handle.propose(command, clock::now() + WITHIN).await);
+        failures.check(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
     }
 }

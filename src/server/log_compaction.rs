@@ -10,14 +10,14 @@ use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval at which the clock is read.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delay from startup to the first log compaction.
-const FIRST_CUT_AFTER_MS: i64 = 10_000;
+const FIRST_COMPACTION_DELAY_MS: i64 = 10_000;
 
 /// Compaction interval, normally and while the volume is nearly full.
-const CUT_EVERY_MS: i64 = 3_600_000;
-const CUT_EVERY_WHEN_LOW_MS: i64 = 2_000;
+const COMPACTION_INTERVAL_MS: i64 = 3_600_000;
+const LOW_SPACE_COMPACTION_INTERVAL_MS: i64 = 2_000;
 
 /// Whether the interval has passed since `last_ms`, or the clock was set back. If so, sets `last_ms` to the current
 /// time.
@@ -31,17 +31,17 @@ fn has_passed(last_ms: &mut i64, interval_ms: i64) -> bool {
 }
 
 /// Compacts the log of a node with few writes. Runs until its task is stopped.
-pub(super) async fn cut_log(handle: Handle) {
-    let mut last_ms = clock::wall_ms() - CUT_EVERY_MS + FIRST_CUT_AFTER_MS;
+pub(super) async fn compact_periodically(handle: Handle) {
+    let mut last_ms = clock::wall_ms() - COMPACTION_INTERVAL_MS + FIRST_COMPACTION_DELAY_MS;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let is_low = handle.status().space != Space::Ample;
         if has_passed(
             &mut last_ms,
             if is_low {
-                CUT_EVERY_WHEN_LOW_MS
+                LOW_SPACE_COMPACTION_INTERVAL_MS
             } else {
-                CUT_EVERY_MS
+                COMPACTION_INTERVAL_MS
             },
         ) {
             handle.compact().await;

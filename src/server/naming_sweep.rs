@@ -20,15 +20,15 @@ use engine::consensus::Handle;
 use engine::discovery::{Discovery, Readiness};
 
 /// Interval between checks.
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long unused settings are kept, in milliseconds (Nacos: `empty-service.expired-time`).
-const KEPT_MS: u64 = 60_000;
+const UNUSED_RETENTION_MS: u64 = 60_000;
 /// Timeout for applying a removal. When it expires, the next check retries.
-const SWEEP_WITHIN: Duration = Duration::from_secs(10);
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of services, and of instances, in one command. Each service costs the applier three scans, and writes wait meanwhile.
-const SWEPT_MAX: usize = 64;
+const SWEEP_BATCH_SIZE: usize = 64;
 /// Number of registry lookups per lock acquisition.
-const LOOKED_UP: usize = 256;
+const LOOKUP_BATCH_SIZE: usize = 256;
 
 /// Unused items, with the time at which they became unused and the log index of their last change.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ impl<T: Clone + Eq + Hash> Idle<T> {
                 Some((began_ms, before)) if *before == changed => *began_ms,
                 _ => now_ms,
             };
-            if now_ms >= began_ms + KEPT_MS {
+            if now_ms >= began_ms + UNUSED_RETENTION_MS {
                 due.push((thing.clone(), changed));
             }
             since.insert(thing, (began_ms, changed));
@@ -59,7 +59,7 @@ impl<T: Clone + Eq + Hash> Idle<T> {
     }
 }
 
-/// Removes unused settings. Runs until its task is stopped. With `keep_services`, only instance overrides are removed.
+/// Removes unused settings. Runs until its task is stopped. With `reconcile_services`, only instance overrides are removed.
 pub(super) async fn sweep(
     handle: Handle,
     reader: Arc<Reader>,
@@ -71,7 +71,7 @@ pub(super) async fn sweep(
     let reading = FailureLog::new("searching for empty services");
     let writing = FailureLog::new("removing empty services");
     loop {
-        tokio::time::sleep(CHECK_EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         // Before the registry knows all instances, services would wrongly appear to be empty.
         if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
             services.forget();
@@ -82,7 +82,7 @@ pub(super) async fn sweep(
         let found = reading
             .check_blocking(move || find(&state, &registry, keep_services))
             .await;
-        let Some(Found { empty, arrived, gone }) = found else {
+        let Some(SweepCandidates { empty, arrived, gone }) = found else {
             continue;
         };
         let now_ms = discovery.now_ms();
@@ -97,7 +97,7 @@ type Services = Vec<(ServiceKey, Index)>;
 type GoneInstances = Vec<((ServiceKey, Endpoint), Index)>;
 
 /// The result of a check.
-struct Found {
+struct SweepCandidates {
     /// Services with settings but no instances, except those that await their first one.
     empty: Services,
     /// Services that were awaiting their first instance and now have one.
@@ -106,14 +106,14 @@ struct Found {
     gone: GoneInstances,
 }
 
-fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<Found, ReadError> {
+fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<SweepCandidates, ReadError> {
     let (mut empty, mut arrived) = (Vec::new(), Vec::new());
     let services = if keep_services {
         Vec::new()
     } else {
         reader.naming_services()?
     };
-    for part in services.chunks(LOOKED_UP) {
+    for part in services.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {
             for (service, changed, awaits_instances) in part {
                 match (awaits_instances, registry.is_without_instances(service)) {
@@ -129,7 +129,7 @@ fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<F
     // Overrides with an end time belong to machines under maintenance. These may be down for a long time, and must not
     // receive traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
-    for part in overridden.chunks(LOOKED_UP) {
+    for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {
             for set in part {
                 if registry.instance(&set.service, &set.endpoint).is_none() {
@@ -138,20 +138,20 @@ fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<F
             }
         });
     }
-    Ok(Found { empty, arrived, gone })
+    Ok(SweepCandidates { empty, arrived, gone })
 }
 
 async fn propose(handle: &Handle, empty: Services, gone: GoneInstances, failures: &FailureLog) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
-        let overrides = gone.by_ref().take(SWEPT_MAX);
+        let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);
         let command = Command::Naming(NamingCommand::Sweep {
-            services: empty.by_ref().take(SWEPT_MAX).collect(),
+            services: empty.by_ref().take(SWEEP_BATCH_SIZE).collect(),
             overrides: overrides
                 .map(|((service, endpoint), index)| (service, endpoint, index))
                 .collect(),
         });
-        match failures.check(handle.propose(command, clock::now() + SWEEP_WITHIN).await) {
+        match failures.check(handle.propose(command, clock::now() + SWEEP_TIMEOUT).await) {
             Some(Outcome::NamingChanged(0)) => {}
             Some(Outcome::NamingChanged(count)) => {
                 tracing::info!(
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_minute_of_no_use_counts_from_the_newest_change() {
+    fn idle_time_counts_from_latest_change() {
         let mut idle = Idle(HashMap::new());
         let one = |index| vec![("a", Index(index))];
         assert_eq!(idle.update(0, one(1)), []);

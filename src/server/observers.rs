@@ -10,10 +10,10 @@ use super::{blocking, discovery, lock_expiry, naming_sweep};
 use crate::grpc::Connections;
 use crate::service::ai::index::McpIndex;
 use crate::service::ai::resources::AppliedResources;
-use crate::service::follow::notices::Changes;
+use crate::service::follow::pending::LocalChanges;
 use crate::service::locks::AppliedLocks;
 use crate::service::naming::lost::LostServices;
-use crate::service::naming::switches::Board;
+use crate::service::naming::switches::SwitchStore;
 use crate::service::proposals::Schedules;
 use crate::service::webhooks::Wakeups;
 use domain::state::{Event, Reader};
@@ -36,9 +36,9 @@ pub(super) struct Observers {
     /// Services that have lost their last instance.
     pub(super) lost: Arc<LostServices>,
     /// Wakes the task that syncs with a remote registry.
-    pub(super) followed: Arc<Changes>,
+    pub(super) followed: Arc<LocalChanges>,
     /// Runtime switches.
-    pub(super) board: Arc<Board>,
+    pub(super) board: Arc<SwitchStore>,
     /// Wakes the tasks of webhooks.
     pub(super) hooks: Arc<Wakeups>,
     pub(super) locks: Arc<AppliedLocks>,
@@ -71,7 +71,7 @@ impl Observers {
             Arc::new(UdpPush::default()),
         );
         let lost = Arc::new(LostServices::default());
-        let followed = Arc::new(Changes::default());
+        let followed = Arc::new(LocalChanges::default());
         let on_events = discovery::notify(
             Arc::clone(&udp_push),
             Arc::clone(&naming_push),
@@ -81,7 +81,7 @@ impl Observers {
         let (folder, state) = (settings.storage.dir.clone(), Arc::clone(reader));
         let discovery = discovery::open(node, folder, state, on_events, Arc::clone(capacity)).await?;
         let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
-        let board = blocking(move || Board::open(state, switched)).await??;
+        let board = blocking(move || SwitchStore::open(state, switched)).await??;
         let state = Arc::clone(reader);
         let locks = blocking(move || AppliedLocks::open(state)).await??;
         let state = Arc::clone(reader);
@@ -129,7 +129,7 @@ impl Observers {
     /// Disconnects all clients when the registry must be rebuilt, so that they register again.
     pub(super) fn disconnect_on_reload(&self, connections: Arc<Connections>) {
         let subscribed = Arc::clone(&self.naming_push);
-        self.discovery.set_hang_up(Box::new(move || {
+        self.discovery.set_disconnect_clients(Box::new(move || {
             subscribed.on_reload();
             connections.close_all();
         }));
@@ -139,7 +139,10 @@ impl Observers {
     pub(super) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
         node.spawn_while_running(Arc::clone(&self.config_push).run());
         self.checks.clone().start(handle.clone(), node);
-        node.spawn_while_running(lock_expiry::end(handle.clone(), Arc::clone(&self.locks)));
+        node.spawn_while_running(lock_expiry::expire_leases(
+            handle.clone(),
+            Arc::clone(&self.locks),
+        ));
         node.spawn_while_running(naming_sweep::sweep(
             handle.clone(),
             Arc::clone(reader),
@@ -147,8 +150,8 @@ impl Observers {
             settings.keep_empty_services,
         ));
         node.spawn_while_running(Arc::clone(&self.discovery).run());
-        node.spawn_while_running(Arc::clone(&self.discovery).keep());
-        node.spawn_while_running(discovery::follow_members(
+        node.spawn_while_running(Arc::clone(&self.discovery).run_save_loop());
+        node.spawn_while_running(discovery::watch_members(
             handle.clone(),
             Arc::clone(&self.discovery),
         ));

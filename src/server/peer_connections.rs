@@ -4,13 +4,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use raft::NodeId;
-use storage::Opened;
+use storage::OpenedStorage;
 
 use super::peers::Peers;
-use super::{Tuning, feature_level, random_seed, starts};
-use engine::cluster::{ClusterToken, Credentials, Door, Identity, Kind, Links, Local, Starts, Transport};
+use super::{Tuning, boots, feature_level, random_seed};
+use engine::cluster::{
+    CallerKind, ClusterToken, Credentials, Identity, KnownBoots, Links, LocalIdentity, PeerServer, Transport,
+};
 use engine::consensus;
-use engine::discovery::{Discovery, LinkEnd};
+use engine::discovery::{Discovery, DiscoveryLinkService};
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
@@ -20,9 +22,9 @@ pub(super) struct PeerConnections {
     pub(super) peers: Arc<Peers>,
     pub(super) transport: Transport,
     pub(super) credentials: Credentials,
-    local: Local,
+    local: LocalIdentity,
     /// The latest known boot of each member.
-    starts: Starts,
+    starts: KnownBoots,
     folder: PathBuf,
     network: Shutdown,
 }
@@ -32,25 +34,25 @@ impl PeerConnections {
     pub(super) fn new(
         settings: &Settings,
         token: ClusterToken,
-        opened: &Opened,
+        opened: &OpenedStorage,
         tuning: &Tuning,
         network: &Shutdown,
     ) -> Result<PeerConnections, storage::StorageError> {
         let identity = &opened.identity;
-        let local = Local::new(Identity {
+        let local = LocalIdentity::new(Identity {
             cluster_id: Some(opened.cluster_id),
             node_id: identity.id,
             incarnation: identity.incarnation,
             boot: identity.boot,
-            feature_level: feature_level::held(tuning.feature_level, &settings.cluster),
+            feature_level: feature_level::allowed_level(tuning.feature_level, &settings.cluster),
             address: settings.cluster.node_address.clone(),
             former_cluster_id: opened.former_cluster_id,
             process: random_seed(),
         });
         let peers = Peers::new(local.clone());
         let folder = settings.storage.dir.clone();
-        let starts = starts::load(&folder)?;
-        let credentials = Credentials::new(token, Kind::Member, (*local.get()).clone());
+        let starts = boots::load(&folder)?;
+        let credentials = Credentials::new(token, CallerKind::Member, (*local.get()).clone());
         let credentials = credentials.with_starts(starts.clone());
         let transport = Transport::new(credentials.clone(), peers.clone(), network.clone());
         Ok(PeerConnections {
@@ -65,7 +67,7 @@ impl PeerConnections {
     }
 
     /// Reads the extent of the quarantined logs in `aside/`, for `rnacos cluster status`.
-    pub(super) async fn note_quarantined_logs(&self) {
+    pub(super) async fn load_quarantined_logs(&self) {
         let dir = self.folder.clone();
         let logs = super::blocking(move || storage::recover::quarantined_logs(dir)).await;
         match logs.and_then(|logs| Ok(logs?)) {
@@ -75,10 +77,14 @@ impl PeerConnections {
     }
 
     /// Connects the registry with those of other nodes. Returns the server that handles peers on the gRPC port.
-    pub(super) fn connect(&self, registry: &Arc<Discovery>) -> Arc<Door> {
-        let links = Links::new(&self.transport, LinkEnd::of(registry), self.network.clone());
+    pub(super) fn connect(&self, registry: &Arc<Discovery>) -> Arc<PeerServer> {
+        let links = Links::new(
+            &self.transport,
+            DiscoveryLinkService::new(registry),
+            self.network.clone(),
+        );
         registry.attach(links.clone());
-        let door = Door::new(
+        let door = PeerServer::new(
             self.local.clone(),
             self.credentials.token.clone(),
             self.peers.clone(),
@@ -94,20 +100,20 @@ impl PeerConnections {
     }
 
     /// Persists the latest known boot of each member after each change. Runs until its task is stopped.
-    pub(super) fn keep_starts(&self) -> impl Future<Output = ()> + Send + 'static {
-        starts::keep(self.starts.clone(), self.folder.clone())
+    pub(super) fn persist_boots(&self) -> impl Future<Output = ()> + Send + 'static {
+        boots::persist_on_change(self.starts.clone(), self.folder.clone())
     }
 
     /// The transport in the form needed by the core's loop.
     pub(super) fn for_core(&self) -> Arc<dyn consensus::Transport> {
-        Arc::new(Wire(self.transport.clone()))
+        Arc::new(TransportAdapter(self.transport.clone()))
     }
 }
 
 /// Adapter between `cluster` and `consensus`, which must not depend on each other.
-struct Wire(Transport);
+struct TransportAdapter(Transport);
 
-impl consensus::Transport for Wire {
+impl consensus::Transport for TransportAdapter {
     fn send(&self, to: NodeId, message: raft::Message) {
         self.0.send(to, message);
     }

@@ -17,11 +17,11 @@ pub(super) use self::membership::is_loopback;
 use self::membership::too_old;
 use self::warnings::Warnings;
 use crate::service::Services;
-use crate::service::cluster::expiry::Notice;
+use crate::service::cluster::notices::Notice;
 use domain::state::Reader;
 use engine::cluster::{
-    BoxFuture, Call, CallReply, Identity, Kind, Local, PeerIdentity, PeerService, Presence, Refused,
-    ReplicaState, StatusReport, Target, WhyRefused, warning,
+    BoxFuture, Call, CallRejectionReason, CallReply, CallerKind, ExpectedPeer, HandshakeRejection, Identity,
+    LocalIdentity, NodePresence, PeerIdentity, PeerService, ReplicaState, StatusReport, warning,
 };
 use engine::consensus::{Handle, Inbox};
 
@@ -46,7 +46,7 @@ pub(super) struct Conflict {
 /// Receives the messages and calls of other nodes.
 #[derive(Debug)]
 pub(super) struct Peers {
-    local: Local,
+    local: LocalIdentity,
     running: OnceLock<Running>,
     /// Weak, because the peer protocol owns this and ends after the services.
     services: OnceLock<Weak<Services>>,
@@ -74,7 +74,7 @@ struct Running {
 }
 
 impl Peers {
-    pub(super) fn new(local: Local) -> Arc<Peers> {
+    pub(super) fn new(local: LocalIdentity) -> Arc<Peers> {
         let (conflict, _) = watch::channel(None);
         Arc::new(Peers {
             local,
@@ -135,9 +135,10 @@ impl Peers {
     /// this address or node ID. Bootstrapping another cluster would split it. A node that is already part of a cluster
     /// ignores this: the address may have belonged to another node before, or the caller may have been left behind by a
     /// recovery.
-    fn note_listing(&self, member: &PeerIdentity) {
+    fn record_conflict(&self, member: &PeerIdentity) {
         let is_forming = self.local.get().cluster_id.is_none();
-        if let (Kind::Member, Some(cluster_id), true) = (member.kind, member.identity.cluster_id, is_forming)
+        if let (CallerKind::Member, Some(cluster_id), true) =
+            (member.kind, member.identity.cluster_id, is_forming)
         {
             self.conflict.send_replace(Some(Conflict {
                 cluster_id,
@@ -149,22 +150,25 @@ impl Peers {
 
     async fn answer(&self, from: &PeerIdentity, call: Call) -> CallReply {
         let Some(running) = self.running.get() else {
-            return CallReply::refused(WhyRefused::Unavailable, "the node is starting: try again");
+            return CallReply::rejected(
+                CallRejectionReason::Unavailable,
+                "the node is starting: try again",
+            );
         };
         let Running { handle, reader, .. } = running;
         match call {
             Call::Status => self.status(handle),
-            Call::WhoAreYou => CallReply::Presence(Presence {
+            Call::WhoAreYou => CallReply::Presence(NodePresence {
                 identity: (*self.local.get()).clone(),
                 configuration: handle.status().raft.configuration.clone(),
             }),
-            Call::Join(_) if !engine::platform::IS_FOR_PRODUCTION => {
-                CallReply::refused(WhyRefused::NotAllowed, super::formation::ONLY_ON_LINUX)
+            Call::Join(_) if !engine::platform::IS_PRODUCTION_PLATFORM => {
+                CallReply::rejected(CallRejectionReason::NotAllowed, super::formation::ONLY_ON_LINUX)
             }
             Call::Join(member) => {
-                match too_old(reader.feature_level(), from).or(running.keeps_secrets(&member)) {
+                match too_old(reader.feature_level(), from).or(running.secrets_rejection(&member)) {
                     Some(sentence) if handle.status().leads() => {
-                        CallReply::refused(WhyRefused::NotAllowed, sentence)
+                        CallReply::rejected(CallRejectionReason::NotAllowed, sentence)
                     }
                     _ => self.join(handle, from, member).await,
                 }
@@ -177,15 +181,15 @@ impl Peers {
 
     async fn ask(&self, question: Bytes) -> CallReply {
         let Some(services) = self.services.get().and_then(Weak::upgrade) else {
-            return CallReply::refused(
-                WhyRefused::Unavailable,
+            return CallReply::rejected(
+                CallRejectionReason::Unavailable,
                 "the node is starting or stopping: try again",
             );
         };
-        match services.answer_node(question).await {
+        match services.handle_peer_query(question).await {
             Some(answer) => CallReply::Answer(answer),
-            None => CallReply::refused(
-                WhyRefused::UnknownCall,
+            None => CallReply::rejected(
+                CallRejectionReason::UnknownCall,
                 "this node's version does not support the request: upgrade the node",
             ),
         }
@@ -229,7 +233,7 @@ impl Peers {
             notices: sentences(&notices),
             shares: services
                 .as_ref()
-                .map_or_else(Vec::new, |services| services.cluster.notices.gauges.shares()),
+                .map_or_else(Vec::new, |services| services.cluster.notices.gauges.usage()),
             dns: services
                 .as_ref()
                 .and_then(|services| Some(services.naming.dns.as_ref()?.summary())),
@@ -270,7 +274,7 @@ impl PeerService for Peers {
         }
     }
 
-    fn met(&self, peer: &PeerIdentity) {
+    fn on_peer_authenticated(&self, peer: &PeerIdentity) {
         let Identity {
             node_id,
             incarnation,
@@ -286,28 +290,28 @@ impl PeerService for Peers {
             levels.insert(node_id, (incarnation, feature_level));
         }
         drop(levels);
-        self.warnings.has_started(node_id, peer.identity.boot);
+        self.warnings.record_boot(node_id, peer.identity.boot);
     }
 
-    fn turned_away(&self, caller: &PeerIdentity, _target: &Target, why: &Refused) {
-        self.note_listing(caller);
+    fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, why: &HandshakeRejection) {
+        self.record_conflict(caller);
         if let Some(sentence) = warning(caller, why) {
             self.warnings.add(caller.identity.node_id, sentence, why);
         }
     }
 
-    fn knows_members(&self) -> bool {
+    fn has_current_membership(&self) -> bool {
         let services = self.services.get().and_then(Weak::upgrade);
         services.is_some_and(|services| services.cluster.readiness.check_log_readable().is_ok())
     }
 
-    fn refused_by(&self, _peer: NodeId, why: &Refused) {
-        if let Refused::LeftBehind { .. } = why {
+    fn on_rejected_by(&self, _peer: NodeId, why: &HandshakeRejection) {
+        if let HandshakeRejection::LeftBehind { .. } = why {
             self.left_behind.get_or_init(|| why.to_string());
         }
     }
 
-    fn is_old_copy(&self, reported_by: NodeId, seen: Boot) {
+    fn on_stale_data_directory(&self, reported_by: NodeId, seen: Boot) {
         if seen.0 > BOOT_MAX || self.old_copy.borrow().is_some() {
             return;
         }

@@ -10,10 +10,10 @@ use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
 use crate::dns::DnsPort;
-use crate::http::{Entrance, Port, Startup};
+use crate::http::{HttpAcceptor, Port, Startup};
 use crate::service::Services;
 use engine::capacity::Capacity;
-use engine::listener::{Limits, Listener, lengthen_backlog};
+use engine::listener::{Limits, Listener, maximize_backlog};
 use engine::open_files::OpenFiles;
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
@@ -21,9 +21,9 @@ use engine::shutdown::Shutdown;
 /// The HTTP and DNS ports, and the state shared by all ports.
 #[derive(Debug)]
 pub(super) struct Ports {
-    http: Entrance,
+    http: HttpAcceptor,
     /// The separate port of the console.
-    console: Option<Entrance>,
+    console: Option<HttpAcceptor>,
     pub(super) dns: Option<DnsPort>,
     /// The status reported to probes until the server has started.
     pub(super) startup: Startup,
@@ -43,7 +43,7 @@ impl Ports {
         let http_address = http.local_addr()?;
         let console = bind_console(&settings.network).await?;
         let certificates = Certificates::load(settings).await?;
-        let files = OpenFiles::of_process();
+        let files = OpenFiles::for_process();
         let capacity = Arc::new(Capacity::new(
             settings.operation.memory_bytes,
             settings.network.grpc_connections_max,
@@ -55,15 +55,15 @@ impl Ports {
         };
         let listener = Listener::bind(settings.network.grpc_address(), limits)?
             .with_tls(certificates.grpc.clone())
-            .sharing(Arc::clone(&files))
-            .within(Arc::clone(&capacity));
+            .with_open_files(Arc::clone(&files))
+            .with_capacity(Arc::clone(&capacity));
         let grpc_address = listener.local_address();
         if let Some(host) = settings.cluster.node_address.strip_suffix(":0") {
             settings.cluster.node_address = format!("{host}:{}", grpc_address.port());
         }
         let ports = Ports {
-            http: Entrance::new(http, Port::Main),
-            console: console.map(|console| Entrance::new(console, Port::Console)),
+            http: HttpAcceptor::new(http, Port::Main),
+            console: console.map(|console| HttpAcceptor::new(console, Port::Console)),
             dns: open_dns(settings).await?,
             startup: Startup::default(),
             http_address,
@@ -76,20 +76,20 @@ impl Ports {
     }
 
     /// Runs a startup step while serving probes. The step may report to them what it is waiting for.
-    pub(super) async fn during<T>(&self, step: impl Future<Output = T>) -> T {
+    pub(super) async fn serve_probes_during<T>(&self, step: impl Future<Output = T>) -> T {
         self.startup
             .set("this node is starting and loading its data directory");
         let (startup, tls) = (&self.startup, self.certificates.http.as_ref());
         let console = async {
             match &self.console {
-                Some(console) => console.answer_probes(startup, tls).await,
+                Some(console) => console.serve_probes(startup, tls).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             biased;
             done = step => done,
-            never = self.http.answer_probes(startup, tls) => match never {},
+            never = self.http.serve_probes(startup, tls) => match never {},
             never = console => match never {},
         }
     }
@@ -115,7 +115,7 @@ impl Ports {
 
 async fn bind_http(address: SocketAddr) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await;
-    let listener = listener.and_then(|listener| lengthen_backlog(&listener).map(|()| listener));
+    let listener = listener.and_then(|listener| maximize_backlog(&listener).map(|()| listener));
     listener.with_context(|| {
         format!("cannot listen on {address} (HTTP port): stop the process that uses this port, or set RNACOS_HTTP_PORT")
     })

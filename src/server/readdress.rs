@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use raft::{Change, Member};
 
-use engine::cluster::{Call, CallReply, Transport, WhyRefused};
+use engine::cluster::{Call, CallRejectionReason, CallReply, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
 /// Delay between attempts.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Timeout for one attempt.
-const CALL_WITHIN: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Proposes `address` as the new address of this node whenever the membership has a different one. Never returns,
 /// because a node that starts with an old log may find its address there and only later receive a change to it.
@@ -40,7 +40,7 @@ pub(super) async fn announce(handle: Handle, transport: Transport, address: Stri
                 );
             }
         }
-        tokio::time::sleep(RETRY).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
@@ -64,12 +64,14 @@ async fn attempt(
         .chain(members.values().filter(|peer| peer.id != member.id))
     {
         match transport
-            .call(peer, &Call::Join(member.clone()), CALL_WITHIN)
+            .call(peer, &Call::Join(member.clone()), CALL_TIMEOUT)
             .await
         {
             Ok(CallReply::Done(_)) => return Ok(()),
             Ok(CallReply::Refused(refused)) => match refused.why {
-                WhyRefused::NotLeader(_) | WhyRefused::Unavailable => obstacle = refused.sentence,
+                CallRejectionReason::NotLeader(_) | CallRejectionReason::Unavailable => {
+                    obstacle = refused.sentence
+                }
                 _ => return Err(refused.sentence),
             },
             Ok(other) => obstacle = format!("unexpected response: {other:?}"),

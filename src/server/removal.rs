@@ -25,14 +25,14 @@ use engine::cluster::{Call, CallReply, StatusReport, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
 /// Interval between checks. An ordinary election takes less time.
-const CHECK_EVERY: Duration = Duration::from_millis(1_500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(1_500);
 
 /// Interval for a node that has not had a leader since it started. A member hears from the leader within two heartbeats
 /// after its first connection. A node that was removed while it was stopped should not serve outdated data for long.
-const CHECK_FIRST: Duration = Duration::from_millis(250);
+const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Timeout for querying one member.
-const ASK_WITHIN: Duration = Duration::from_secs(1);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// This node was removed from its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl fmt::Display for Removal {
 
 /// Result of the first check: a leader that does not list this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Sighting {
+struct RemovalObservation {
     leader: NodeId,
     term: Term,
     last: Index,
@@ -67,12 +67,12 @@ struct Sighting {
 pub(super) async fn watch(handle: Handle, transport: Transport, removal: watch::Sender<Option<Removal>>) {
     let mut sighting = None;
     let mut was_alone = false;
-    let mut pause = CHECK_FIRST;
+    let mut pause = STARTUP_CHECK_INTERVAL;
     loop {
         tokio::time::sleep(pause).await;
         let status = handle.status();
         if status.leader().is_some() {
-            pause = CHECK_EVERY;
+            pause = CHECK_INTERVAL;
             (sighting, was_alone) = (None, false);
             continue;
         }
@@ -83,7 +83,7 @@ pub(super) async fn watch(handle: Handle, transport: Transport, removal: watch::
             sighting = None;
             continue;
         };
-        let seen = Sighting {
+        let seen = RemovalObservation {
             leader: report.identity.node_id,
             term: report.status.term,
             last: report.status.last,
@@ -110,17 +110,17 @@ pub(super) async fn watch(handle: Handle, transport: Transport, removal: watch::
 async fn ask(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
     let members = status.raft.configuration.members.values();
     for member in members.filter(|member| member.id != status.identity.id) {
-        let Ok(CallReply::Status(report)) = transport.call(member, &Call::Status, ASK_WITHIN).await else {
+        let Ok(CallReply::Status(report)) = transport.call(member, &Call::Status, QUERY_TIMEOUT).await else {
             continue;
         };
-        if speaks_without(&report, status) {
+        if is_leader_excluding_this_node(&report, status) {
             return Some(*report);
         }
     }
     None
 }
 
-fn speaks_without(report: &StatusReport, status: &NodeStatus) -> bool {
+fn is_leader_excluding_this_node(report: &StatusReport, status: &NodeStatus) -> bool {
     let own = &status.identity;
     report.status.role == RoleKind::Leader
         && report.status.term >= status.raft.term
@@ -128,7 +128,7 @@ fn speaks_without(report: &StatusReport, status: &NodeStatus) -> bool {
         && report.status.configuration.incarnation_of(own.id) != Some(own.incarnation)
 }
 
-fn confirms(first: &Sighting, report: &StatusReport) -> bool {
+fn confirms(first: &RemovalObservation, report: &StatusReport) -> bool {
     first.leader == report.identity.node_id
         && first.term == report.status.term
         && report.status.committed >= first.last

@@ -17,17 +17,17 @@ use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval at which a corrupt member queries the others.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Number of consecutive checks that must allow the repair, so that two members that find corruption at the same time
 /// see each other.
-const LOOKS_MIN: u32 = 2;
+const CONSECUTIVE_CHECKS_MIN: u32 = 2;
 
 /// Number of consecutive checks required while a voter is unresponsive. It may be restarting for its own repair.
-const LOOKS_MIN_IF_SILENT: u32 = 15;
+const CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE: u32 = 15;
 
 /// Timeout for a corrupt leader to transfer leadership.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The next action of a corrupt member.
 #[derive(Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub(super) async fn watch(
 ) {
     let mut looks = 0;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();
         let members = match reader.verifier().verdict().damage().is_empty() {
             true => Vec::new(),
@@ -57,7 +57,10 @@ pub(super) async fn watch(
         looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
             Step::Wait => 0,
             Step::HandOver(to) => {
-                if let Err(refusal) = handle.transfer(Some(to), clock::now() + HAND_OVER_WITHIN).await {
+                if let Err(refusal) = handle
+                    .transfer(Some(to), clock::now() + LEADER_TRANSFER_TIMEOUT)
+                    .await
+                {
                     tracing::warn!(%refusal, "this leader has a corrupt table and failed to transfer leadership; retrying");
                 }
                 0
@@ -73,7 +76,7 @@ pub(super) async fn watch(
 
 /// Whether the volume has space for a snapshot and the new tables, in addition to the corrupt tables, which stay in
 /// `aside/`.
-fn has_room_for_copy(member: &MemberState) -> bool {
+fn has_space_for_repair(member: &MemberState) -> bool {
     member.space == MemberSpace::Ample && member.free_bytes >= 3 * member.stored_bytes
 }
 
@@ -102,22 +105,22 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> S
     let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
     let has_room = members
         .iter()
-        .any(|member| member.id == here.0 && has_room_for_copy(member));
+        .any(|member| member.id == here.0 && has_space_for_repair(member));
     if !has_room || !are_majority || is_any_catching_up || is_damaged(leader) || !is_next {
         return Step::Wait;
     }
     let is_any_silent = other_voters().any(|member| !member.is_reachable);
     Step::Repair(if is_any_silent {
-        LOOKS_MIN_IF_SILENT
+        CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE
     } else {
-        LOOKS_MIN
+        CONSECUTIVE_CHECKS_MIN
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::cluster::members::FolderState;
+    use crate::service::cluster::members::DataDirState;
 
     /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
     /// (unresponsive). The leader's letter is upper case.
@@ -135,10 +138,10 @@ mod tests {
             } else {
                 MemberRole::Follower
             },
-            folder: (letter != 's').then(|| FolderState {
+            folder: (letter != 's').then(|| DataDirState {
                 counts: letter != 'c',
                 damage: Vec::from_iter(matches!(letter, 'd' | 'D' | 'f').then(String::new)),
-                ..FolderState::default()
+                ..DataDirState::default()
             }),
             ..MemberState::default()
         };
@@ -151,8 +154,8 @@ mod tests {
     }
 
     #[test]
-    fn a_member_repairs_only_beside_a_majority_with_an_intact_leader() {
-        assert_eq!(step("Idi", 2), Step::Repair(LOOKS_MIN));
+    fn repair_requires_other_majority_and_intact_leader() {
+        assert_eq!(step("Idi", 2), Step::Repair(CONSECUTIVE_CHECKS_MIN));
         for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
             assert_eq!(step(letters, 2), Step::Wait, "{letters}");
         }
@@ -164,9 +167,12 @@ mod tests {
 
     #[test]
     fn members_repair_one_at_a_time() {
-        assert_eq!(step("Iddii", 2), Step::Repair(LOOKS_MIN));
+        assert_eq!(step("Iddii", 2), Step::Repair(CONSECUTIVE_CHECKS_MIN));
         assert_eq!(step("Iddii", 3), Step::Wait);
-        assert_eq!(step("Isdii", 3), Step::Repair(LOOKS_MIN_IF_SILENT));
+        assert_eq!(
+            step("Isdii", 3),
+            Step::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
+        );
         assert_eq!(step("Icdii", 3), Step::Wait);
     }
 }

@@ -19,15 +19,15 @@ use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
 
 /// Age from which history rows are removed (nacos-protocol.md, "Limits").
-const HISTORY_KEPT_MS: i64 = 30 * DAY_MS;
+const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
 
 const DAY_MS: i64 = 86_400_000;
 
 /// Maximum interval between checks for a due trim.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Timeout for applying a batch.
-const TRIM_WITHIN: Duration = Duration::from_secs(10);
+const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
 const APPLIED_FILE: &str = "retention";
@@ -64,7 +64,7 @@ impl Retention {
         let failures = FailureLog::new("removing expired history and audit rows");
         let (mut last, mut is_setting_applied) = (clock::now(), false);
         loop {
-            tokio::time::sleep(CHECK_EVERY.min(self.interval)).await;
+            tokio::time::sleep(CHECK_INTERVAL.min(self.interval)).await;
             let may_trim = self.handle.status().leads() && !self.reader.verifier().is_state_damaged();
             if may_trim
                 && !is_setting_applied
@@ -93,13 +93,13 @@ impl Retention {
         }
         if days != before {
             let file = self.applied_file.clone();
-            blocking(move || storage::write_whole_file(&file, format!("{days}\n").as_bytes())).await??;
+            blocking(move || storage::write_file_atomically(&file, format!("{days}\n").as_bytes())).await??;
         }
         Ok(())
     }
 
     async fn trim_history(&self, now_ms: i64) -> anyhow::Result<()> {
-        let (expired_ms, reader) = (now_ms - HISTORY_KEPT_MS, Arc::clone(&self.reader));
+        let (expired_ms, reader) = (now_ms - HISTORY_RETENTION_MS, Arc::clone(&self.reader));
         let oldest_end_ms = blocking(move || reader.oldest_history_day_end_ms()).await??;
         let Some(before_ms) = oldest_end_ms.filter(|end_ms| *end_ms <= expired_ms) else {
             return Ok(());
@@ -166,7 +166,7 @@ async fn remove(handle: &Handle, rows_max: u64, portion: impl Fn(u32) -> Command
     loop {
         let left = u32::try_from(rows_max - removed).unwrap_or(u32::MAX);
         let outcome = handle
-            .propose(portion(left.min(TRIM_ROWS_MAX)), clock::now() + TRIM_WITHIN)
+            .propose(portion(left.min(TRIM_ROWS_MAX)), clock::now() + TRIM_TIMEOUT)
             .await?;
         let Outcome::HistoryTrimmed { rows, more } = outcome else {
             anyhow::bail!("unexpected state machine outcome: {outcome:?}");

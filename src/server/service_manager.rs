@@ -7,13 +7,13 @@ use engine::platform::{self, ServiceState};
 use engine::shutdown::Shutdown;
 
 /// Reports that the server is ready, and from then on that it is alive.
-pub(super) fn say_ready() {
+pub(super) fn notify_ready() {
     notify(ServiceState::Ready);
     feed_watchdog();
 }
 
 /// Reports that the server is stopping.
-pub(super) fn say_stopping() {
+pub(super) fn notify_stopping() {
     notify(ServiceState::Stopping);
 }
 
@@ -29,7 +29,7 @@ fn feed_watchdog() {
             IS_RUNNING.store(false, Ordering::Relaxed);
         }
     }
-    let Some(within) = platform::watchdog_within() else {
+    let Some(within) = platform::watchdog_timeout() else {
         return;
     };
     if IS_RUNNING.swap(true, Ordering::Relaxed) {
@@ -46,7 +46,7 @@ fn feed_watchdog() {
 }
 
 fn notify(state: ServiceState) {
-    if let Err(error) = platform::tell_service_manager(state) {
+    if let Err(error) = platform::notify_service_manager(state) {
         tracing::warn!(%error, "failed to notify the service manager (systemd)");
     }
 }

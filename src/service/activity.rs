@@ -7,29 +7,29 @@ use std::ops::ControlFlow;
 
 use serde::Serialize;
 
-use super::access::Rights;
-use super::access::audit::{AuditFilter, LOOKED_AT_MAX, Row, row};
+use super::access::CallerPermissions;
+use super::access::audit::{AuditFilter, AuditLogRow, SCANNED_ROWS_MAX, row};
 use super::outcome::unreadable;
 use super::search::SearchText;
 use super::services::Services;
-use domain::access::{Kind, Resource, Visible};
+use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::ai::owner::owner;
 use domain::ai::resource::State;
 use domain::ai::{agent, mcp};
-use domain::kinds::{Action, StoredKind, Subject};
+use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest};
 use domain::state::Record;
 use engine::error::Result;
 
 /// Maximum time between rows of one AI registry entry that are merged into one change, in milliseconds.
-const TOGETHER_MS: u64 = 2_000;
+const MERGE_WINDOW_MS: u64 = 2_000;
 
 /// The search stops after this many consecutive rows that are too old. Isolated ones come from a node with a wrong
 /// clock.
-const OLDER_MAX: usize = 1_000;
+const CONSECUTIVE_OLD_ROWS_MAX: usize = 1_000;
 
 /// Number of rows that an export reads at a time.
-const EXPORTED_AT_ONCE: usize = 1_000;
+const EXPORT_BATCH_SIZE: usize = 1_000;
 
 /// Filter for rows. An empty field matches all rows.
 #[derive(Clone, Debug)]
@@ -55,7 +55,7 @@ pub struct ActivityFilter {
 #[serde(rename_all = "camelCase")]
 pub struct Change {
     #[serde(flatten)]
-    row: Row,
+    row: AuditLogRow,
     kind: StoredKind,
     namespace_id: Option<String>,
     is_emergency: bool,
@@ -80,12 +80,12 @@ pub struct ActivityPage {
 }
 
 /// What a caller may read.
-struct Sight<'a> {
-    rights: &'a Rights,
+struct ReadScope<'a> {
+    rights: &'a CallerPermissions,
     is_administrator: bool,
-    configs: Visible,
-    services: Visible,
-    ai: Visible,
+    configs: VisibilityFilter,
+    services: VisibilityFilter,
+    ai: VisibilityFilter,
     /// Whether the caller may read anything, by namespace.
     namespaces: HashMap<String, bool>,
 }
@@ -98,12 +98,12 @@ impl Services {
     /// The tables cannot be read.
     pub fn activity(
         &self,
-        rights: &Rights,
+        rights: &CallerPermissions,
         wanted: &ActivityFilter,
         below: Option<u64>,
         size: usize,
     ) -> Result<ActivityPage> {
-        let mut sight = Sight::of(rights);
+        let mut sight = ReadScope::of(rights);
         let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
         // The rows of one change are consecutive. The filter is applied once all of them have been read.
         let mut open: Option<Change> = None;
@@ -118,16 +118,16 @@ impl Services {
                 }
             };
             if let Some((open, change)) = open.as_mut().zip(change.as_ref())
-                && open.takes_in(change)
+                && open.merge(change)
             {
                 return ControlFlow::Continue(());
             }
-            page.items.extend(open.take().filter(|open| wanted.takes(open)));
+            page.items.extend(open.take().filter(|open| wanted.matches(open)));
             looked_at += 1;
-            if older > OLDER_MAX {
+            if older > CONSECUTIVE_OLD_ROWS_MAX {
                 return ControlFlow::Break(());
             }
-            if page.items.len() == size || looked_at > LOOKED_AT_MAX {
+            if page.items.len() == size || looked_at > SCANNED_ROWS_MAX {
                 page.next = Some(number + 1);
                 return ControlFlow::Break(());
             }
@@ -135,7 +135,7 @@ impl Services {
             ControlFlow::Continue(())
         });
         read.map_err(unreadable)?;
-        page.items.extend(open.filter(|open| wanted.takes(open)));
+        page.items.extend(open.filter(|open| wanted.matches(open)));
         failed.map(|()| page)
     }
 
@@ -145,13 +145,13 @@ impl Services {
     /// The tables cannot be read, or `out` fails.
     pub fn export_activity(
         &self,
-        rights: &Rights,
+        rights: &CallerPermissions,
         wanted: &ActivityFilter,
         out: &mut impl Write,
     ) -> io::Result<()> {
         let mut below = None;
         loop {
-            let page = self.activity(rights, wanted, below, EXPORTED_AT_ONCE);
+            let page = self.activity(rights, wanted, below, EXPORT_BATCH_SIZE);
             let page = page.map_err(io::Error::other)?;
             for change in &page.items {
                 serde_json::to_writer(&mut *out, change)?;
@@ -165,12 +165,14 @@ impl Services {
     }
 
     /// `None` if the caller may not see the row.
-    fn change_of(&self, number: u64, record: Record, sight: &mut Sight<'_>) -> Result<Option<Change>> {
+    fn change_of(&self, number: u64, record: Record, sight: &mut ReadScope<'_>) -> Result<Option<Change>> {
         let action = Action::from_name(&record.action).unwrap_or(Action::AuditLost);
-        let subject = Subject::of(action, &record.target);
+        let subject = AuditSubject::of(action, &record.target);
         let (mut kind, mut name, mut version, mut shown_action) = (subject.kind, None, None, None);
         match (kind, subject.namespace, subject.item) {
-            (StoredKind::Config, Some(namespace), Some((group, data_id))) if StoredKind::is_of_ai(group) => {
+            (StoredKind::Config, Some(namespace), Some((group, data_id)))
+                if StoredKind::is_ai_group(group) =>
+            {
                 let key = ConfigKey::new(&NamespaceId::new(namespace), group, data_id);
                 name = self.owner_of(&key)?;
                 if let Some(name) = &name {
@@ -191,12 +193,14 @@ impl Services {
             (StoredKind::Webhook, ..) if record.detail == Record::ADDED => shown_action = Some("webhook.add"),
             _ => {}
         }
-        if !sight.is_administrator && !self.shows(sight, &subject, &record.target, name.as_deref())? {
+        if !sight.is_administrator
+            && !self.is_row_visible(sight, &subject, &record.target, name.as_deref())?
+        {
             return Ok(None);
         }
         let (namespace_id, emergency) = (
             subject.namespace.map(str::to_owned),
-            record.emergency().map(str::to_owned),
+            record.emergency_reason().map(str::to_owned),
         );
         let is_draft = record
             .version_change()
@@ -230,14 +234,14 @@ impl Services {
     }
 
     /// Whether a non-administrator may see a row. `name` is the name of the row's AI registry entry.
-    fn shows(
+    fn is_row_visible(
         &self,
-        sight: &mut Sight<'_>,
-        subject: &Subject<'_>,
+        sight: &mut ReadScope<'_>,
+        subject: &AuditSubject<'_>,
         target: &str,
         name: Option<&str>,
     ) -> Result<bool> {
-        let Some(namespace) = subject.namespace.filter(|_| subject.kind.is_in_namespace()) else {
+        let Some(namespace) = subject.namespace.filter(|_| subject.kind.is_namespaced()) else {
             return Ok(false);
         };
         let id = NamespaceId::new(namespace);
@@ -257,13 +261,17 @@ impl Services {
                 item(Kind::Naming).is_some_and(|service| sight.services.shows(&service))
             }
             StoredKind::Proposal => {
-                let stored = Record::proposal_in(target).map(|(id, _)| self.configs.state.proposal(id));
+                let stored =
+                    Record::parse_proposal_number(target).map(|(id, _)| self.configs.state.proposal(id));
                 match stored.transpose().map_err(unreadable)?.flatten() {
                     // The reason of a proposal may mention any of its configs.
                     Some(proposal) => {
                         let is_read = |one: &Resource<'_>| sight.configs.shows(one) || sight.ai.shows(one);
                         proposal.rules.is_none()
-                            && proposal.configs.iter().all(|one| one.as_permission(is_read))
+                            && proposal
+                                .configs
+                                .iter()
+                                .all(|one| one.with_permission_resource(is_read))
                     }
                     None => shows_config(),
                 }
@@ -271,16 +279,16 @@ impl Services {
             _ => *sight
                 .namespaces
                 .entry(namespace.to_owned())
-                .or_insert_with(|| sight.rights.reads_in(&id)),
+                .or_insert_with(|| sight.rights.can_read_in(&id)),
         })
     }
 }
 
-impl Sight<'_> {
-    fn of(rights: &Rights) -> Sight<'_> {
-        Sight {
+impl ReadScope<'_> {
+    fn of(rights: &CallerPermissions) -> ReadScope<'_> {
+        ReadScope {
             rights,
-            is_administrator: rights.administer().is_ok(),
+            is_administrator: rights.require_administrator().is_ok(),
             configs: rights.readable(Kind::Config),
             services: rights.readable(Kind::Naming),
             ai: rights.readable(Kind::Ai),
@@ -291,9 +299,9 @@ impl Sight<'_> {
 
 impl Change {
     /// Merges the preceding row into this change, if it belongs to the same change of the same entry.
-    fn takes_in(&mut self, before: &Change) -> bool {
+    fn merge(&mut self, before: &Change) -> bool {
         let (own, other) = (&self.row, &before.row);
-        let is_near = own.at_ms.abs_diff(other.at_ms) <= TOGETHER_MS;
+        let is_near = own.at_ms.abs_diff(other.at_ms) <= MERGE_WINDOW_MS;
         let is_part = match self.kind {
             StoredKind::McpServer | StoredKind::Agent => is_near && own.release == other.release,
             // Nacos tools create a draft and then publish it, in two separate requests.
@@ -318,17 +326,17 @@ impl Change {
 }
 
 impl ActivityFilter {
-    fn takes(&self, change: &Change) -> bool {
+    fn matches(&self, change: &Change) -> bool {
         let Change { row, name, .. } = change;
         let texts = [&row.target, &row.user, &row.address, &row.reason];
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
         // The registry creates these services for MCP servers. The row of the server already describes the change.
-        let subject = Subject::of_resource(change.kind, &row.target).and_then(|subject| subject.item);
+        let subject = AuditSubject::of_resource(change.kind, &row.target).and_then(|subject| subject.item);
         let is_made =
             change.kind == StoredKind::Service && subject.is_some_and(|(group, _)| group == mcp::ENDPOINTS);
         (!is_made || !self.audit.target.is_blank())
-            && self.audit.takes(&row.user, &row.action, &row.target, row.at_ms)
-            && texts.into_iter().chain(name).any(|text| self.part.finds(text))
+            && self.audit.matches(&row.user, &row.action, &row.target, row.at_ms)
+            && texts.into_iter().chain(name).any(|text| self.part.matches(text))
             && namespace.is_none_or(|wanted| change.namespace_id.as_deref() == Some(wanted))
             && (self.kinds.is_empty() || self.kinds.contains(&change.kind))
             && (self.name.is_none() || self.name == *name)
@@ -340,7 +348,7 @@ impl ActivityFilter {
 /// The version of an MCP server or an agent, if this config stores one.
 fn version_in(key: &ConfigKey, name: &str) -> Option<String> {
     let version = match key.group() {
-        mcp::SERVERS => mcp::version_in(key.data_id()).map(|(_, version)| version),
+        mcp::SERVERS => mcp::parse_version_data_id(key.data_id()).map(|(_, version)| version),
         agent::CARDS => key.data_id().strip_prefix(&agent::card_id(name, "")),
         _ => None,
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::access::tokens::equal;
+use super::access::tokens::constant_time_eq;
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::shared::Shared;
@@ -18,7 +18,7 @@ use engine::metrics::{Page, names};
 use engine::settings;
 
 /// Timeout for confirming with a quorum that this node is up to date.
-const CURRENT_WITHIN: Duration = Duration::from_secs(2);
+const READ_BARRIER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Backups of this node.
 #[derive(Debug)]
@@ -85,7 +85,7 @@ impl Backups {
     }
 
     /// Records a successful backup, or the error of a failed one.
-    pub fn note(&self, made: Result<(i64, u64), String>) {
+    pub fn record_result(&self, made: Result<(i64, u64), String>) {
         let mut results = self.lock();
         match made {
             Ok((good_ms, bytes)) => {
@@ -122,14 +122,14 @@ impl Backups {
     /// True for the token from the settings, provided that it is long enough to be safe from guessing.
     pub fn accepts(&self, given: &str) -> bool {
         let mut tokens = self.token.iter().flat_map(settings::Secret::forms);
-        tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && equal(token, given))
+        tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && constant_time_eq(token, given))
     }
 
     /// True if this node has applied every write that was acknowledged before the call.
     pub async fn is_current(&self) -> bool {
         self.log
             .consensus()
-            .read_index(clock::now() + CURRENT_WITHIN)
+            .read_index(clock::now() + READ_BARRIER_TIMEOUT)
             .await
             .is_ok()
     }

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Filter, Instance, Metadata, Owner, Persistent, Registry};
+use domain::naming::{Filter, Instance, Metadata, Owner, Registry, StoredInstance};
 use domain::seeded::{Bug, has};
 use engine::discovery::Discovery;
 
 /// An address that no instance has (RFC 5737).
-const NOBODY: &str = "192.0.2.0";
+const UNUSED_ADDRESS: &str = "192.0.2.0";
 
 /// Changes the namespace ID in the name of a config or a service ([`Bug::PublicApart`]).
 #[inline]
@@ -57,7 +57,7 @@ pub(super) fn registration(
     endpoint: &Endpoint,
     instance: &mut Instance,
 ) -> bool {
-    repeats_wrong() && discovery.with_registry(|registry, _| repeat(registry, service, endpoint, instance))
+    has_redo_bug() && discovery.with_registry(|registry, _| repeat(registry, service, endpoint, instance))
 }
 
 /// Handles the instances that a connection registers in a service. True if nothing is left to be done (as
@@ -77,14 +77,14 @@ pub(super) fn batch(
             added.is_ok()
         });
     }
-    if !repeats_wrong() {
+    if !has_redo_bug() {
         return false;
     }
     set.retain_mut(|(endpoint, instance, _)| !repeat(registry, service, endpoint, instance));
     set.is_empty()
 }
 
-fn repeats_wrong() -> bool {
+fn has_redo_bug() -> bool {
     has(Bug::RedoChanges) || has(Bug::RedoIgnored)
 }
 
@@ -104,7 +104,7 @@ pub(super) fn persistent(
     discovery: &Discovery,
     service: &ServiceKey,
     endpoint: &Endpoint,
-    instance: &Persistent,
+    instance: &StoredInstance,
 ) -> bool {
     if has(Bug::PersistentForgotten) {
         discovery.update(|registry, now_ms| {
@@ -118,13 +118,13 @@ pub(super) fn persistent(
 #[inline]
 pub(super) fn deregistration(endpoint: &mut Endpoint) {
     if has(Bug::NotDeregistered) {
-        endpoint.ip = NOBODY.into();
+        endpoint.ip = UNUSED_ADDRESS.into();
     }
 }
 
 /// True if heartbeats must be acknowledged without being handled ([`Bug::BeatsIgnored`]).
 #[inline]
-pub(super) fn ignores_beats() -> bool {
+pub(super) fn ignores_heartbeats() -> bool {
     has(Bug::BeatsIgnored)
 }
 

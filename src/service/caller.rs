@@ -9,7 +9,7 @@ use std::time::Duration;
 pub use self::authorization::{Authorization, LoginRequirement};
 use super::routing::Routing;
 use domain::access::{ADMINISTRATOR, Account, Directory};
-use domain::state::{Author, Standing};
+use domain::state::{Author, AuthorType};
 use engine::clock;
 
 /// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
@@ -28,7 +28,7 @@ pub struct Caller {
     /// The API area of the request, which determines whether permissions are checked.
     pub area: Area,
     /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
-    pub asked: Option<Arc<Asked>>,
+    pub asked: Option<Arc<RequestInfo>>,
     /// How the caller's changes are released.
     pub routing: Routing,
     /// Time that the request spent queued. It counts against the timeout of its writes.
@@ -72,9 +72,9 @@ impl Caller {
                 .map(|address| address.to_string())
                 .unwrap_or_default(),
             standing: match self.who {
-                Identity::User(_) => Standing::Person,
-                Identity::Follower => Standing::Follower,
-                _ => Standing::Program,
+                Identity::User(_) => AuthorType::Person,
+                Identity::Follower => AuthorType::Follower,
+                _ => AuthorType::Program,
             },
             emergency: emergency.unwrap_or_default().to_owned(),
             release: None,
@@ -97,7 +97,7 @@ pub enum Area {
 
 /// The details that are recorded for a rejected request.
 #[derive(Debug)]
-pub struct Asked {
+pub struct RequestInfo {
     /// Name and version of the SDK, as sent by the client.
     pub client: String,
     /// Name of the application; may be empty.
@@ -146,7 +146,7 @@ impl Identity {
         let (user, role) = match self {
             Identity::User(user) => (Some(user), None),
             Identity::Token(name) => {
-                let token = directory.token_named(name);
+                let token = directory.token_by_user_name(name);
                 (None, token.map(|token| &*token.role))
             }
             Identity::Server | Identity::Machine | Identity::Follower => (None, Some(ADMINISTRATOR)),

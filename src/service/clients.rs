@@ -1,14 +1,14 @@
 //! Clients of this node: which are connected over gRPC, and which cause the most load. Operators can list, move and
-//! rate-limit them. The adapter exposes the connections through [`Connected`], so that other adapters can list them as
+//! rate-limit them. The adapter exposes the connections through [`ClientConnections`], so that other adapters can list them as
 //! well.
 
 pub mod admission;
 pub mod busiest;
-mod departures;
 pub mod expensive;
 pub mod limits;
 pub mod pressure;
 pub mod processes;
+mod recent_disconnects;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -19,27 +19,27 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::admission::Admission;
-use self::busiest::Busiest;
-use self::departures::Departures;
-use self::expensive::Expensive;
+use self::busiest::ClientRequestStats;
+use self::expensive::ExpensiveReadLimiter;
 use self::limits::Limits;
 use self::processes::Process;
+use self::recent_disconnects::RecentDisconnects;
 use super::bugs;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::node::ThisNode;
-pub use super::questions::Metered;
-use super::questions::{OtherNodes, Question};
+pub use super::peer_queries::ClientMetricsRequest;
+use super::peer_queries::{PeerQuerier, PeerQuery};
 use super::shared::Shared;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
-use engine::shared_json::LargeTexts;
+use engine::shared_json::JsonStringCache;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of clients that a node lists.
 pub(super) const LISTED_MAX: usize = 1_000;
 /// Maximum number of clients that a peer returns for a process list, to bound the size of its response.
-const JOINED_MAX: usize = 10_000;
+const PROCESS_LIST_CLIENTS_MAX: usize = 10_000;
 
 /// A connected client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ pub struct ConnectedClient {
 
 impl ConnectedClient {
     /// Whether the address, application, version or ID contains `part`, ignoring case.
-    fn holds(&self, part: &str) -> bool {
+    fn matches(&self, part: &str) -> bool {
         let texts = [&self.client_ip, &self.app_name, &self.version, &self.id];
         let part = part.to_lowercase();
         part.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&part))
@@ -97,20 +97,20 @@ impl Destination {
 }
 
 /// Implemented by the adapter that holds the connections.
-pub trait Connected: Debug + Send + Sync {
+pub trait ClientConnections: Debug + Send + Sync {
     /// Number of connected clients.
     fn count(&self) -> usize;
 
     /// Queries the clients at an address for their metrics and returns them by name. Clients that do not respond in
     /// time are omitted.
-    fn metrics<'a>(&'a self, asked: &'a Metered) -> BoxFuture<'a, BTreeMap<String, Value>>;
+    fn metrics<'a>(&'a self, asked: &'a ClientMetricsRequest) -> BoxFuture<'a, BTreeMap<String, Value>>;
 
     /// All connected clients.
     fn list(&self) -> Vec<ConnectedClient>;
 
     /// The clients for which `is_wanted` returns true. It receives the connection ID and the address that the client
     /// reports.
-    fn some(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
+    fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
 
     /// Asks a client to connect to another node. Returns false if there is no client with this ID.
     fn move_one(&self, id: &str, to: Option<&Destination>) -> bool;
@@ -123,31 +123,34 @@ pub trait Connected: Debug + Send + Sync {
 #[derive(Debug)]
 pub struct Clients {
     node: Arc<ThisNode>,
-    others: OtherNodes,
+    others: PeerQuerier,
     log: ReplicatedLog,
     metrics: Arc<Metrics>,
     /// Runs client work that must outlive the connection.
     pub tasks: Shutdown,
     /// Set by the adapter that holds the connections.
-    connected: OnceLock<Arc<dyn Connected>>,
+    connected: OnceLock<Arc<dyn ClientConnections>>,
     /// Counts the requests of each client.
-    pub busiest: Arc<Busiest>,
+    pub busiest: Arc<ClientRequestStats>,
     /// Admission control, which throttles the requests of some clients.
     pub admission: Arc<Admission>,
     /// The rate limits that operators have set.
     pub limits: Limits,
     /// Bounds searches, exports and downloads.
-    pub expensive: Arc<Expensive>,
+    pub expensive: Arc<ExpensiveReadLimiter>,
     /// Recently closed connections.
-    pub departures: Departures,
+    pub departures: RecentDisconnects,
     /// Large configs that clients are reading, encoded once and shared.
-    pub large_texts: LargeTexts,
+    pub large_texts: JsonStringCache,
 }
 
 impl Clients {
     /// Creates the service with no clients.
     pub fn new(shared: &Shared) -> Clients {
-        let (busiest, counts) = (Arc::new(Busiest::new(shared.node.started)), Arc::default());
+        let (busiest, counts) = (
+            Arc::new(ClientRequestStats::new(shared.node.started)),
+            Arc::default(),
+        );
         let admission = Arc::new(Admission::new(Arc::clone(&busiest), Arc::clone(&counts)));
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Clients {
@@ -155,19 +158,19 @@ impl Clients {
             metrics: Arc::clone(&shared.metrics),
             tasks: shared.stopping.clone(),
             limits: Limits::new(shared, Arc::clone(&admission)),
-            expensive: Arc::new(Expensive::new(processors, counts)),
+            expensive: Arc::new(ExpensiveReadLimiter::new(processors, counts)),
             admission,
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             connected: OnceLock::new(),
             busiest,
-            departures: Departures::default(),
-            large_texts: LargeTexts::default(),
+            departures: RecentDisconnects::default(),
+            large_texts: JsonStringCache::default(),
         }
     }
 
     /// Sets the adapter. Only the first call has an effect.
-    pub fn set_adapter(&self, clients: Arc<dyn Connected>) {
+    pub fn set_adapter(&self, clients: Arc<dyn ClientConnections>) {
         // A second adapter with its own clients would require a list here.
         let _first = self.connected.set(clients);
     }
@@ -181,15 +184,15 @@ impl Clients {
 
     /// The clients of this node for which `is_wanted` returns true. It receives the connection ID and the address that
     /// the client reports.
-    pub(super) fn some(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
+    pub(super) fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
         let connected = self.connected.get();
-        connected.map_or_else(Vec::new, |clients| clients.some(is_wanted))
+        connected.map_or_else(Vec::new, |clients| clients.filtered(is_wanted))
     }
 
     /// Up to `most` clients of this node whose address, application, version or ID contains `part`, sorted by address.
-    pub(super) fn with(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
+    pub(super) fn matching(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
         let mut found = self.list();
-        found.retain(|client| client.holds(part));
+        found.retain(|client| client.matches(part));
         found.sort_by(|one, other| (&one.client_ip, &one.id).cmp(&(&other.client_ip, &other.id)));
         found.truncate(most);
         found
@@ -197,17 +200,17 @@ impl Clients {
 
     /// Clients of all nodes whose address, application, version or ID contains `part`, each with its node ID. At most
     /// 1,000 per node. Also returns the nodes that did not respond.
-    pub async fn everywhere(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
-        self.with_others(self.with(part, LISTED_MAX), part, LISTED_MAX)
+    pub async fn cluster_clients(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
+        self.with_others(self.matching(part, LISTED_MAX), part, LISTED_MAX)
             .await
     }
 
     /// Client processes on all nodes with a connection that matches `part`, sorted by address. Also returns the nodes
     /// that did not respond.
     pub async fn processes(&self, part: &str) -> (Vec<Process>, Vec<u64>) {
-        let (clients, silent) = self.with_others(self.list(), "", JOINED_MAX).await;
-        let mut found = processes::listed(clients);
-        found.retain(|process| process.connections.iter().any(|(_, client)| client.holds(part)));
+        let (clients, silent) = self.with_others(self.list(), "", PROCESS_LIST_CLIENTS_MAX).await;
+        let mut found = processes::group_for_listing(clients);
+        found.retain(|process| process.connections.iter().any(|(_, client)| client.matches(part)));
         (found, silent)
     }
 
@@ -221,11 +224,11 @@ impl Clients {
         let here = self.node.id();
         let mut all: Vec<_> = own.into_iter().map(|client| (here, client)).collect();
         let mut silent = Vec::new();
-        let question = Question::Clients {
+        let question = PeerQuery::Clients {
             part: part.to_owned(),
             most: Some(most),
         };
-        for (member, clients) in self.others.ask::<Vec<ConnectedClient>>(&question).await {
+        for (member, clients) in self.others.query::<Vec<ConnectedClient>>(&question).await {
             match clients {
                 Some(clients) => all.extend(clients.into_iter().map(|client| (member.id.0, client))),
                 None => silent.push(member.id.0),
@@ -240,7 +243,7 @@ impl Clients {
     }
 
     /// Metrics reported by the clients of this node that have this address.
-    pub async fn metrics_here(&self, asked: &Metered) -> BTreeMap<String, Value> {
+    pub async fn local_metrics(&self, asked: &ClientMetricsRequest) -> BTreeMap<String, Value> {
         let Some(clients) = self.connected.get() else {
             return BTreeMap::new();
         };
@@ -250,11 +253,11 @@ impl Clients {
     }
 
     /// Metrics reported by the clients at an address, on all nodes. The flag is false if a node did not respond.
-    pub async fn metrics(&self, asked: Metered) -> (BTreeMap<String, Value>, bool) {
-        let question = Question::ClientMetrics(asked.clone());
+    pub async fn metrics(&self, asked: ClientMetricsRequest) -> (BTreeMap<String, Value>, bool) {
+        let question = PeerQuery::ClientMetrics(asked.clone());
         let (here, others) = tokio::join!(
-            self.metrics_here(&asked),
-            self.others.ask::<BTreeMap<String, Value>>(&question),
+            self.local_metrics(&asked),
+            self.others.query::<BTreeMap<String, Value>>(&question),
         );
         let is_complete = others.iter().all(|(_, answer)| answer.is_some());
         let others = others.into_iter().filter_map(|(_, answer)| answer);
@@ -307,7 +310,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn destinations_are_addresses_with_a_port() {
+    fn destination_requires_address_and_port() {
         let parse = |text| Destination::parse(text).map(|to| (to.ip, to.port));
         assert_eq!(parse("10.0.0.1:8848"), Some(("10.0.0.1".to_owned(), 8848)));
         assert_eq!(parse("[::1]:1"), Some(("::1".to_owned(), 1)));

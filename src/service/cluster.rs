@@ -1,30 +1,30 @@
 //! Members of the cluster, their health and their load, as this node sees them.
 
-pub(super) mod agreement;
 pub mod capacity;
-pub mod expiry;
+pub(super) mod consistency;
 pub mod health;
 pub mod members;
 pub mod nodes;
+pub mod notices;
+pub mod outages;
 mod replica;
 pub mod server_list;
-pub mod silences;
 pub mod trends;
 
 use std::sync::Arc;
 
 use raft::Index;
 
-use self::agreement::Agreement;
-use self::expiry::Notices;
+use self::consistency::ConsistencyCheck;
+use self::notices::Notices;
+use self::outages::MemberOutages;
 use self::server_list::ServerList;
-use self::silences::Silences;
 use self::trends::Trends;
 use super::clients::Clients;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::node::ThisNode;
-use super::questions::OtherNodes;
+use super::peer_queries::PeerQuerier;
 use super::readiness::Readiness;
 use super::shared::Shared;
 use domain::state::Reader;
@@ -36,7 +36,7 @@ pub struct Cluster {
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Sends queries to the other members.
-    pub others: OtherNodes,
+    pub others: PeerQuerier,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
@@ -44,11 +44,11 @@ pub struct Cluster {
     /// Notices about deadlines that require operator action.
     pub notices: Notices,
     /// Comparison of this node's state with that of other members.
-    agreement: Agreement,
+    agreement: ConsistencyCheck,
     /// Load of this node over time.
     pub(super) trends: Trends,
     /// Periods during which other members were unreachable.
-    silences: Silences,
+    silences: MemberOutages,
     /// Addresses of the members for clients.
     server_list: ServerList,
 }
@@ -65,9 +65,9 @@ impl Cluster {
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),
             notices,
-            agreement: Agreement::new(Arc::clone(&shared.clock)),
+            agreement: ConsistencyCheck::new(Arc::clone(&shared.clock)),
             trends: Trends::default(),
-            silences: Silences::default(),
+            silences: MemberOutages::default(),
             server_list,
         }
     }

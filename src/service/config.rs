@@ -1,15 +1,15 @@
 //! Publishes, reads and removes configs.
 
-pub mod arrival;
 mod bugs;
-mod chosen;
+pub mod delivery_status;
+pub mod environments;
 pub mod find;
 mod history;
 pub mod listen;
-mod listening;
+mod listeners;
 pub mod preview;
 mod request;
-pub mod stages;
+mod selection;
 pub mod transfer;
 pub mod undo;
 pub mod watch;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use self::history::Histories;
-pub use self::listening::Listeners;
+pub use self::listeners::Listeners;
 use self::request::invalid;
 pub use self::request::{Name, NewConfig, NewGray};
 use super::caller::Caller;
@@ -32,13 +32,13 @@ use super::outcome::unreadable;
 use super::quota::Quotas;
 use super::release::{Publication, Release, Releases};
 use super::shared::Shared;
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::config::{
-    Authorship, Client, ConfigId, Detail, Entry, Expectation, Gray, GrayVersions, Publish, Query, Removal,
-    RuleKind, Selected, Variant,
+    Authorship, Client, ConfigId, Entry, EntryWithAuthor, Expectation, Gray, GrayVersions, Publish, Query,
+    Removal, RuleKind, SelectedVersion, VersionSelector,
 };
-use domain::model::validate::{self, Invalid};
-use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, new_names};
+use domain::model::validate::{self, ValidationError};
+use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
 use domain::state::{ACCESS_LEVEL, LEVEL_3, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -53,7 +53,7 @@ const MESSAGE_MAX: usize = 1_024;
 
 /// The version of a config that is served to a client.
 #[derive(Clone, Debug)]
-pub enum Reading {
+pub enum ServedVersion {
     /// The stable version.
     Formal(Arc<Entry>),
     /// A gray version that matches the client's address, tag or labels.
@@ -62,28 +62,28 @@ pub enum Reading {
     Tag(Arc<Gray>, String),
 }
 
-impl Reading {
+impl ServedVersion {
     /// Name of the config.
     pub fn key(&self) -> &ConfigKey {
         match self {
-            Reading::Formal(entry) => &entry.key,
-            Reading::Matched(gray) | Reading::Tag(gray, _) => &gray.key,
+            ServedVersion::Formal(entry) => &entry.key,
+            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.key,
         }
     }
 
     /// The content.
     pub fn content(&self) -> &bytes::Bytes {
         match self {
-            Reading::Formal(entry) => &entry.content,
-            Reading::Matched(gray) | Reading::Tag(gray, _) => &gray.content,
+            ServedVersion::Formal(entry) => &entry.content,
+            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.content,
         }
     }
 
     /// MD5 of the content.
     pub fn md5(&self) -> Md5 {
         match self {
-            Reading::Formal(entry) => entry.md5,
-            Reading::Matched(gray) | Reading::Tag(gray, _) => gray.md5,
+            ServedVersion::Formal(entry) => entry.md5,
+            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => gray.md5,
         }
     }
 }
@@ -160,7 +160,7 @@ impl Configs {
     /// # Errors
     /// The request is invalid; nothing was done.
     pub fn prepare(&self, mut new: NewConfig<'_>, caller: &Caller) -> Result<Publication> {
-        let key = self.checked(&new)?;
+        let key = self.validated_key(&new)?;
         bugs::publish(&mut new);
         Ok(self.publication(key, new, caller))
     }
@@ -206,7 +206,7 @@ impl Configs {
             content,
             kind: ConfigType::from_name(kind.unwrap_or_default()),
             app_name: app_name.map(str::to_owned),
-            tags: config_tags.as_deref().map(Attributes::tags_of),
+            tags: config_tags.as_deref().map(Attributes::parse_tags),
             description: given(description),
             purpose: given(purpose),
             effect: given(effect),
@@ -231,7 +231,7 @@ impl Configs {
     }
 
     /// Validates a publish request, and returns the key of its config.
-    fn checked(&self, new: &NewConfig<'_>) -> Result<ConfigKey> {
+    fn validated_key(&self, new: &NewConfig<'_>) -> Result<ConfigKey> {
         let name = new.name;
         name.check_characters()?;
         if name.data_id.is_none() || name.group.is_none() {
@@ -242,16 +242,16 @@ impl Configs {
         self.check_names(&key, new.gray)?;
         validate::content(content).map_err(invalid)?;
         if content.len() > self.settings.content_bytes_max {
-            return Err(invalid(Invalid::ContentTooLong {
+            return Err(invalid(ValidationError::ContentTooLong {
                 max: self.settings.content_bytes_max,
             }));
         }
         new.tag.map_or(Ok(()), validate::tag).map_err(invalid)?;
         new.check_attributes()?;
         self.check_level(new.gray)?;
-        short("src_user", new.source_user, SHORT_TEXT_MAX)?;
-        short("betaIps", new.beta_ips, SHORT_TEXT_MAX)?;
-        short("message", new.message, MESSAGE_MAX)?;
+        check_length("src_user", new.source_user, SHORT_TEXT_MAX)?;
+        check_length("betaIps", new.beta_ips, SHORT_TEXT_MAX)?;
+        check_length("message", new.message, MESSAGE_MAX)?;
         Ok(key)
     }
 
@@ -262,7 +262,7 @@ impl Configs {
     /// As [`Configs::prepare`].
     pub fn with_description(
         &self,
-        known: &Detail,
+        known: &EntryWithAuthor,
         description: Option<&str>,
         tags: Option<&str>,
         caller: &Caller,
@@ -282,15 +282,16 @@ impl Configs {
     /// Rejects names that are not allowed for new configs and gray versions. Existing ones with such names can still be
     /// changed.
     fn check_names(&self, key: &ConfigKey, gray: Option<NewGray<'_>>) -> Result<()> {
-        if let Err(refusal) = new_names::check(key)
+        if let Err(refusal) = reserved_names::check(key)
             && self.state.get(key).is_none()
         {
             return Err(invalid(refusal));
         }
         // Consoles derive the names of `label` gray versions from their rules, which may contain spaces.
-        let may_have_blanks = |gray: &NewGray<'_>| gray.kind == "label" && !new_names::is_folder(gray.name);
+        let may_have_blanks =
+            |gray: &NewGray<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
         let gray = gray.filter(|gray| !may_have_blanks(gray));
-        let checked = gray.map_or(Ok(()), |gray| new_names::check_gray(gray.name));
+        let checked = gray.map_or(Ok(()), |gray| reserved_names::check_gray(gray.name));
         match (gray, checked) {
             (Some(gray), Err(refusal)) if self.state.gray(key, gray.name).is_none() => Err(invalid(refusal)),
             _ => Ok(()),
@@ -303,14 +304,14 @@ impl Configs {
     /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
     /// changed.
     pub fn check_addresses(&self, key: &ConfigKey, gray: NewGray<'_>) -> Result<()> {
-        let Variant::Gray { name, rule } = gray.variant() else {
+        let VersionSelector::Gray { name, rule } = gray.variant() else {
             return Ok(());
         };
         let is_known = || {
             let known = self.state.gray(key, &name);
             known.is_some_and(|known| known.rule.expression == rule.expression)
         };
-        match rule.impossible_address() {
+        match rule.first_invalid_address() {
             Some(wrong) if !is_known() => Err(Error::Invalid(format!(
                 "'{wrong}' is not an IP address: enter addresses such as 10.0.0.7, separated by commas"
             ))),
@@ -348,16 +349,16 @@ impl Configs {
     }
 
     /// The version of a config that a client sees. With `tag`, only the gray version for that tag.
-    pub fn read(&self, key: &ConfigKey, tag: Option<&str>, client: &Client<'_>) -> Option<Reading> {
+    pub fn read(&self, key: &ConfigKey, tag: Option<&str>, client: &Client<'_>) -> Option<ServedVersion> {
         match tag.filter(|tag| !tag.trim().is_empty()) {
             Some(tag) => {
-                let variant = Variant::tag(tag);
+                let variant = VersionSelector::tag(tag);
                 let gray = self.state.gray(key, variant.gray_name())?;
-                Some(Reading::Tag(gray, tag.to_owned()))
+                Some(ServedVersion::Tag(gray, tag.to_owned()))
             }
             None => Some(match self.state.select(key, client)? {
-                Selected::Formal(entry) => Reading::Formal(entry),
-                Selected::Gray(gray) => Reading::Matched(gray),
+                SelectedVersion::Formal(entry) => ServedVersion::Formal(entry),
+                SelectedVersion::Gray(gray) => ServedVersion::Matched(gray),
             }),
         }
     }
@@ -366,23 +367,23 @@ impl Configs {
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn remove(&self, mut key: ConfigKey, variant: Variant, caller: &Caller) -> Result<()> {
+    pub async fn remove(&self, mut key: ConfigKey, variant: VersionSelector, caller: &Caller) -> Result<()> {
         bugs::removal(&mut key);
         let removal = self.removal(key, &variant, caller);
         self.releases.make(caller, removal.into()).await.map(drop)
     }
 
     /// Builds the release step that removes a config or one of its gray versions.
-    pub fn removal(&self, key: ConfigKey, variant: &Variant, caller: &Caller) -> Removal {
+    pub fn removal(&self, key: ConfigKey, variant: &VersionSelector, caller: &Caller) -> Removal {
         Removal {
             key,
-            variant: Some(variant.gray_name().to_owned()).filter(|_| *variant != Variant::Formal),
+            variant: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
             authorship: self.authorship(caller),
         }
     }
 
     /// Keys of the configs with these IDs.
-    pub fn named_by(&self, ids: &[ConfigId]) -> Vec<ConfigKey> {
+    pub fn keys_by_id(&self, ids: &[ConfigId]) -> Vec<ConfigKey> {
         let entries = ids.iter().filter_map(|id| self.state.by_id(*id));
         entries.map(|entry| entry.key.clone()).collect()
     }
@@ -400,7 +401,7 @@ impl Configs {
         let found = ids.iter().filter_map(|id| self.state.by_id(*id));
         let chosen = found.map(|entry| {
             (
-                self.removal(entry.key.clone(), &Variant::Formal, caller),
+                self.removal(entry.key.clone(), &VersionSelector::Formal, caller),
                 entry.id,
             )
         });
@@ -411,18 +412,18 @@ impl Configs {
     }
 
     /// All gray versions of a config, in the order in which they are matched.
-    pub fn variants(&self, key: &ConfigKey) -> GrayVersions {
+    pub fn gray_versions(&self, key: &ConfigKey) -> GrayVersions {
         self.state.grays(key)
     }
 
     /// The beta version of a config.
     pub fn beta(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
-        self.state.gray(key, Variant::beta("").gray_name())
+        self.state.gray(key, VersionSelector::beta("").gray_name())
     }
 
     /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan every config
     /// of a namespace, so it must be called where blocking is allowed.
-    pub fn search(&self, query: &Query, page: PageRequest, visible: &Visible) -> Page<Arc<Entry>> {
+    pub fn search(&self, query: &Query, page: PageRequest, visible: &VisibilityFilter) -> Page<Arc<Entry>> {
         self.state.search(query, visible, page)
     }
 
@@ -434,7 +435,7 @@ impl Configs {
     pub fn for_each_config<E>(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         found: impl FnMut(Arc<Entry>) -> std::result::Result<(), E>,
     ) -> std::result::Result<(), E> {
         self.state.try_for_each(query, visible, found)
@@ -444,7 +445,7 @@ impl Configs {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn detail(&self, key: &ConfigKey) -> Result<Option<Detail>> {
+    pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
         self.state.detail(key).map_err(unreadable)
     }
 
@@ -459,10 +460,10 @@ impl Configs {
     }
 }
 
-fn short(name: &'static str, text: Option<&str>, max: usize) -> Result<()> {
+fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()> {
     match text {
         Some(text) if text.len() > max && text.chars().count() > max => {
-            Err(invalid(Invalid::TextTooLong { name, max }))
+            Err(invalid(ValidationError::TextTooLong { name, max }))
         }
         _ => Ok(()),
     }
@@ -480,7 +481,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cas_md5_that_is_none_is_expected_of_no_content() {
+    fn invalid_cas_md5_matches_no_content() {
         let md5 = "0123456789abcdef0123456789ABCDEF";
         assert_eq!(
             expectation(md5),

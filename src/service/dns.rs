@@ -8,7 +8,7 @@ use super::readiness::Readiness;
 use super::shared::Shared;
 use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};
-use domain::naming::{DnsEntry, Registry, Unreachable};
+use domain::naming::{DnsEntry, DnsNameError, Registry};
 use engine::discovery;
 use engine::metrics;
 use engine::settings;
@@ -16,7 +16,7 @@ use engine::shutdown::Shutdown;
 use engine::zone::Lookup;
 
 /// Maximum number of services that are listed as differing from another one only in case.
-const RIVALS_MAX: usize = 10;
+const CASE_CONFLICTS_MAX: usize = 10;
 
 /// Resolves DNS names to services. Exists only on a node with a DNS port.
 #[derive(Debug)]
@@ -35,9 +35,9 @@ pub struct Dns {
 
 /// The DNS names of a service.
 #[derive(Debug)]
-pub struct Reach {
+pub struct ServiceDnsNames {
     /// The shortest name including the suffix, or the reason why there is none.
-    pub name: Result<String, Unreachable>,
+    pub name: Result<String, DnsNameError>,
     /// The fully qualified name with group and namespace, if any. Always a valid host name.
     pub full_name: Option<String>,
     /// The service that the shortest name resolves to instead.
@@ -72,7 +72,7 @@ impl Dns {
     /// True while no namespace is served. DNS has no authentication, so by default it must not expose data that
     /// requires a login.
     pub fn is_closed(&self) -> bool {
-        self.settings.namespaces.is_none() && self.access.guards(Area::Applications)
+        self.settings.namespaces.is_none() && self.access.requires_auth(Area::Applications)
     }
 
     /// Resolves a name, which must be in lower case and without the suffix.
@@ -83,7 +83,7 @@ impl Dns {
         // Checked before and after: the registry may become complete in between, or be reset.
         let was_complete = self.is_complete();
         let entry = self.with_names(|registry| registry.dns_entry(name));
-        let is_certain = (was_complete && self.is_complete()) || self.is_certain_early(&entry);
+        let is_certain = (was_complete && self.is_complete()) || self.can_serve_during_startup(&entry);
         // A node that is shutting down closes its client connections, and loses their instances.
         if self.stopping.has_begun() || (!is_certain && !self.readiness.has_caught_up()) {
             return Lookup::Absent;
@@ -101,7 +101,7 @@ impl Dns {
     }
 
     /// Whether a starting node may already serve this entry. It serves the same services as over gRPC.
-    fn is_certain_early(&self, entry: &DnsEntry) -> bool {
+    fn can_serve_during_startup(&self, entry: &DnsEntry) -> bool {
         match entry {
             _ if self.readiness.is_loading() => false,
             DnsEntry::Service(service) | DnsEntry::Ports(service) => {
@@ -113,10 +113,10 @@ impl Dns {
     }
 
     /// Returns the DNS names of a service.
-    pub fn reach(&self, service: &ServiceKey) -> Reach {
+    pub fn dns_names(&self, service: &ServiceKey) -> ServiceDnsNames {
         if self.is_closed() {
-            return Reach {
-                name: Err(Unreachable::Namespace),
+            return ServiceDnsNames {
+                name: Err(DnsNameError::Namespace),
                 full_name: None,
                 shadowed_by: None,
                 rivals: Vec::new(),
@@ -125,11 +125,15 @@ impl Dns {
         let suffix = &self.settings.suffix;
         self.with_names(|registry| {
             let (length_max, qualified) = (self.prefix_length_max(), |name| format!("{name}.{suffix}"));
-            Reach {
+            ServiceDnsNames {
                 name: registry.dns_name(service, length_max).map(qualified),
                 full_name: registry.dns_full_name(service, length_max).map(qualified),
-                shadowed_by: registry.dns_shadow(service).cloned(),
-                rivals: registry.dns_rivals(service).take(RIVALS_MAX).cloned().collect(),
+                shadowed_by: registry.dns_shadowed_by(service).cloned(),
+                rivals: registry
+                    .dns_case_conflicts(service)
+                    .take(CASE_CONFLICTS_MAX)
+                    .cloned()
+                    .collect(),
             }
         })
     }
@@ -137,7 +141,7 @@ impl Dns {
     /// True if a service has no name although its namespace is served.
     pub fn is_unreachable(&self, service: &ServiceKey) -> bool {
         let name = self.with_names(|registry| registry.dns_name(service, self.prefix_length_max()));
-        !self.is_closed() && !matches!(name, Ok(_) | Err(Unreachable::Namespace | Unreachable::Unknown))
+        !self.is_closed() && !matches!(name, Ok(_) | Err(DnsNameError::Namespace | DnsNameError::Unknown))
     }
 
     /// Maximum length of a name without the suffix and its dot.
@@ -160,7 +164,7 @@ impl Dns {
     /// Builds the name index if needed: the registry has none at startup or after a reset.
     fn with_names<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
         self.registry.discovery.update(|registry, _| {
-            registry.keep_dns_names(&self.namespaces);
+            registry.enable_dns_names(&self.namespaces);
             read(registry)
         })
     }

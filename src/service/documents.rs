@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::caller::Caller;
 use super::log::ReplicatedLog;
 use super::outcome::unexpected;
-use domain::kinds::document::{Document, Seen};
+use domain::kinds::document::{Document, DocumentSnapshot};
 use domain::state::{Command, LEVEL_4, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};
 
@@ -31,13 +31,13 @@ impl Documents {
     }
 
     /// The current document on this node.
-    pub(super) fn seen<T: Document>(&self, key: &T::Key) -> Seen {
+    pub(super) fn current<T: Document>(&self, key: &T::Key) -> DocumentSnapshot {
         self.state.documents().get::<T>(key)
     }
 
     /// The value of a document; `None` if there is none.
     pub(super) fn get<T: Document>(&self, key: &T::Key) -> Result<Option<T>> {
-        value(&self.seen::<T>(key))
+        value(&self.current::<T>(key))
     }
 
     /// Replaces a document with the result of `change`, or removes it for `None`. `change` is called again if there is
@@ -46,16 +46,16 @@ impl Documents {
         &self,
         caller: &Caller,
         key: &T::Key,
-        change: impl Fn(&Seen) -> Result<Option<T>>,
+        change: impl Fn(&DocumentSnapshot) -> Result<Option<T>>,
     ) -> Result<()> {
         for _ in 0..ATTEMPTS_MAX {
-            let seen = self.seen::<T>(key);
+            let seen = self.current::<T>(key);
             let wanted = change(&seen)?;
             if self.replace(caller, &seen, wanted.as_ref()).await? {
                 return Ok(());
             }
         }
-        Err(contended())
+        Err(contention_error())
     }
 
     /// Replaces or removes a document. Returns false if it has changed since it was read; in that case nothing was
@@ -63,7 +63,7 @@ impl Documents {
     pub(super) async fn replace<T: Document>(
         &self,
         caller: &Caller,
-        seen: &Seen,
+        seen: &DocumentSnapshot,
         wanted: Option<&T>,
     ) -> Result<bool> {
         let value = wanted.map_or(Ok(String::new()), serde_json::to_string);
@@ -88,11 +88,11 @@ impl Documents {
 }
 
 /// The value of a document; `None` if there is none.
-pub(super) fn value<T: Document>(seen: &Seen) -> Result<Option<T>> {
+pub(super) fn value<T: Document>(seen: &DocumentSnapshot) -> Result<Option<T>> {
     seen.value().map_err(|error| Error::Internal(error.to_string()))
 }
 
 /// The error after [`ATTEMPTS_MAX`] attempts.
-pub(super) fn contended() -> Error {
+pub(super) fn contention_error() -> Error {
     Error::Overloaded("too many concurrent modifications: try again".to_owned())
 }

@@ -10,66 +10,66 @@
 //!
 //! | loop | purpose |
 //! |---|---|
-//! | `keeping`, once for `configs` and once for `instances` | reads changes, compares, and copies |
+//! | `sync_loop`, once for `configs` and once for `instances` | reads changes, compares, and copies |
 //! | `watch`, for each of these | maintains the connections for notifications |
-//! | `alive` | sends heartbeats for the remote copies |
+//! | `heartbeats` | sends heartbeats for the remote copies |
 //! | `check` | compares what applications receive on both sides |
-//! | `seldom` | syncs gray versions, prompts, skills, and implicit namespaces |
+//! | `slow_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
 //! | `progress` | stores the report |
 
-mod alive;
 mod attributes;
-mod base;
-mod beginning;
 mod check;
 mod claim;
 mod configs;
 mod copying;
-mod ending;
 mod error;
+mod finish;
 mod follower;
+mod gray_versions;
+mod heartbeats;
+mod instance_counts;
 mod instances;
-mod keeping;
 mod keys;
 mod leader;
-mod memory;
 mod namespaces;
-pub mod notices;
+pub mod pending;
 mod plans;
 mod pool;
 mod preview;
 mod progress;
 mod relisting;
+mod remote_configs;
 mod report;
 mod resources;
-mod seldom;
 mod services;
 mod site;
-mod tallies;
-mod theirs;
-mod variants;
+mod slow_sync;
+mod start;
+mod sync_base;
+mod sync_loop;
+mod sync_state;
 mod watch;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-pub use self::beginning::Options;
 pub use self::follower::FollowerParts;
 pub use self::leader::run;
-use self::notices::Changes;
+use self::pending::LocalChanges;
 pub use self::preview::{PlannedWrite, Preview};
-pub use self::report::{Removing, Report};
+pub use self::report::{PendingRemovals, Report};
 pub use self::site::Site;
 pub(in crate::service) use self::site::is_cluster;
+pub use self::start::SyncOptions;
 use super::failure_log::FailureLog;
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
 use crate::service::caller::Caller;
-use domain::follow::{Edit, FollowRefusal, Followed, Note};
-pub use domain::follow::{Phase, Side, Task};
+use domain::follow::{FollowRejection, SyncEdit, SyncKey, SyncRecord};
+pub use domain::follow::{Side, SyncPhase, SyncTask};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -82,9 +82,9 @@ pub struct Follow {
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Wakes the sync loops.
-    changes: Arc<Changes>,
+    changes: Arc<LocalChanges>,
     /// The latest task and report that this node has read, for metrics.
-    seen: Mutex<Option<(Task, Report)>>,
+    seen: Mutex<Option<(SyncTask, Report)>>,
     /// Logs failures to read the task and its sync state.
     task_failures: FailureLog,
     memory_failures: FailureLog,
@@ -98,9 +98,9 @@ pub struct Status {
     pub url: Box<str>,
     /// User name at the remote registry.
     pub user: Box<str>,
-    /// `running`, `paused` or `ending`.
+    /// `running`, `paused` or `finish`.
     pub phase: &'static str,
-    /// The side that wins if both have changed a config: `theirs` or `ours`.
+    /// The side that wins if both have changed a config: `remote_configs` or `ours`.
     pub decides: &'static str,
     /// The namespaces to sync; empty for all.
     pub namespaces: Vec<String>,
@@ -119,7 +119,7 @@ pub struct Status {
     #[serde(flatten)]
     pub report: Report,
     /// Config conflicts that were resolved in favour of one side. The overwritten content is in the history.
-    pub lost: Vec<LostContent>,
+    pub lost: Vec<OverwrittenContent>,
     /// Persistent instances that both sides have changed, each with its service.
     pub instance_conflicts: Vec<String>,
     /// Whether the task began with a sync base. Without one, any difference at the start counts as a conflict.
@@ -129,7 +129,7 @@ pub struct Status {
 /// Content that was overwritten by the other side in a conflict.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct LostContent {
+pub struct OverwrittenContent {
     /// Namespace of the config.
     pub namespace_id: String,
     /// Group of the config.
@@ -142,7 +142,7 @@ pub struct LostContent {
 
 impl Follow {
     /// Creates the sync service.
-    pub fn new(shared: &Shared, changes: Arc<Changes>) -> Follow {
+    pub fn new(shared: &Shared, changes: Arc<LocalChanges>) -> Follow {
         Follow {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -158,32 +158,32 @@ impl Follow {
     ///
     /// # Errors
     /// There is no task; otherwise as for any write.
-    pub async fn turn(&self, phase: Phase, caller: &Caller) -> Result<()> {
-        let is_restored = |(_, report): (Task, Report)| report.kept.restored.is_some();
-        if phase == Phase::Running && self.task()?.is_some_and(is_restored) {
+    pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
+        let is_restored = |(_, report): (SyncTask, Report)| report.kept.restored.is_some();
+        if phase == SyncPhase::Running && self.task()?.is_some_and(is_restored) {
             self.confirm(caller).await?;
         }
-        self.edit(Edit::Turn(phase), caller).await
+        self.edit(SyncEdit::Turn(phase), caller).await
     }
 
     /// Confirms the removals that are awaiting operator confirmation.
     ///
     /// # Errors
-    /// As [`Follow::turn`].
+    /// As [`Follow::set_phase`].
     pub async fn confirm(&self, caller: &Caller) -> Result<()> {
-        self.edit(Edit::Confirm, caller).await
+        self.edit(SyncEdit::Confirm, caller).await
     }
 
     /// Clears the list of overwritten contents. They remain in the history.
     ///
     /// # Errors
-    /// As [`Follow::turn`].
-    pub async fn dismiss_lost(&self) -> Result<()> {
+    /// As [`Follow::set_phase`].
+    pub async fn dismiss_overwritten(&self) -> Result<()> {
         let mut notes = Vec::new();
-        self.for_each_lost(|about, agreed, _| {
-            notes.push((about, Some(Note::followed(agreed, None))));
+        self.for_each_overwritten(|about, agreed, _| {
+            notes.push((about, Some(SyncRecord::for_current_task(agreed, None))));
         })?;
-        self.note(notes).await
+        self.store_notes(notes).await
     }
 
     /// The task and its progress; `None` if there is no sync task. Reads the tables, so it must be called where
@@ -196,17 +196,17 @@ impl Follow {
             return Ok(None);
         };
         let (mut lost, mut instance_conflicts) = (Vec::new(), Vec::new());
-        self.for_each_lost(|about, _, md5| match about {
-            Followed::Config(key) => lost.push(LostContent {
+        self.for_each_overwritten(|about, _, md5| match about {
+            SyncKey::Config(key) => lost.push(OverwrittenContent {
                 namespace_id: key.namespace_id().to_string(),
                 group_name: key.group().to_owned(),
                 data_id: key.data_id().to_owned(),
                 md5: md5.to_string(),
             }),
-            Followed::Persistent(service, at) => {
-                instance_conflicts.push(format!("{at} of {}", keys::named(&service)))
+            SyncKey::Persistent(service, at) => {
+                instance_conflicts.push(format!("{at} of {}", keys::service_path(&service)))
             }
-            Followed::Copy(..) | Followed::Namespace(_) => {}
+            SyncKey::Copy(..) | SyncKey::Namespace(_) => {}
         })?;
         let now_ms = clock::wall_ms();
         Ok(Some(Status {
@@ -230,12 +230,12 @@ impl Follow {
         }))
     }
 
-    fn for_each_lost(
+    fn for_each_overwritten(
         &self,
-        mut found: impl FnMut(Followed, domain::follow::Agreed, domain::model::Md5),
+        mut found: impl FnMut(SyncKey, domain::follow::BaseMd5s, domain::model::Md5),
     ) -> Result<()> {
-        let read = self.state.for_each_followed(|about, note| {
-            if let Note::Agreed {
+        let read = self.state.for_each_sync_record(|about, note| {
+            if let SyncRecord::Agreed {
                 agreed,
                 lost: Some(md5),
                 ..
@@ -248,17 +248,17 @@ impl Follow {
     }
 
     /// The task and the newest report.
-    fn task(&self) -> Result<Option<(Task, Report)>> {
-        let found = self.state.followed().map_err(unreadable)?;
+    fn task(&self) -> Result<Option<(SyncTask, Report)>> {
+        let found = self.state.sync_task_with_report().map_err(unreadable)?;
         let found = found.map(|(task, report)| (task, Report::read(&report)));
-        (*self.seen()).clone_from(&found);
+        (*self.cached_task()).clone_from(&found);
         Ok(found)
     }
 
-    async fn edit(&self, edit: Edit, caller: &Caller) -> Result<()> {
+    async fn edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
         match self.log.propose(caller, Command::Follow(Box::new(edit))).await? {
             Outcome::FollowDone => Ok(()),
-            Outcome::FollowRefused(refusal @ FollowRefusal::Nothing) => {
+            Outcome::FollowRefused(refusal @ FollowRejection::Nothing) => {
                 Err(Error::NotFound(refusal.to_string()))
             }
             Outcome::FollowRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
@@ -267,23 +267,24 @@ impl Follow {
     }
 
     /// Stores or deletes any number of sync notes.
-    async fn note(&self, notes: Vec<(Followed, Option<Note>)>) -> Result<()> {
+    async fn store_notes(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
-            self.edit(Edit::Note(part.to_vec()), &Caller::follower()).await?;
+            self.edit(SyncEdit::Note(part.to_vec()), &Caller::follower())
+                .await?;
         }
         Ok(())
     }
 
-    fn seen(&self) -> MutexGuard<'_, Option<(Task, Report)>> {
+    fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, Report)>> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn render(&self, page: &mut Page) {
-        let seen = self.seen().clone();
+        let seen = self.cached_task().clone();
         let now_ms = clock::wall_ms();
         // Without a running task there is no value, so that no alert is raised.
         let lag_s = match &seen {
-            Some((task, report)) if task.phase == Phase::Running => {
+            Some((task, report)) if task.phase == SyncPhase::Running => {
                 // Before the first comparison, the lag is the time since the task started.
                 let lag_ms = report.lag_ms(now_ms).unwrap_or(now_ms - report.since_ms);
                 lag_ms as f64 / 1_000.0

@@ -20,7 +20,7 @@ use engine::clock;
 use engine::consensus::ReadError;
 
 /// Timeout for a round on a busy machine. It applies even if the caller that runs the round has less time left.
-const ROUND_WITHIN: Duration = Duration::from_millis(2_500);
+const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// Shared ReadIndex rounds, of which one runs at a time.
 #[derive(Debug, Default)]
@@ -41,7 +41,7 @@ struct Rounds {
 
 impl Rounds {
     /// True if the leader is responding. Waiting callers will then be served soon, however busy this machine is.
-    fn succeed(&self) -> bool {
+    fn are_succeeding(&self) -> bool {
         self.done > 0 && self.failed.is_none()
     }
 }
@@ -89,19 +89,23 @@ impl Freshness {
             if now.done >= moment.round {
                 return Ok(());
             }
-            let (is_late, succeed) = (clock::now() >= deadline, now.succeed());
+            let (is_late, succeed) = (clock::now() >= deadline, now.are_succeeding());
             if is_late && !succeed {
                 return Err(now.failed.unwrap_or(ReadError::NoLeader));
             }
-            if let Some(turn) = self.take_turn(moment) {
+            if let Some(turn) = self.try_start_round(moment) {
                 let ends = match succeed {
-                    true => deadline.max(clock::now() + ROUND_WITHIN),
+                    true => deadline.max(clock::now() + ROUND_TIMEOUT),
                     false => deadline,
                 };
                 return turn.run(round(ends)).await;
             }
             // The current round may have begun too early for this caller, but the next one will not.
-            let patience = if succeed { 2 * ROUND_WITHIN } else { Duration::ZERO };
+            let patience = if succeed {
+                2 * ROUND_TIMEOUT
+            } else {
+                Duration::ZERO
+            };
             let ended = timeout_at(deadline + patience, rounds.changed()).await;
             if ended.is_err() {
                 return Err(if succeed {
@@ -115,7 +119,7 @@ impl Freshness {
 
     /// Acquires the right to run the next round. `None` while another round is running, or if a completed one is
     /// sufficient for this caller.
-    fn take_turn(&self, moment: Moment) -> Option<Turn<'_>> {
+    fn try_start_round(&self, moment: Moment) -> Option<RoundGuard<'_>> {
         let mut is_mine = false;
         self.rounds.send_if_modified(|rounds| {
             is_mine = !rounds.is_running && rounds.done < moment.round;
@@ -123,7 +127,7 @@ impl Freshness {
             // Waiting callers need not be woken when a round begins.
             false
         });
-        is_mine.then(|| Turn {
+        is_mine.then(|| RoundGuard {
             freshness: self,
             number: self.begun.fetch_add(1, SeqCst) + 1,
             outcome: None,
@@ -132,14 +136,14 @@ impl Freshness {
 }
 
 /// Guard for a running round. Dropping it wakes all waiting callers.
-struct Turn<'a> {
+struct RoundGuard<'a> {
     freshness: &'a Freshness,
     number: u64,
     /// `None` if the caller that ran the round was dropped.
     outcome: Option<Result<(), ReadError>>,
 }
 
-impl Turn<'_> {
+impl RoundGuard<'_> {
     async fn run(mut self, round: impl Future<Output = Result<(), ReadError>>) -> Result<(), ReadError> {
         let outcome = round.await;
         self.outcome = Some(outcome);
@@ -147,7 +151,7 @@ impl Turn<'_> {
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for RoundGuard<'_> {
     fn drop(&mut self) {
         self.freshness.rounds.send_modify(|rounds| {
             assert!(
@@ -170,16 +174,16 @@ mod tests {
     use std::cell::Cell;
     use std::future::{pending, ready};
 
-    fn soon_is() -> Duration {
+    fn short_timeout() -> Duration {
         Duration::from_secs(1)
     }
 
     fn soon() -> Instant {
-        clock::now() + soon_is()
+        clock::now() + short_timeout()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_round_serves_all_who_asked_before_it_began_and_nobody_who_asked_later() {
+    async fn round_serves_only_callers_that_arrived_before_it() {
         let (freshness, rounds) = (Freshness::default(), Cell::new(0));
         let round = |_ends| async {
             rounds.set(rounds.get() + 1);
@@ -204,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_failed_or_dropped_round_proves_nothing() {
+    async fn failed_or_dropped_round_does_not_count() {
         let freshness = Freshness::default();
         let moment = freshness.now();
         let failed = freshness.since(moment, soon(), |_| ready(Err(ReadError::Overloaded)));
@@ -225,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_waits_for_anothers_round_gives_up_at_his_own_deadline() {
+    async fn waiter_times_out_at_its_own_deadline() {
         let freshness = Freshness::default();
         let moment = freshness.now();
         let stuck = freshness.since(moment, soon(), |_| pending());
@@ -239,7 +243,7 @@ mod tests {
 
     /// Heavy load: each round takes longer than any caller would wait for a leader.
     #[tokio::test(start_paused = true)]
-    async fn while_rounds_succeed_nobody_is_refused_because_others_came_first() {
+    async fn waiters_do_not_time_out_while_rounds_succeed() {
         let (freshness, rounds) = (Freshness::default(), Cell::new(0));
         let slow = |ends: Instant| {
             rounds.set(rounds.get() + 1);
@@ -248,7 +252,7 @@ mod tests {
                 timeout_at(ends, done).await.map_err(|_late| ReadError::NoLeader)
             }
         };
-        let first = freshness.since(freshness.now(), clock::now() + 3 * soon_is(), slow);
+        let first = freshness.since(freshness.now(), clock::now() + 3 * short_timeout(), slow);
         assert_eq!(first.await, Ok(()));
         let all = (0..1_000).map(|number| {
             let (freshness, slow) = (&freshness, &slow);

@@ -20,15 +20,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::config::listen::Truth as _;
+use super::config::listen::ConfigStateSource as _;
 use super::freshness::Moment;
 use super::services::Services;
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::model::Named;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{
-    Failed, FuzzyMarks, FuzzyPattern, FuzzyPush, FuzzyWatcher, MATCHES_MAX, Outbox, RunningPushes,
+    FuzzyMarks, FuzzyPattern, FuzzyPush, FuzzyWatcher, MATCHES_MAX, Outbox, PushFailureAction, RunningPushes,
 };
 
 pub use self::watchable::Watchable;
@@ -36,15 +36,15 @@ pub use self::watchable::Watchable;
 /// Maximum number of patterns for a connection (nacos-protocol.md, "Limits").
 pub const PATTERNS_MAX: usize = 20;
 /// Maximum number of names in a batch.
-const BATCH: usize = 20;
+const BATCH_SIZE: usize = 20;
 /// Maximum number of names that are accepted from a client for a pattern. Additional ones are ignored.
 const KNOWN_MAX: usize = 2 * MATCHES_MAX;
 /// Maximum number of attempts to search for the matches of a pattern, if concurrent changes keep invalidating the
 /// result.
 const SEARCHES_MAX: usize = 10;
 /// ReadIndex timeout and backoff, the same as for config watches.
-const PROOF_WITHIN: Duration = Duration::from_secs(10);
-const PROOF_REST: Duration = Duration::from_millis(100);
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(10);
+const READ_INDEX_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The patterns that a connection watches. Dropping this removes them.
 #[derive(Debug)]
@@ -58,22 +58,22 @@ pub struct FuzzyWatch<K: Named> {
 #[derive(Debug)]
 struct PatternRequests<K> {
     /// Patterns by text.
-    patterns: BTreeMap<Arc<str>, WantedPattern<K>>,
+    patterns: BTreeMap<Arc<str>, RequestedPattern<K>>,
 }
 
 #[derive(Debug)]
-struct WantedPattern<K> {
+struct RequestedPattern<K> {
     /// The client's request, until the sending task has taken it.
-    said: Option<Said<K>>,
+    said: Option<PatternWatchRequest<K>>,
     /// The names that the client may see.
-    visible: Visible,
+    visible: VisibilityFilter,
     /// True if the sending task has not yet picked up `visible`.
     is_changed: bool,
 }
 
 /// A client's request to watch a pattern.
 #[derive(Clone, Debug)]
-struct Said<K> {
+struct PatternWatchRequest<K> {
     pattern: FuzzyPattern,
     known: BTreeSet<K>,
     initializing: bool,
@@ -82,12 +82,12 @@ struct Said<K> {
 }
 
 /// All patterns of a connection, and their pending updates.
-struct PatternNews<K> {
+struct PatternUpdates<K> {
     texts: BTreeSet<Arc<str>>,
     /// New client requests, each with the names that the client may see.
-    said: Vec<(Arc<str>, Said<K>, Visible)>,
+    said: Vec<(Arc<str>, PatternWatchRequest<K>, VisibilityFilter)>,
     /// Changed permissions for other patterns.
-    visible: Vec<(Arc<str>, Visible)>,
+    visible: Vec<(Arc<str>, VisibilityFilter)>,
 }
 
 /// Result of a request to watch a pattern.
@@ -104,7 +104,8 @@ pub enum PatternWatchResult {
 /// Sends pushes about patterns to a client.
 pub trait FuzzyPusher: Sized {
     /// Sends a push when the future is first polled. Completes with true if the client has acknowledged it.
-    fn carry(&self, push: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn send_notification(&self, push: FuzzyNotice)
+    -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
 /// A push about a pattern.
@@ -146,13 +147,13 @@ impl Services {
         text: &str,
         known: impl Iterator<Item = &str>,
         initializing: bool,
-        visible: Visible,
+        visible: VisibilityFilter,
     ) -> Result<PatternWatchResult> {
         let asked = self.configs.moment();
         let pattern = FuzzyPattern::parse(text)
             .ok_or_else(|| Error::Invalid(format!("invalid groupKeyPattern : {text}")))?;
         let known = known.take(KNOWN_MAX).filter_map(K::from_group_key);
-        let said = Said {
+        let said = PatternWatchRequest {
             known: known.filter(|key| pattern.matches(key)).collect(),
             pattern,
             initializing,
@@ -166,7 +167,7 @@ impl Services {
             self.search::<K>(&text, &said.pattern).await?;
         }
         let is_over = watch.push.matched(&text).is_some_and(|(_, over)| over);
-        watch.say(text, said);
+        watch.submit_request(text, said);
         Ok(if is_over {
             PatternWatchResult::Partly
         } else {
@@ -183,7 +184,7 @@ impl Services {
         let (services, pattern) = (Arc::clone(self), pattern.clone());
         let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
         let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
-        K::push(self).found(text, began, found);
+        K::push(self).finish_search(text, began, found);
         Ok(())
     }
 
@@ -196,13 +197,13 @@ impl Services {
         watch: &FuzzyWatch<K>,
         pusher: &impl FuzzyPusher,
     ) {
-        let mut teller = Teller::default();
+        let mut teller = FuzzyNotifier::default();
         let mut under_way = RunningPushes::default();
         loop {
             while let Some((subject, _)) = teller.outbox.take() {
                 let exists = |key: &K| K::exists(self, key);
                 match teller.notice(&subject, exists) {
-                    Some((notice, sent)) => under_way.add((subject, sent), pusher.carry(notice)),
+                    Some((notice, sent)) => under_way.add((subject, sent), pusher.send_notification(notice)),
                     None => teller.outbox.drop_sent(&subject),
                 }
             }
@@ -211,11 +212,11 @@ impl Services {
             let rest_ends = teller.outbox.wakes_at();
             tokio::select! {
                 marks = watch.watcher.due() => {
-                    self.take(watch, &mut teller, marks).await;
+                    self.process_updates(watch, &mut teller, marks).await;
                 }
-                ended = under_way.ended() => for ((subject, sent), taken) in ended {
+                ended = under_way.next_completed() => for ((subject, sent), taken) in ended {
                     let exists = |key: &K| K::exists(self, key);
-                    if teller.ended(&subject, sent, taken, exists) == Failed::GiveUp {
+                    if teller.on_push_result(&subject, sent, taken, exists) == PushFailureAction::GiveUp {
                         pushes.given_up.fetch_add(1, Relaxed);
                         return;
                     }
@@ -228,22 +229,22 @@ impl Services {
     }
 
     /// Processes new requests and changes.
-    async fn take<K: Watchable>(
+    async fn process_updates<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
-        teller: &mut Teller<K>,
+        teller: &mut FuzzyNotifier<K>,
         marks: FuzzyMarks<K>,
     ) {
-        let news = watch.take_news();
+        let news = watch.take_updates();
         teller.patterns.retain(|text, _| news.texts.contains(text));
         let asked = news.said.iter().map(|(_, said, _)| said.asked);
         teller.asked = asked.chain(teller.asked).max();
         while let Some(asked) = teller.asked
-            && K::caught_up(self, asked, clock::now() + PROOF_WITHIN)
+            && K::caught_up(self, asked, clock::now() + READ_INDEX_TIMEOUT)
                 .await
                 .is_err()
         {
-            tokio::time::sleep(PROOF_REST).await;
+            tokio::time::sleep(READ_INDEX_BACKOFF).await;
         }
         for (text, said, visible) in news.said {
             if let Some(matched) = self.matched::<K>(&text, &said.pattern).await {
@@ -251,7 +252,7 @@ impl Services {
             }
         }
         for (text, visible) in news.visible {
-            if let Some(pattern) = teller.show(&text, visible)
+            if let Some(pattern) = teller.set_visible(&text, visible)
                 && let Some(matched) = self.matched::<K>(&text, &pattern).await
             {
                 teller.compare(&text, &matched);
@@ -267,7 +268,7 @@ impl Services {
         }
         for key in marks.keys {
             let exists = K::exists(self, &key);
-            teller.touched(&key, exists);
+            teller.on_name_change(&key, exists);
         }
     }
 
@@ -300,63 +301,63 @@ impl<K: Named> FuzzyWatch<K> {
 
     /// Registers a pattern before anything is compared. True if its matches must be searched for; `None` if there are
     /// too many patterns.
-    fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: Visible) -> Option<bool> {
-        let mut wanted = self.wanted();
+    fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: VisibilityFilter) -> Option<bool> {
+        let mut wanted = self.lock_requests();
         if !wanted.patterns.contains_key(text) && wanted.patterns.len() >= PATTERNS_MAX {
             return None;
         }
         let watched = self.push.watch(text, pattern, self.number, &self.watcher);
         let must_search = watched.ok()?;
         let wanted = wanted.patterns.entry(Arc::clone(text));
-        let wanted = wanted.or_insert_with(|| WantedPattern {
+        let wanted = wanted.or_insert_with(|| RequestedPattern {
             said: None,
-            visible: Visible::nothing(),
+            visible: VisibilityFilter::nothing(),
             is_changed: false,
         });
-        wanted.see(visible);
+        wanted.update_visible(visible);
         Some(must_search)
     }
 
-    fn say(&self, text: Arc<str>, said: Said<K>) {
+    fn submit_request(&self, text: Arc<str>, said: PatternWatchRequest<K>) {
         // The watch may have been cancelled in the meantime.
-        if let Some(wanted) = self.wanted().patterns.get_mut(&text) {
+        if let Some(wanted) = self.lock_requests().patterns.get_mut(&text) {
             wanted.said = Some(said);
-            self.watcher.nudge();
+            self.watcher.wake();
         }
     }
 
     /// Applies changed permissions. `find` returns the names that the client may read for a pattern. Returns whether
     /// any names may be hidden.
-    pub fn review(&self, find: impl Fn(&str) -> Visible) -> bool {
+    pub fn review(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
         let (mut is_changed, mut is_partial) = (false, false);
-        for (text, wanted) in &mut self.wanted().patterns {
+        for (text, wanted) in &mut self.lock_requests().patterns {
             let visible = find(text);
-            is_partial |= !visible.is_everything();
-            is_changed |= wanted.see(visible);
+            is_partial |= !visible.is_unrestricted();
+            is_changed |= wanted.update_visible(visible);
         }
         if is_changed {
-            self.watcher.nudge();
+            self.watcher.wake();
         }
         is_partial
     }
 
     /// All watched patterns.
     pub fn patterns(&self) -> Vec<Arc<str>> {
-        self.wanted().patterns.keys().cloned().collect()
+        self.lock_requests().patterns.keys().cloned().collect()
     }
 
     /// Stops watching a pattern.
     pub fn cancel(&self, text: &str) {
-        if self.wanted().patterns.remove(text).is_some() {
+        if self.lock_requests().patterns.remove(text).is_some() {
             self.push.unwatch(text, self.number);
-            self.watcher.nudge();
+            self.watcher.wake();
         }
     }
 
     /// All patterns, and the requests and changed permissions since the last call.
-    fn take_news(&self) -> PatternNews<K> {
-        let mut wanted = self.wanted();
-        let mut news = PatternNews {
+    fn take_updates(&self) -> PatternUpdates<K> {
+        let mut wanted = self.lock_requests();
+        let mut news = PatternUpdates {
             texts: wanted.patterns.keys().cloned().collect(),
             said: Vec::new(),
             visible: Vec::new(),
@@ -373,14 +374,14 @@ impl<K: Named> FuzzyWatch<K> {
         news
     }
 
-    fn wanted(&self) -> MutexGuard<'_, PatternRequests<K>> {
+    fn lock_requests(&self) -> MutexGuard<'_, PatternRequests<K>> {
         self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<K> WantedPattern<K> {
+impl<K> RequestedPattern<K> {
     /// Sets the names that the client may see. Returns whether they changed.
-    fn see(&mut self, visible: Visible) -> bool {
+    fn update_visible(&mut self, visible: VisibilityFilter) -> bool {
         let is_new = self.visible != visible;
         self.visible = visible;
         self.is_changed |= is_new;
@@ -390,7 +391,7 @@ impl<K> WantedPattern<K> {
 
 impl<K: Named> Drop for FuzzyWatch<K> {
     fn drop(&mut self) {
-        let texts: Vec<_> = self.wanted().patterns.keys().cloned().collect();
+        let texts: Vec<_> = self.lock_requests().patterns.keys().cloned().collect();
         for text in texts {
             self.push.unwatch(&text, self.number);
         }
@@ -410,7 +411,7 @@ enum FuzzySubject<K> {
 
 /// Tracks what a client knows and what must be sent to it. Uses a clock only for retries.
 #[derive(Debug)]
-struct Teller<K> {
+struct FuzzyNotifier<K> {
     patterns: BTreeMap<Arc<str>, PatternState<K>>,
     outbox: Outbox<FuzzySubject<K>>,
     /// Number of synchronisations so far.
@@ -423,7 +424,7 @@ struct Teller<K> {
 struct PatternState<K> {
     pattern: FuzzyPattern,
     /// The names that the client may see.
-    visible: Visible,
+    visible: VisibilityFilter,
     /// Names that the client knows, because it has sent them or acknowledged a push.
     keys: BTreeSet<K>,
     /// The synchronisation in progress, if any.
@@ -439,9 +440,9 @@ struct Sync<K> {
     left: usize,
 }
 
-impl<K> Default for Teller<K> {
-    fn default() -> Teller<K> {
-        Teller {
+impl<K> Default for FuzzyNotifier<K> {
+    fn default() -> FuzzyNotifier<K> {
+        FuzzyNotifier {
             patterns: BTreeMap::new(),
             outbox: Outbox::default(),
             syncs: 0,
@@ -460,7 +461,7 @@ where
     }
 }
 
-impl<K: Watchable> Teller<K> {
+impl<K: Watchable> FuzzyNotifier<K> {
     fn patterns(&self) -> Vec<(Arc<str>, FuzzyPattern)> {
         let patterns = self.patterns.iter();
         patterns
@@ -469,7 +470,13 @@ impl<K: Watchable> Teller<K> {
     }
 
     /// Starts sending the diff for a pattern. This replaces an earlier synchronisation of the same pattern.
-    fn begin(&mut self, text: Arc<str>, said: Said<K>, matched: &BTreeSet<K>, visible: Visible) {
+    fn begin(
+        &mut self,
+        text: Arc<str>,
+        said: PatternWatchRequest<K>,
+        matched: &BTreeSet<K>,
+        visible: VisibilityFilter,
+    ) {
         let differing = said.known.symmetric_difference(matched);
         let differing = differing.filter(|key| visible.shows(&key.resource()));
         let differing: Vec<_> = differing.cloned().collect();
@@ -477,8 +484,8 @@ impl<K: Watchable> Teller<K> {
         let sync = Sync {
             number: self.syncs,
             initializing: said.initializing,
-            batches: differing.chunks(BATCH).map(<[K]>::to_vec).collect(),
-            left: differing.len().div_ceil(BATCH),
+            batches: differing.chunks(BATCH_SIZE).map(<[K]>::to_vec).collect(),
+            left: differing.len().div_ceil(BATCH_SIZE),
         };
         for batch in 0..sync.batches.len() {
             let subject = FuzzySubject::Batch(Arc::clone(&text), sync.number, batch);
@@ -498,7 +505,7 @@ impl<K: Watchable> Teller<K> {
     }
 
     /// Sets the names that the client may see for a pattern. Returns the pattern, unless the watch has ended.
-    fn show(&mut self, text: &str, visible: Visible) -> Option<FuzzyPattern> {
+    fn set_visible(&mut self, text: &str, visible: VisibilityFilter) -> Option<FuzzyPattern> {
         let known = self.patterns.get_mut(text)?;
         known.visible = visible;
         Some(known.pattern.clone())
@@ -517,7 +524,7 @@ impl<K: Watchable> Teller<K> {
 
     /// Handles the creation or deletion of a name. Nothing is sent if the client already knows the change for every
     /// matching pattern. If a push for the name is in flight, its acknowledgement triggers the comparison.
-    fn touched(&mut self, key: &K, exists: bool) {
+    fn on_name_change(&mut self, key: &K, exists: bool) {
         let mut watches = self.patterns.values().filter(|known| known.covers(key));
         if watches.any(|known| known.keys.contains(key) != exists) {
             self.outbox.mark(FuzzySubject::Change(key.clone()), clock::now());
@@ -572,13 +579,13 @@ impl<K: Watchable> Teller<K> {
     }
 
     /// Handles a push that was acknowledged or has failed.
-    fn ended(
+    fn on_push_result(
         &mut self,
         subject: &FuzzySubject<K>,
         sent: Vec<(K, bool)>,
         taken: bool,
         exists: impl Fn(&K) -> bool,
-    ) -> Failed {
+    ) -> PushFailureAction {
         if !taken {
             return self.outbox.failed(subject, clock::now());
         }
@@ -597,13 +604,13 @@ impl<K: Watchable> Teller<K> {
             }
         }
         if let FuzzySubject::Batch(text, number, _) = subject {
-            self.batch_taken(text, *number);
+            self.on_batch_acknowledged(text, *number);
         }
-        Failed::Rests
+        PushFailureAction::Rests
     }
 
     /// After the last batch of the first synchronisation, notifies the client that it is complete.
-    fn batch_taken(&mut self, text: &Arc<str>, number: u64) {
+    fn on_batch_acknowledged(&mut self, text: &Arc<str>, number: u64) {
         let known = self.patterns.get_mut(text);
         let sync = known.and_then(|known| known.sync.as_mut());
         let Some(sync) = sync.filter(|sync| sync.number == number) else {

@@ -11,12 +11,12 @@ mod source;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use migration::base::{Drift, subject};
 use migration::item::{Item, Name, Namespace};
 use migration::notice::Topic;
-pub use migration::report::{Imported, Outcome};
+pub use migration::report::{ItemImportResult, Outcome};
+use migration::sync_base::{Drift, base_key_and_md5};
 
-pub use self::accounts::Foreseen;
+pub use self::accounts::DryRunAccounts;
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
 use super::access::{Access, Area};
@@ -26,14 +26,14 @@ use super::config::Configs;
 use super::follow::Follow;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::follow::{Agreed, BaseEntry, Followed, RegistryId, instance_md5};
+use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
 use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
 
 /// Number of configs that are written concurrently.
-const AT_ONCE: usize = 64;
+const WRITE_CONCURRENCY: usize = 64;
 
 /// Options of an import.
 #[derive(Clone, Debug)]
@@ -50,13 +50,13 @@ pub struct ImportOptions {
     /// The caller, including whether this is a dry run.
     pub caller: Caller,
     /// The users and roles that a dry run would have created so far.
-    pub foreseen: Arc<Foreseen>,
+    pub foreseen: Arc<DryRunAccounts>,
 }
 
 /// The action for an item, after comparing it with the local state.
 pub(super) enum Step {
     /// Leave the local state unchanged.
-    Stay(Imported),
+    Stay(ItemImportResult),
     /// Write the item.
     Write(Outcome),
 }
@@ -68,7 +68,7 @@ impl ImportOptions {
             None => Step::Write(Outcome::Created),
             Some(none) if none.is_empty() => Step::Stay(Outcome::Equal.into()),
             Some(_) if self.overwrites => Step::Write(Outcome::Changed),
-            Some(what) => Step::Stay(Imported::new(Outcome::Kept, what)),
+            Some(what) => Step::Stay(ItemImportResult::new(Outcome::Kept, what)),
         }
     }
 
@@ -77,7 +77,7 @@ impl ImportOptions {
         &self,
         outcome: Outcome,
         write: impl Future<Output = Result<()>>,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         if !self.caller.routing.is_dry_run {
             write.await?;
         }
@@ -86,7 +86,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written sequentially.
-fn config_of((item, _): &(Item, Option<Agreed>)) -> Option<&Name> {
+fn config_of((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -113,14 +113,14 @@ pub struct Importer {
 
 impl Importer {
     /// Notice topics that the settings of this node already satisfy.
-    pub fn met(&self) -> Vec<Topic> {
+    pub fn satisfied_topics(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
             // The notice about all health checks is sufficient.
             HealthChecks::Off => vec![Topic::HttpChecks],
             HealthChecks::Tcp => vec![Topic::HealthChecks],
             HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
         };
-        if self.access.guards(Area::Applications) {
+        if self.access.requires_auth(Area::Applications) {
             met.push(Topic::Logins);
         }
         met
@@ -131,13 +131,13 @@ impl Importer {
     /// # Errors
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
-    pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
+    pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
         let Some(registry) = options.registry.filter(|_| self.follow.stores_base()) else {
             return self
                 .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
                 .await;
         };
-        let subjects: Vec<_> = items.iter().map(subject).collect();
+        let subjects: Vec<_> = items.iter().map(base_key_and_md5).collect();
         let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
         let bases = self.follow.bases_of(keys.collect()).await?;
         let used = bases
@@ -153,8 +153,8 @@ impl Importer {
             let (about, md5) = subject?;
             let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
             let is_agreed =
-                done.outcome != Outcome::Refused && (is_written || self.md5_here(&about) == Some(md5));
-            let agreed = Agreed::on(md5);
+                done.outcome != Outcome::Refused && (is_written || self.local_md5(&about) == Some(md5));
+            let agreed = BaseMd5s::on(md5);
             is_agreed.then(|| {
                 (
                     about.clone(),
@@ -171,15 +171,15 @@ impl Importer {
     }
 
     /// The MD5 that the sync base would record for the local version; `None` if there is none.
-    fn md5_here(&self, about: &Followed) -> Option<Md5> {
+    fn local_md5(&self, about: &SyncKey) -> Option<Md5> {
         match about {
-            Followed::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
-            Followed::Namespace(id) => self
+            SyncKey::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
+            SyncKey::Namespace(id) => self
                 .namespaces
                 .get(id.as_public_str())
                 .ok()
-                .map(|_| Agreed::EXISTS.ours),
-            Followed::Persistent(service, at) | Followed::Copy(service, at) => {
+                .map(|_| BaseMd5s::EXISTS.ours),
+            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
                 let it = self.registry.instance(service, at).ok()?.instance;
                 Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
             }
@@ -189,9 +189,9 @@ impl Importer {
     /// Imports items, each with its base.
     async fn import_all(
         &self,
-        items: Vec<(Item, Option<Agreed>)>,
+        items: Vec<(Item, Option<BaseMd5s>)>,
         options: &ImportOptions,
-    ) -> Result<Vec<Imported>> {
+    ) -> Result<Vec<ItemImportResult>> {
         let mut done = Vec::with_capacity(items.len());
         let mut items = items.into_iter().peekable();
         while let Some(first) = items.next() {
@@ -201,7 +201,7 @@ impl Importer {
                     .last()
                     .and_then(|group| config_of(group.first()?))
                     .is_some();
-                is_config && config_of(next).is_some() && groups.len() < AT_ONCE
+                is_config && config_of(next).is_some() && groups.len() < WRITE_CONCURRENCY
             }) {
                 match groups.last_mut() {
                     Some(group) if group.first().and_then(config_of) == config_of(&next) => group.push(next),
@@ -225,25 +225,25 @@ impl Importer {
     async fn import_one(
         &self,
         item: Item,
-        base: Option<Agreed>,
+        base: Option<BaseMd5s>,
         options: &ImportOptions,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         let drift = base.and_then(|base| {
-            let (about, md5) = subject(&item)?;
+            let (about, md5) = base_key_and_md5(&item)?;
             Some(Drift::between(
                 md5,
-                self.md5_here(&about),
+                self.local_md5(&about),
                 Some((base.theirs, base.ours)),
             ))
         });
         let drift = drift.unwrap_or(Drift::None);
-        if let Some(kept) = drift.kept(options.overwrites) {
+        if let Some(kept) = drift.skip_result(options.overwrites) {
             return Ok(kept);
         }
         let done = match item {
             Item::Namespace(it) => self.import_namespace(it, options).await,
             Item::Config(it) => self.configs.import_config(*it, options).await,
-            Item::Variant(it) => self.configs.import_variant(*it, options).await,
+            Item::Variant(it) => self.configs.import_gray_version(*it, options).await,
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
@@ -255,13 +255,13 @@ impl Importer {
             Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
         };
         match done {
-            Err(error) if is_about_this_moment(&error) => Err(error),
-            Err(error) => Ok(Imported::new(Outcome::Refused, error.to_string())),
+            Err(error) if is_transient(&error) => Err(error),
+            Err(error) => Ok(ItemImportResult::new(Outcome::Refused, error.to_string())),
             Ok(done) => Ok(drift.annotate(done)),
         }
     }
 
-    async fn import_namespace(&self, it: Namespace, options: &ImportOptions) -> Result<Imported> {
+    async fn import_namespace(&self, it: Namespace, options: &ImportOptions) -> Result<ItemImportResult> {
         let Namespace {
             id,
             name,
@@ -299,7 +299,7 @@ impl Importer {
                             .create(&id, &id, &description, &options.caller)
                             .await?;
                         let why = format!("its ID is used as its name: {why}");
-                        Ok(Imported::new(Outcome::Created, why))
+                        Ok(ItemImportResult::new(Outcome::Created, why))
                     }
                     done => done,
                 }
@@ -313,6 +313,6 @@ impl Importer {
 }
 
 /// True for transient errors, which are unrelated to the item and may not recur on retry.
-fn is_about_this_moment(error: &Error) -> bool {
+fn is_transient(error: &Error) -> bool {
     error.retryable() || matches!(error, Error::Indeterminate(_) | Error::Internal(_))
 }

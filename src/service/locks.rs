@@ -16,13 +16,13 @@ use super::log::ReplicatedLog;
 use super::outcome::unexpected;
 use super::shared::Shared;
 use crate::service::caller::Caller;
-use domain::lock::{Edit, Lock, LockAnswer, LockKey, Waiter};
+use domain::lock::{Edit, Lock, LockKey, LockOutcome, Waiter};
 use domain::state::{ACCESS_LEVEL, Command, Event, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
 /// Time for which a free lock is reserved for the first waiting client, before it is offered to the next one.
-const OFFERED_FOR: Duration = Duration::from_secs(5);
+const OFFER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Additional time after which a waiting client is removed if it has not ended its wait itself.
 const WAIT_GRACE: Duration = Duration::from_secs(10);
@@ -46,13 +46,13 @@ pub struct AppliedLocks {
 
 #[derive(Debug, Default)]
 struct LockTable {
-    locks: HashMap<LockKey, Tracked>,
+    locks: HashMap<LockKey, TrackedLock>,
     /// Free locks whose first waiting client was not notified yet.
     unannounced: BTreeSet<LockKey>,
 }
 
 #[derive(Debug)]
-struct Tracked {
+struct TrackedLock {
     lock: Arc<Lock>,
     /// When this node applied each step that can expire, by log index.
     heard: HashMap<u64, Instant>,
@@ -79,8 +79,8 @@ impl Locks {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn edit(&self, edit: Edit, caller: &Caller) -> Result<LockAnswer> {
-        self.log.needs_level(ACCESS_LEVEL, "locks need")?;
+    pub async fn edit(&self, edit: Edit, caller: &Caller) -> Result<LockOutcome> {
+        self.log.require_level(ACCESS_LEVEL, "locks need")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
             Outcome::Lock(answer) => Ok(answer),
             other => Err(unexpected(other)),
@@ -89,8 +89,8 @@ impl Locks {
 
     /// Releases locks that are tied to a closed connection, and ends its waits. If that fails, they end with their
     /// leases.
-    pub async fn leave(&self, connection: &str) {
-        let ends = self.applied.of_connection(connection);
+    pub async fn release_connection(&self, connection: &str) {
+        let ends = self.applied.steps_of_connection(connection);
         for part in ends.chunks(domain::state::LOCK_ENDS_MAX) {
             if let Err(error) = self.edit(Edit::End(part.to_vec()), &Caller::default()).await {
                 tracing::debug!(%error, "failed to release the locks of a disconnected client; they will be released when their leases \
@@ -100,8 +100,8 @@ impl Locks {
     }
 }
 
-impl Tracked {
-    fn new(lock: Arc<Lock>, before: Option<&Tracked>) -> Tracked {
+impl TrackedLock {
+    fn new(lock: Arc<Lock>, before: Option<&TrackedLock>) -> TrackedLock {
         let now = clock::now();
         let holder = lock.holder.iter().map(|holder| holder.renewed);
         let steps = holder.chain(lock.waiters.iter().map(|waiter| waiter.since));
@@ -110,17 +110,17 @@ impl Tracked {
             (step, heard.copied().unwrap_or(now))
         });
         let heard = heard.collect();
-        Tracked { lock, heard }
+        TrackedLock { lock, heard }
     }
 
     /// The steps that have expired.
-    fn over(&self, now: Instant) -> impl Iterator<Item = u64> {
+    fn expired_steps(&self, now: Instant) -> impl Iterator<Item = u64> {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
         let waiters = self.lock.waiters.iter();
         let waiters =
             waiters.map(|waiter| (waiter.since, Duration::from_millis(waiter.wait_ms) + WAIT_GRACE));
-        let offer = (self.lock.offered != 0).then_some((self.lock.offered, OFFERED_FOR));
+        let offer = (self.lock.offered != 0).then_some((self.lock.offered, OFFER_TIMEOUT));
         holder
             .chain(waiters)
             .chain(offer)
@@ -149,7 +149,7 @@ impl AppliedLocks {
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
-                Event::LockChanged { key, lock, .. } => self.note(key.clone(), Arc::clone(lock)),
+                Event::LockChanged { key, lock, .. } => self.track(key.clone(), Arc::clone(lock)),
                 Event::Reloaded { .. } => {
                     if let Err(error) = self.reload() {
                         tracing::error!(%error, "failed to read distributed locks: restart this node");
@@ -164,15 +164,15 @@ impl AppliedLocks {
         let mut all = Vec::new();
         let read = self.state.for_each_lock(|key, lock| all.push((key, lock)));
         read.map_err(|error| Error::Internal(error.to_string()))?;
-        *self.known() = LockTable::default();
+        *self.table() = LockTable::default();
         for (key, lock) in all {
-            self.note(key, Arc::new(lock));
+            self.track(key, Arc::new(lock));
         }
         Ok(())
     }
 
-    fn note(&self, key: LockKey, lock: Arc<Lock>) {
-        let mut known = self.known();
+    fn track(&self, key: LockKey, lock: Arc<Lock>) {
+        let mut known = self.table();
         let before = known.locks.remove(&key);
         if lock.is_unused() {
             known.unannounced.remove(&key);
@@ -183,7 +183,7 @@ impl AppliedLocks {
             known.unannounced.insert(key.clone());
             self.offered.notify_one();
         }
-        let tracked = Tracked::new(lock, before.as_ref());
+        let tracked = TrackedLock::new(lock, before.as_ref());
         known.locks.insert(key, tracked);
         self.begun.notify_one();
     }
@@ -192,7 +192,7 @@ impl AppliedLocks {
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub async fn exist(&self) {
+    pub async fn wait_for_any_lock(&self) {
         while self.is_empty() {
             self.begun.notified().await;
         }
@@ -211,7 +211,7 @@ impl AppliedLocks {
     }
 
     fn take_offers(&self) -> Vec<(LockKey, Waiter)> {
-        let mut known = self.known();
+        let mut known = self.table();
         let unannounced = std::mem::take(&mut known.unannounced).into_iter();
         let first = |key: LockKey| {
             let lock = &known.locks.get(&key)?.lock;
@@ -223,16 +223,16 @@ impl AppliedLocks {
 
     /// At most `count` expired steps: leases that were not renewed, waits that were not ended, and offers that were not
     /// accepted.
-    pub fn over(&self, count: usize) -> Vec<(LockKey, u64)> {
-        let (now, known) = (clock::now(), self.known());
+    pub fn expired_steps(&self, count: usize) -> Vec<(LockKey, u64)> {
+        let (now, known) = (clock::now(), self.table());
         let over = known.locks.iter();
-        let over = over.flat_map(|(key, tracked)| tracked.over(now).map(|step| (key.clone(), step)));
+        let over = over.flat_map(|(key, tracked)| tracked.expired_steps(now).map(|step| (key.clone(), step)));
         over.take(count).collect()
     }
 
     /// Steps that end with a connection: its waits, and locks whose owner is identified only by the connection.
-    fn of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
-        let known = self.known();
+    fn steps_of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
+        let known = self.table();
         let mut ends = Vec::new();
         for (key, tracked) in &known.locks {
             let holder = tracked.lock.holder.iter().filter(|holder| *holder.owner == *id);
@@ -248,7 +248,7 @@ impl AppliedLocks {
 
     /// Number of locks that are held or waited for.
     pub fn len(&self) -> usize {
-        self.known().locks.len()
+        self.table().locks.len()
     }
 
     /// True if there are none.
@@ -256,7 +256,7 @@ impl AppliedLocks {
         self.len() == 0
     }
 
-    fn known(&self) -> MutexGuard<'_, LockTable> {
+    fn table(&self) -> MutexGuard<'_, LockTable> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
-use super::routing::Series;
+use super::routing::ReleaseSeries;
 use domain::model::NamespaceId;
-use domain::proposal::EMERGENCY;
+use domain::proposal::EMERGENCY_ROLE;
 use domain::seeded::{self, Bug};
-use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, LEVEL_5, Outcome, Reader, Standing};
+use domain::state::{ACCESS_LEVEL, Author, AuthorType, Command, LEVEL_3, LEVEL_5, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, ProposeError};
 use engine::error::{Error, Result};
@@ -52,7 +52,7 @@ impl ReplicatedLog {
     pub(super) async fn propose_in(
         &self,
         caller: &Caller,
-        series: &Series,
+        series: &ReleaseSeries,
         command: Command,
     ) -> Result<Outcome> {
         self.check_owner(caller, &command)?;
@@ -126,7 +126,7 @@ impl ReplicatedLog {
         }
         // Older nodes do not support these fields.
         Some(Author {
-            standing: Standing::Program,
+            standing: AuthorType::Program,
             emergency: String::new(),
             ..caller.author()
         })
@@ -134,12 +134,12 @@ impl ReplicatedLog {
 
     /// Rejects commands that change read-only copies of another site.
     fn check_owner(&self, caller: &Caller, command: &Command) -> Result<()> {
-        match self.state.follows() {
+        match self.state.sync_task() {
             Some(task) if task.is_read_only => {
                 let changed = command.changed_namespaces();
                 changed
                     .iter()
-                    .try_for_each(|id| self.check_owned_here(caller, id))
+                    .try_for_each(|id| self.check_locally_owned(caller, id))
             }
             _ => Ok(()),
         }
@@ -147,8 +147,11 @@ impl ReplicatedLog {
 
     /// Rejects changes to a namespace that is copied from another site. A node that has not yet applied the start of
     /// the sync may let a change through; the sync then reverts and reports it.
-    pub(super) fn check_owned_here(&self, caller: &Caller, namespace: &NamespaceId) -> Result<()> {
-        let owner = self.state.follows().filter(|task| task.owns(namespace));
+    pub(super) fn check_locally_owned(&self, caller: &Caller, namespace: &NamespaceId) -> Result<()> {
+        let owner = self
+            .state
+            .sync_task()
+            .filter(|task| task.is_remote_owned(namespace));
         match owner {
             Some(task) if caller.who != Identity::Follower => Err(Error::Invalid(format!(
                 "namespace {namespace} is a read-only copy: change it at {}",
@@ -159,18 +162,22 @@ impl ReplicatedLog {
     }
 
     /// For dry runs: the rejection that a release would currently get; `None` if it would succeed.
-    pub(super) async fn foresee(&self, caller: &Caller, command: &Command) -> Result<Option<Outcome>> {
+    pub(super) async fn predict_rejection(
+        &self,
+        caller: &Caller,
+        command: &Command,
+    ) -> Result<Option<Outcome>> {
         self.catch_up().await?;
         self.check_owner(caller, command)?;
         let author = caller.author();
         self.consensus.check(Some(&author), command)?;
-        let is_emergency = author.standing == Standing::Person
+        let is_emergency = author.standing == AuthorType::Person
             && !author.emergency.is_empty()
-            && self.state.access().has_role(&author.user, EMERGENCY);
-        if self.state.approval_rules().cover(command) && !is_emergency {
+            && self.state.access().has_role(&author.user, EMERGENCY_ROLE);
+        if self.state.approval_rules().require_approval_for(command) && !is_emergency {
             return Ok(Some(Outcome::ApprovalMissing));
         }
-        Ok(self.state.unexpected_by(command))
+        Ok(self.state.predict_rejection(command))
     }
 
     /// Waits until local reads see everything that was acknowledged before this call.
@@ -184,7 +191,7 @@ impl ReplicatedLog {
     }
 
     /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
-    pub(super) fn needs_level(&self, level: u32, what: &str) -> Result<()> {
+    pub(super) fn require_level(&self, level: u32, what: &str) -> Result<()> {
         if self.state.feature_level() >= level {
             return Ok(());
         }

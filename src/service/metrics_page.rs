@@ -21,13 +21,13 @@ impl Services {
         self.operation.metrics.grpc.render(&mut page);
         let status = self.cluster.log.consensus().status();
         cluster::raft(&mut page, &status, self.cluster.log.consensus().applied());
-        self.cluster.replica_page(&mut page);
-        self.cluster.agreement_page(&mut page);
+        self.cluster.render_replica_metrics(&mut page);
+        self.cluster.render_consistency_metrics(&mut page);
         self.cluster.notices.render(&mut page);
         cluster::peers(
             &mut page,
             &self.cluster.notices.transport.peers(),
-            self.cluster.notices.transport.unknown(),
+            self.cluster.notices.transport.unknown_receiver_drops(),
         );
         cluster::queues(&mut page, &self.cluster.log.consensus().queues());
         page.count(
@@ -43,7 +43,7 @@ impl Services {
         let (operations, bytes) = self.cluster.log.consensus().load();
         page.count(&names::PENDING_OPERATIONS, &[], operations as u64);
         page.count(&names::PENDING_BYTES, &[], bytes as u64);
-        self.log_page(&mut page);
+        self.render_log_metrics(&mut page);
         self.operation.backups.render(&mut page);
         self.migration.follow.render(&mut page);
         self.operation.webhooks.render(&mut page);
@@ -58,16 +58,16 @@ impl Services {
             &[],
             self.configs.state.namespaces().len().saturating_sub(1) as u64,
         );
-        self.naming.subscribers.naming_page(&mut page);
-        page.count(&names::NAMING_KEPT, &[], self.naming.proxied.kept() as u64);
-        self.push_page(&mut page);
+        self.naming.subscribers.render_naming_metrics(&mut page);
+        page.count(&names::NAMING_KEPT, &[], self.naming.proxied.kept_count() as u64);
+        self.render_push_metrics(&mut page);
         Dns::render(self.naming.dns.as_ref().map(|dns| &*dns.counters), &mut page);
-        page.count(&names::REFUSABLE, &[], self.access.observed.refusable());
-        page.count(&names::REFUSED, &[], self.access.observed.refused());
-        let most = self.clients.busiest.most_per_second(clock::now());
+        page.count(&names::REFUSABLE, &[], self.access.observed.would_reject_count());
+        page.count(&names::REFUSED, &[], self.access.observed.rejected_count());
+        let most = self.clients.busiest.max_per_second(clock::now());
         page.number(&names::BUSIEST_CLIENT, &[], most);
         self.clients.admission.render(&mut page);
-        self.nacos_page(&mut page);
+        self.render_nacos_metrics(&mut page);
         process::render(&mut page);
         page.count(
             &names::LOG_LINES_DROPPED,
@@ -78,7 +78,7 @@ impl Services {
     }
 
     /// Metrics of notifications to listeners and subscribers.
-    fn push_page(&self, page: &mut Page) {
+    fn render_push_metrics(&self, page: &mut Page) {
         let (waiting, keys, watches) = self.configs.push.load();
         page.count(&names::PUSH_WAITING, &[], waiting as u64);
         page.count(&names::PUSH_KEYS, &[], keys as u64);
@@ -91,7 +91,7 @@ impl Services {
         self.naming.subscribers.naming_push.metrics.render(page);
     }
 
-    fn log_page(&self, page: &mut Page) {
+    fn render_log_metrics(&self, page: &mut Page) {
         use std::sync::atomic::Ordering::Relaxed;
         let log = &self.node.writer;
         page.count(&names::LOG_SYNCS, &[], log.syncs.load(Relaxed));

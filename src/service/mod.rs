@@ -4,19 +4,19 @@
 //! is a part of [`Services`] with its own fields. Requests and responses are plain values. [`Caller`] identifies the
 //! client.
 //!
-//! Dependencies between topics are acyclic, as listed by `ARROWS` in the project tests. A topic, and each of its
+//! Dependencies between topics are acyclic, as listed by `ALLOWED_DEPENDENCIES` in the project tests. A topic, and each of its
 //! background tasks, receives only the parts that it needs. Only the topics that combine all others use [`Services`].
 
 pub mod access;
 pub mod activity;
 pub mod ai;
-mod answers;
 pub mod backup;
 mod bugs;
 pub mod caller;
 pub mod clients;
 pub mod cluster;
 pub mod config;
+pub mod dependencies;
 pub mod dns;
 mod documents;
 pub mod failure_log;
@@ -31,11 +31,11 @@ mod metrics_page;
 pub mod namespace;
 pub mod namespace_settings;
 pub mod naming;
-pub mod neighbours;
 pub mod node;
 mod outcome;
+mod peer_handlers;
+pub mod peer_queries;
 pub mod proposals;
-pub mod questions;
 pub mod quota;
 pub mod readiness;
 pub mod release;

@@ -9,7 +9,7 @@ use super::shared::Shared;
 use crate::service::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
-use domain::namespace::{NamespaceData, NamespaceRefusal, Summary};
+use domain::namespace::{NamespaceData, NamespaceError, Summary};
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -42,7 +42,7 @@ impl Namespaces {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn uncreated(&self) -> Result<Vec<Summary>> {
+    pub fn implicit_namespaces(&self) -> Result<Vec<Summary>> {
         let mut ids: BTreeSet<_> = self.state.config_namespaces().into_iter().collect();
         let resources = self.state.for_each_resource(|key, _| ids.extend([key.namespace]));
         resources.map_err(unreadable)?;
@@ -76,8 +76,8 @@ impl Namespaces {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn holdings(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
-        self.state.holdings(id).map_err(unreadable)
+    pub fn resource_counts(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
+        self.state.object_counts(id).map_err(unreadable)
     }
 
     /// True if a namespace has this ID.
@@ -99,13 +99,13 @@ impl Namespaces {
         if key.is_default() {
             return Err(Error::NamespaceTaken { id });
         }
-        let wanted = wanted(key, name, description)?;
+        let wanted = validated_data(key, name, description)?;
         if caller.routing.is_dry_run {
             return Ok(());
         }
         match self.log.propose(caller, Command::NamespaceCreate(wanted)).await? {
             Outcome::NamespaceDone => Ok(()),
-            Outcome::NamespaceRefused(NamespaceRefusal::Exists | NamespaceRefusal::BuiltIn) => {
+            Outcome::NamespaceRefused(NamespaceError::Exists | NamespaceError::BuiltIn) => {
                 Err(Error::NamespaceTaken { id })
             }
             Outcome::NamespaceRefused(refusal) => Err(Error::NamespaceIllegal(refusal.to_string())),
@@ -119,7 +119,7 @@ impl Namespaces {
     /// The name is invalid; otherwise as for any write.
     pub async fn update(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
-        let wanted = wanted(key.clone(), name, description)?;
+        let wanted = validated_data(key.clone(), name, description)?;
         if key.is_default() {
             return Ok(());
         }
@@ -146,7 +146,7 @@ impl Namespaces {
     }
 }
 
-fn wanted(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
+fn validated_data(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
     let id_is_possible = validate::namespace_id(id.as_str()).is_ok();
     if !id_is_possible {
         return Err(Error::NamespaceIllegal(format!(
@@ -201,7 +201,8 @@ mod tests {
 
     #[test]
     fn ids_names_and_descriptions_are_checked() {
-        let check = |id: &str, name: &str, text: &str| wanted(NamespaceId::new(id), name, text).map(drop);
+        let check =
+            |id: &str, name: &str, text: &str| validated_data(NamespaceId::new(id), name, text).map(drop);
         assert_eq!(check("a", "n", ""), Ok(()));
         assert_eq!(check("a", "名", "any text: #$%"), Ok(()));
         for (id, name) in [("a b", "n"), ("a", "n#"), ("a", " "), ("a", "")] {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::access::{Needs, Rights};
+use super::access::{AccessRequirement, CallerPermissions};
 use super::caller::Caller;
 use super::documents::{self, Documents};
 use super::services::Services;
@@ -22,7 +22,7 @@ const KEY_BYTES_MAX: usize = 512;
 /// All settings of a namespace.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ShownSettings {
+pub struct NamespaceSettingsView {
     namespace_id: String,
     #[serde(flatten)]
     settings: Settings,
@@ -46,18 +46,18 @@ pub struct SettingsChange {
 
 impl Services {
     /// The settings of each namespace in which the caller has any read permission.
-    pub fn namespace_settings(&self, rights: &Rights) -> Vec<ShownSettings> {
+    pub fn namespace_settings(&self, rights: &CallerPermissions) -> Vec<NamespaceSettingsView> {
         let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
         let readable = self
             .namespaces
             .all()
             .into_iter()
-            .filter(|one| rights.reads_in(&one.id));
+            .filter(|one| rights.can_read_in(&one.id));
         let shown = readable.map(|namespace| {
             let settings = documents.get::<Settings>(&namespace.id);
             let syntax = documents.get::<syntax::Rules>(&namespace.id);
             let errors = [settings.as_ref().err(), syntax.as_ref().err()];
-            ShownSettings {
+            NamespaceSettingsView {
                 namespace_id: namespace.id.as_public_str().to_owned(),
                 errors: errors.into_iter().flatten().map(ToString::to_string).collect(),
                 settings: settings.ok().flatten().unwrap_or_default(),
@@ -81,11 +81,15 @@ impl Services {
         change: &SettingsChange,
     ) -> Result<()> {
         let needs = match change.colour {
-            Some(_) => Needs::Administrator,
-            None => Needs::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write),
+            Some(_) => AccessRequirement::Administrator,
+            None => {
+                AccessRequirement::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write)
+            }
         };
         self.access.allow(caller, &needs)?;
-        self.configs.log.needs_level(LEVEL_4, "namespace settings need")?;
+        self.configs
+            .log
+            .require_level(LEVEL_4, "namespace settings need")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed

@@ -9,8 +9,8 @@ pub mod lists;
 pub mod lost;
 mod maintenance;
 mod metrics;
-pub mod notes;
 pub mod proxied;
+pub mod service_stats;
 pub mod subscribers;
 pub mod switches;
 pub mod udp;
@@ -22,17 +22,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use self::switches::Board;
+use self::switches::SwitchStore;
 use super::bugs;
 use super::log::ReplicatedLog;
 use super::readiness::Readiness as LogReadiness;
 use super::shared::Shared;
 use crate::service::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
-use domain::naming::{BEAT_INTERVAL_MS, Filter, Instance, Kind, Metadata, Registry};
+use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, Kind, Metadata, Registry};
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
-pub use engine::discovery::{Form, instance_id};
-use engine::error::{Error, NamingRefusal, Result};
+pub use engine::discovery::{ResponseFormat, instance_id};
+use engine::error::{Error, NamingRejection, Result};
 use engine::settings::{self, HealthChecks};
 
 /// The name of a service as sent by a client.
@@ -63,25 +63,25 @@ impl ServiceName<'_> {
         validate::namespace_id(namespace).map_err(illegal)?;
         let namespace = NamespaceId::new(bugs::namespace(namespace));
         let group = bugs::group(self.group.unwrap_or_default());
-        let key = ServiceKey::of_client(&namespace, group, service);
+        let key = ServiceKey::from_client(&namespace, group, service);
         validate::group(key.group()).map_err(illegal)?;
         validate::service_name(key.name()).map_err(illegal)?;
         if key.name().is_empty() {
             // The service part is empty, as in `group@@`.
-            return Err(not_grouped());
+            return Err(missing_group_error());
         }
         Ok(key)
     }
 }
 
 /// Error for a name that is not of the form `group@@service`.
-pub fn not_grouped() -> Error {
+pub fn missing_group_error() -> Error {
     Error::Invalid(
         "Param 'serviceName' is illegal, it should be format as 'groupName@@serviceName'".to_owned(),
     )
 }
 
-fn illegal(invalid: validate::Invalid) -> Error {
+fn illegal(invalid: validate::ValidationError) -> Error {
     Error::Illegal(invalid.to_string())
 }
 
@@ -124,8 +124,8 @@ impl NewInstance<'_> {
                 endpoint.cluster
             )));
         }
-        let interval_ms = instance.beat_interval_ms().unwrap_or(BEAT_INTERVAL_MS);
-        if instance.beat_timeout_ms() < interval_ms || instance.delete_timeout_ms() < interval_ms {
+        let interval_ms = instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS);
+        if instance.heartbeat_timeout_ms() < interval_ms || instance.delete_timeout_ms() < interval_ms {
             return Err(Error::Invalid(
                 "Instance 'heart beat interval' must less than 'heart beat timeout' and 'ip delete timeout'."
                     .to_owned(),
@@ -151,7 +151,7 @@ impl NewInstance<'_> {
 
 /// The instance that a client deregisters.
 #[derive(Clone, Debug)]
-pub struct Leaving {
+pub struct Deregistration {
     /// The instance's address and cluster. If it is not in this cluster, all other clusters are searched.
     pub endpoint: Endpoint,
     /// The kind that the client has given, if any. If it is wrong, nothing happens, as recorded from Nacos.
@@ -165,7 +165,7 @@ pub struct Leaving {
 pub fn weight(given: f64) -> Result<f64> {
     if !(0.0..=10_000.0).contains(&given) {
         return Err(Error::Naming {
-            refusal: NamingRefusal::Weight,
+            refusal: NamingRejection::Weight,
             text: "instance format invalid: The weights range from 0.0 to 10000.0".to_owned(),
         });
     }
@@ -179,7 +179,9 @@ pub fn weight(given: f64) -> Result<f64> {
 /// The name is invalid.
 pub fn check_cluster(name: &str) -> Result<()> {
     if name.contains(',') {
-        return Err(illegal(validate::Invalid::IllegalCharacters { name: "cluster" }));
+        return Err(illegal(validate::ValidationError::IllegalCharacters {
+            name: "cluster",
+        }));
     }
     validate::clusters(name).map_err(illegal)
 }
@@ -215,7 +217,7 @@ pub struct ServiceRegistry {
     /// The running registry.
     pub(super) discovery: Arc<Discovery>,
     /// Runtime switches.
-    board: Arc<Board>,
+    board: Arc<SwitchStore>,
     /// Whether replicated data may be served.
     readiness: Arc<LogReadiness>,
     settings: settings::Naming,
@@ -226,7 +228,7 @@ impl ServiceRegistry {
     pub fn new(
         shared: &Shared,
         discovery: Arc<Discovery>,
-        board: Arc<Board>,
+        board: Arc<SwitchStore>,
         settings: settings::Naming,
     ) -> ServiceRegistry {
         ServiceRegistry {
@@ -274,12 +276,17 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node is still starting; for a persistent instance also as for any write.
-    pub async fn deregister(&self, service: ServiceKey, leaving: Leaving, caller: &Caller) -> Result<()> {
-        let Leaving { mut endpoint, kind } = leaving;
+    pub async fn deregister(
+        &self,
+        service: ServiceKey,
+        leaving: Deregistration,
+        caller: &Caller,
+    ) -> Result<()> {
+        let Deregistration { mut endpoint, kind } = leaving;
         bugs::deregistration(&mut endpoint);
         let kind = match kind.or_else(|| self.kind_at(&service, &endpoint)) {
             Some(kind) => kind,
-            None => self.kind_by_log(&service, &endpoint).await,
+            None => self.kind_after_catch_up(&service, &endpoint).await,
         };
         match kind {
             Kind::Ephemeral => {
@@ -287,7 +294,7 @@ impl ServiceRegistry {
                 self.operate(service, endpoint, what).await.map(drop)
             }
             Kind::Persistent => {
-                let look = |registry: &Registry, _| registry.wherever(&service, &endpoint, kind);
+                let look = |registry: &Registry, _| registry.find_in_any_cluster(&service, &endpoint, kind);
                 for place in self.discovery.with_registry(look) {
                     self.deregister_persistent(service.clone(), place, caller).await?;
                 }
@@ -307,7 +314,7 @@ impl ServiceRegistry {
 
     /// As [`ServiceRegistry::kind_at`], but first catches up with the log. If the kind is still unknown, returns the default
     /// set by operators.
-    async fn kind_by_log(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
+    async fn kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
@@ -321,14 +328,14 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// As [`ServiceRegistry::register`].
-    pub async fn beat(
+    pub async fn heartbeat(
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
         full: Option<Instance>,
     ) -> Result<Option<u64>> {
-        if bugs::ignores_beats() {
-            return Ok(Some(BEAT_INTERVAL_MS));
+        if bugs::ignores_heartbeats() {
+            return Ok(Some(HEARTBEAT_INTERVAL_MS));
         }
         let full = full.map(Arc::new);
         match self
@@ -337,7 +344,7 @@ impl ServiceRegistry {
         {
             // The instance uses the default interval, for which operators may have set another value.
             OperationResult::Beat {
-                interval_ms: BEAT_INTERVAL_MS,
+                interval_ms: HEARTBEAT_INTERVAL_MS,
             } => Ok(Some(self.switches().client_beat_interval)),
             OperationResult::Beat { interval_ms } => Ok(Some(interval_ms)),
             _ => Ok(None),
@@ -349,14 +356,14 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There is no such persistent instance. An "unknown" response would make the client register an ephemeral one.
-    pub fn beat_in_vain(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<u64> {
+    pub fn persistent_heartbeat(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<u64> {
         let found = self.discovery.with_registry(|registry, _| {
-            let place = registry.place_of(service, endpoint);
+            let place = registry.find_endpoint(service, endpoint);
             registry.instance(service, &place)
         });
         match found {
             Some(seen) if !seen.ephemeral => {
-                let own = seen.instance.beat_interval_ms();
+                let own = seen.instance.heartbeat_interval_ms();
                 Ok(own.unwrap_or_else(|| self.switches().client_beat_interval))
             }
             _ => Err(Error::Invalid(format!(
@@ -399,7 +406,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn query(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Result<Bytes> {
+    pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Result<Bytes> {
         self.is_ready_for(service)?;
         Ok(self.discovery.query(service, filter, form))
     }
@@ -464,7 +471,7 @@ pub(super) fn wrong_kind(service: &str, holds: Kind) -> Error {
         "errCode: 400, errMsg: Current service {service} is {kind} service, can't register {other} instance. "
     );
     Error::Naming {
-        refusal: NamingRefusal::WrongKind,
+        refusal: NamingRejection::WrongKind,
         text,
     }
 }

@@ -112,7 +112,7 @@ impl ThisNode {
     }
 
     /// Fingerprint of the settings for looking up external accounts and mapping their roles.
-    pub(super) fn company(&self) -> u64 {
+    pub(super) fn external_auth_fingerprint(&self) -> u64 {
         self.company
     }
 
@@ -129,14 +129,14 @@ impl ThisNode {
 
     /// The directory for a temporary file of this size. `None` if the disk has too little space for the file and the
     /// data that may be stored from it.
-    pub fn room_for_file(&self, bytes: u64) -> Option<&Path> {
+    pub fn temp_dir_for(&self, bytes: u64) -> Option<&Path> {
         let needed = 2 * bytes + FREE_BYTES_MIN;
         let free = self.writer.free_bytes.load(Ordering::Relaxed);
         (free >= needed).then_some(&*self.folder)
     }
 
     /// The data directory.
-    pub fn folder(&self) -> &Path {
+    pub fn data_dir(&self) -> &Path {
         &self.folder
     }
 

@@ -1,24 +1,26 @@
 //! Proposals: changes that are reviewed before they are published (`domain::proposal`). This module checks permissions
 //! and validates edits before they reach the log.
 
-mod due;
-mod shown;
+mod scheduled;
+mod views;
 
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-pub use self::due::{Schedules, clear_old, publish_due};
-use super::access::{Access, Area, Identity, Needs};
+pub use self::scheduled::{Schedules, clear_old, publish_due};
+use super::access::{Access, AccessRequirement, Area, Identity};
 use super::caller::Caller;
 use super::log::ReplicatedLog;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
-use super::syntax::Checks;
+use super::syntax::SyntaxChecker;
 use domain::access::Action;
-use domain::config::batch::{Expected, StepChange, StepRefusal};
+use domain::config::batch::{BatchStepError, Expected, StepChange};
 use domain::model::NamespaceId;
-use domain::proposal::{Edit, Proposal, ProposalRefusal, Proposed, ProposedRules, RULES_MAX, Time};
+use domain::proposal::{
+    Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
+};
 use domain::state::{BATCH_STEPS_MAX, Command, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, ReadError, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -34,7 +36,7 @@ const PATTERN_MAX: usize = 256;
 /// Maximum number of approvals that a rule may require.
 const APPROVALS_MAX: u32 = 10;
 /// Number of proposals whose contents are prepared concurrently. Preparing parses configs and unpacks skills.
-const REVIEWS_AT_ONCE: usize = 2;
+const REVIEW_CONCURRENCY: usize = 2;
 
 /// The proposals of the cluster.
 #[derive(Debug)]
@@ -42,7 +44,7 @@ pub struct Proposals {
     log: ReplicatedLog,
     state: Arc<Reader>,
     access: Arc<Access>,
-    checks: Checks,
+    checks: SyntaxChecker,
     schedules: Arc<Schedules>,
     reviews: Arc<Semaphore>,
 }
@@ -54,15 +56,15 @@ impl Proposals {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             access,
-            checks: Checks::new(shared),
+            checks: SyntaxChecker::new(shared),
             schedules,
-            reviews: Arc::new(Semaphore::new(REVIEWS_AT_ONCE)),
+            reviews: Arc::new(Semaphore::new(REVIEW_CONCURRENCY)),
         }
     }
 
     /// Applies an edit to a proposal, and returns its number. Users who may read a config may propose changes to it,
     /// comment, and revise or withdraw their own proposals. Everything else requires write permission, and rules
-    /// require an administrator. [`Time::is_guarded`] is set here.
+    /// require an administrator. [`ScheduledTime::is_guarded`] is set here.
     ///
     /// # Errors
     /// The edit is rejected, or some nodes do not support it yet; otherwise as for any write.
@@ -79,13 +81,16 @@ impl Proposals {
     pub async fn check(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
         self.prepare(caller, &mut edit).await?;
         let author = caller.author();
-        self.read(move |state| state.foreseen_warnings(edit, &author))
+        self.read(move |state| state.preview_warnings(edit, &author))
             .await
     }
 
     async fn prepare(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
         // An area without authentication does not identify the client.
-        if caller.address.is_some() && self.access.guards(Area::Access) && !self.access.guards(caller.area) {
+        if caller.address.is_some()
+            && self.access.requires_auth(Area::Access)
+            && !self.access.requires_auth(caller.area)
+        {
             return Err(Error::Invalid(
                 "proposals require a login: send this request to the corresponding path under /v3/console"
                     .to_owned(),
@@ -97,17 +102,17 @@ impl Proposals {
             .iter_mut()
             .filter(|step| step.expected == Expected::Anything)
         {
-            let live = self.state.live(&Proposed::of_step(step));
+            let live = self.state.current_version(&ProposedChange::of_step(step));
             step.expected = live.map_or(Expected::Nothing, |live| Expected::Content(live.md5));
         }
         check_form(change)?;
-        self.log.needs_level(LEVEL_3, "proposals need")?;
+        self.log.require_level(LEVEL_3, "proposals need")?;
         if change.resource.is_some() {
             self.log
-                .needs_level(LEVEL_4, "proposals for prompts and skills need")?;
+                .require_level(LEVEL_4, "proposals for prompts and skills need")?;
         }
         let known = match change.edit.of() {
-            (Some(id), _) => Some(self.known(id).await?),
+            (Some(id), _) => Some(self.require_proposal(id).await?),
             (None, _) => None,
         };
         let proposed = change.proposed();
@@ -118,7 +123,7 @@ impl Proposals {
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
             // The permissions were checked for the contents of this revision.
-            known.check(change.edit.of().1).map_err(refused)?;
+            known.check(change.edit.of().1).map_err(rejection_error)?;
         }
         match &mut change.edit {
             Edit::Comment { .. } => self.check_comment(caller, &known),
@@ -130,10 +135,10 @@ impl Proposals {
                     .to_owned(),
             )),
             Edit::Revise { time: Some(time), .. } => {
-                self.prepare_time(caller, time, known.id, proposed).await
+                self.prepare_schedule(caller, time, known.id, proposed).await
             }
             Edit::Schedule { time: Some(time), .. } => {
-                self.prepare_time(caller, time, known.id, known.configs).await
+                self.prepare_schedule(caller, time, known.id, known.configs).await
             }
             Edit::Publish { only_removes, .. } => {
                 *only_removes = self.check_publish(caller, &known).await?;
@@ -147,18 +152,18 @@ impl Proposals {
         &self,
         caller: &Caller,
         edit: &Edit,
-        proposed: &[Proposed],
+        proposed: &[ProposedChange],
         known: Option<&Proposal>,
     ) -> Result<()> {
         let (of_known, of_new) = match edit {
             Edit::SetRules(_) | Edit::Open { rules: Some(_), .. } => {
-                return self.access.allow(caller, &Needs::Administrator);
+                return self.access.allow(caller, &AccessRequirement::Administrator);
             }
             Edit::Open { time: None, .. } | Edit::Comment { .. } => (Action::Read, Action::Read),
             Edit::Revise { time: None, .. } | Edit::Withdraw { .. } => {
                 let directory = self.state.access();
                 let people = self.state.people(&directory, clock::wall_ms());
-                let is_own = known.is_some_and(|known| known.is_by(caller.user(), people));
+                let is_own = known.is_some_and(|known| known.is_opened_by(caller.user(), people));
                 (if is_own { Action::Read } else { Action::Write }, Action::Read)
             }
             _ => (Action::Write, Action::Write),
@@ -187,12 +192,17 @@ impl Proposals {
         Ok(())
     }
 
-    fn check_owner(&self, caller: &Caller, all: &[Proposed]) -> Result<()> {
+    fn check_owner(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
         all.iter()
-            .try_for_each(|one| self.log.check_owned_here(caller, &one.namespace()))
+            .try_for_each(|one| self.log.check_locally_owned(caller, &one.namespace()))
     }
 
-    async fn prepare_new(&self, caller: &Caller, edit: &mut Edit, proposed: Vec<Proposed>) -> Result<()> {
+    async fn prepare_new(
+        &self,
+        caller: &Caller,
+        edit: &mut Edit,
+        proposed: Vec<ProposedChange>,
+    ) -> Result<()> {
         if let Edit::SetRules(wanted)
         | Edit::Open {
             rules: Some(wanted), ..
@@ -215,24 +225,24 @@ impl Proposals {
             .account(caller.user());
         self.state
             .ledger()
-            .check_room(caller.user(), account)
+            .check_open_limit(caller.user(), account)
             .map_err(|refusal| match refusal {
-                ProposalRefusal::TooMany => refused(ProposalRefusal::TooManyOpen),
-                refusal => refused(refusal),
+                ProposalError::TooMany => rejection_error(ProposalError::TooManyOpen),
+                refusal => rejection_error(refusal),
             })?;
         match time {
-            Some(time) => self.prepare_time(caller, time, 0, proposed).await,
+            Some(time) => self.prepare_schedule(caller, time, 0, proposed).await,
             None => Ok(()),
         }
     }
 
     /// Rejects a scheduled time for the proposal `id` that is known to fail.
-    async fn prepare_time(
+    async fn prepare_schedule(
         &self,
         caller: &Caller,
-        time: &mut Time,
+        time: &mut ScheduledTime,
         id: u64,
-        proposed: Vec<Proposed>,
+        proposed: Vec<ProposedChange>,
     ) -> Result<()> {
         if time.at_ms <= clock::wall_ms() {
             return Err(Error::Invalid("the scheduled time is in the past".to_owned()));
@@ -245,8 +255,8 @@ impl Proposals {
             ));
         }
         let has_rights = matches!(caller.who, Identity::User(_) | Identity::Token(_));
-        time.is_guarded = has_rights && self.access.guards(Area::Access);
-        let timed = self.read(Reader::timed_proposals).await?;
+        time.is_guarded = has_rights && self.access.requires_auth(Area::Access);
+        let timed = self.read(Reader::scheduled_proposals).await?;
         match timed
             .iter()
             .find(|other| other.id != id && other.changes_any_of(&proposed))
@@ -272,7 +282,7 @@ impl Proposals {
             }
             Some(_) => self
                 .log
-                .needs_level(LEVEL_4, "multiple scheduled changes to one config need"),
+                .require_level(LEVEL_4, "multiple scheduled changes to one config need"),
             None => Ok(()),
         }
     }
@@ -285,7 +295,7 @@ impl Proposals {
             return self.check_rules(wanted).map(|()| false);
         }
         let id = proposal.id;
-        for step in self.read(move |state| state.proposal_texts(id)).await? {
+        for step in self.read(move |state| state.proposal_contents(id)).await? {
             if let StepChange::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
@@ -305,7 +315,7 @@ impl Proposals {
         let (namespace, rules) = (NamespaceId::new(&wanted.namespace_id), &wanted.rules);
         // Rules can outlive their namespace, and must be removable then.
         if self.state.namespace(&namespace).is_none()
-            && self.state.approval_rules().are_kept_by(&namespace, rules)
+            && self.state.approval_rules().are_preserved_by(&namespace, rules)
         {
             return Err(Error::NotFound(format!(
                 "no namespace has the ID {namespace}: run `rnacos namespace ls` to list the IDs"
@@ -340,17 +350,17 @@ impl Proposals {
             .await?
         {
             Outcome::ProposalDone(id) => return Ok(id),
-            Outcome::ProposalRefused(refusal) => return Err(refused(refusal)),
+            Outcome::ProposalRefused(refusal) => return Err(rejection_error(refusal)),
             Outcome::BatchRefused { reason, .. } => reason,
-            Outcome::ResourceRefused => StepRefusal::Unexpected,
+            Outcome::ResourceRefused => BatchStepError::Unexpected,
             other => return Err(unexpected(other)),
         };
         Err(Error::Conflict(format!("{reason}; nothing was published")))
     }
 
-    async fn known(&self, id: u64) -> Result<Proposal> {
+    async fn require_proposal(&self, id: u64) -> Result<Proposal> {
         let found = self.read(move |state| state.proposal(id)).await?;
-        found.ok_or_else(|| refused(ProposalRefusal::Missing))
+        found.ok_or_else(|| rejection_error(ProposalError::Missing))
     }
 
     /// Reads the tables on a thread that may block.
@@ -369,20 +379,22 @@ impl Proposals {
 /// Checks the permission for everything that a proposal changes.
 fn permit(access: &Access, caller: &Caller, proposal: &Proposal, action: Action) -> Result<()> {
     match &proposal.rules {
-        Some(_) => access.allow(caller, &Needs::Administrator),
+        Some(_) => access.allow(caller, &AccessRequirement::Administrator),
         None => permit_all(access, caller, &proposal.configs, action),
     }
 }
 
-fn permit_all(access: &Access, caller: &Caller, all: &[Proposed], action: Action) -> Result<()> {
+fn permit_all(access: &Access, caller: &Caller, all: &[ProposedChange], action: Action) -> Result<()> {
     all.iter().try_for_each(|one| {
-        one.as_permission(|target| access.allow(caller, &Needs::Resource(*target, action)))
+        one.with_permission_resource(|target| {
+            access.allow(caller, &AccessRequirement::Resource(*target, action))
+        })
     })
 }
 
-fn refused(refusal: ProposalRefusal) -> Error {
+fn rejection_error(refusal: ProposalError) -> Error {
     match refusal {
-        ProposalRefusal::Missing => Error::NotFound(refusal.to_string()),
+        ProposalError::Missing => Error::NotFound(refusal.to_string()),
         refusal => Error::Conflict(refusal.to_string()),
     }
 }

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::caller::Caller;
 use super::documents::{self, Documents};
 use super::shared::Shared;
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;
-use domain::kinds::document::{Document, QUOTA, QUOTAS_MAX, Seen};
+use domain::kinds::document::{Document, DocumentSnapshot, QUOTA, QUOTAS_MAX};
 use domain::model::{NamespaceId, validate};
 use domain::state::{LEVEL_4, Reader};
 use engine::error::{Error, Result};
@@ -105,7 +105,7 @@ impl Quotas {
                     };
                     let mut count = 0;
                     self.state
-                        .for_each(&query, &Visible::everything(), |_| count += 1);
+                        .for_each(&query, &VisibilityFilter::everything(), |_| count += 1);
                     count
                 };
                 self.state.namespaces().into_iter().map(count).sum()
@@ -130,7 +130,7 @@ impl Quotas {
     }
 
     /// The quota to store; `None` if it equals the defaults.
-    fn changed(&self, seen: &Seen, wanted: QuotaChange) -> Result<Option<Quota>> {
+    fn changed(&self, seen: &DocumentSnapshot, wanted: QuotaChange) -> Result<Option<Quota>> {
         let or_old = |given: Option<u32>, old: fn(Quota) -> u32| match given {
             Some(given) => Ok(given),
             None => documents::value::<Quota>(seen).map(|stored| old(stored.unwrap_or_default())),

@@ -31,21 +31,21 @@ use engine::consensus::Handle;
 use engine::error::{Error, Result};
 
 /// Time that a node with data waits for a leader. An election takes a second.
-const ALONE_AFTER: Duration = Duration::from_secs(5);
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// If there is a leader, the node waits as long as it makes progress, and this long after the last progress. Progress
 /// stops if its disk is full or if it cannot reach the leader.
-const STUCK_AFTER: Duration = Duration::from_secs(15);
+const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
 /// are few.
-const COMMITTED_WITHIN: Duration = Duration::from_secs(30);
+const APPLY_COMMITTED_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause between two attempts to catch up. Each attempt itself lasts until it is certain that there is no leader.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
-const LOG_WITHIN: Duration = Duration::from_secs(2);
+const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 
 const LOADING: u8 = 0;
 const NAMING: u8 = 1;
-const ALONE: u8 = 2;
+const LEADERLESS: u8 = 2;
 const CURRENT: u8 = 3;
 
 /// Tracks whether the state of this node is up to date.
@@ -66,7 +66,7 @@ impl Readiness {
         self.stage.load(Ordering::Acquire)
     }
 
-    fn rise(&self, stage: u8) {
+    fn advance_stage(&self, stage: u8) {
         self.stage.fetch_max(stage, Ordering::AcqRel);
         self.risen.notify_waiters();
     }
@@ -101,7 +101,7 @@ impl Readiness {
 
     /// True while clients are better served by another node. A node that does not serve the log yet is only starting.
     pub fn is_lagging(&self) -> bool {
-        self.is(Staleness::Lagging) && self.stage() >= ALONE
+        self.is(Staleness::Lagging) && self.stage() >= LEADERLESS
     }
 
     /// Rejects a request if this node is lagging, so that the client tries another node.
@@ -110,7 +110,7 @@ impl Readiness {
     /// This node is lagging.
     pub fn check_not_lagging(&self) -> Result<()> {
         match self.is_lagging() {
-            true => Err(lagging()),
+            true => Err(lagging_error()),
             false => Ok(()),
         }
     }
@@ -123,7 +123,7 @@ impl Readiness {
         loop {
             let notified = self.lagging.notified();
             if self.is_lagging() {
-                return lagging();
+                return lagging_error();
             }
             notified.await;
         }
@@ -146,7 +146,7 @@ impl Readiness {
     /// # Errors
     /// This node is still starting.
     pub fn check_log_readable(&self) -> Result<()> {
-        if self.stage() >= ALONE {
+        if self.stage() >= LEADERLESS {
             return Ok(());
         }
         Err(Error::Unavailable(
@@ -176,19 +176,19 @@ impl Readiness {
         };
         if self.check_log_readable().is_err() {
             // The result is checked below.
-            let _late = timeout(LOG_WITHIN, risen).await;
+            let _late = timeout(CATCH_UP_WAIT, risen).await;
         }
         self.check_log_readable()
     }
 
     /// Marks this node as up to date.
     pub(crate) fn set_current(&self) {
-        self.rise(CURRENT);
+        self.advance_stage(CURRENT);
     }
 
     /// Allows clients to connect, while replicated data is not available yet.
     pub(crate) fn set_naming(&self) {
-        self.rise(NAMING);
+        self.advance_stage(NAMING);
     }
 
     /// Catches up with the leader and sets the stages; returns when this node is up to date. `committed` is the index
@@ -216,8 +216,8 @@ impl Readiness {
             }
             let leader = consensus.status().raft.leader;
             let until = match leader {
-                None => began + ALONE_AFTER,
-                Some(_) => moved + STUCK_AFTER,
+                None => began + LEADER_WAIT_TIMEOUT,
+                Some(_) => moved + NO_PROGRESS_TIMEOUT,
             };
             if clock::now() >= until && self.stage() == NAMING {
                 let why = match leader {
@@ -227,16 +227,16 @@ impl Readiness {
                 tracing::warn!("{why}; serving clients the data that this node knows to be committed");
                 // An error means that the node is stopping, in which case no requests are served.
                 let _stopping = consensus
-                    .wait_applied(committed, clock::now() + COMMITTED_WITHIN)
+                    .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)
                     .await;
-                self.rise(ALONE);
+                self.advance_stage(LEADERLESS);
             }
-            sleep(RETRY).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 }
 
-fn lagging() -> Error {
+fn lagging_error() -> Error {
     Error::Unavailable(
         "this node is lagging behind the cluster: nothing was done, use another node".to_owned(),
     )

@@ -20,19 +20,19 @@ use serde::Serialize;
 
 use self::value::Form;
 pub use self::value::{Publication, Release};
-use super::access::{Access, Needs};
+use super::access::{Access, AccessRequirement};
 use super::caller::Caller;
 use super::log::ReplicatedLog;
 use super::outcome::{unexpected, unreadable};
 use super::proposals::Proposals;
-use super::routing::Proposing;
+use super::routing::ProposalOptions;
 use super::shared::Shared;
-use super::syntax::Checks;
+use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
-use domain::config::batch::{StepChange, StepRefusal};
+use domain::config::batch::{BatchStepError, StepChange};
 use domain::model::ConfigKey;
-use domain::proposal::{Edit, Time};
+use domain::proposal::{Edit, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
@@ -45,7 +45,7 @@ const RECENT_ROWS: usize = 100_000;
 #[derive(Debug)]
 pub struct Releases {
     /// The syntax rules of the namespaces.
-    pub syntax: Checks,
+    pub syntax: SyntaxChecker,
     /// Memory that this node may use; 0 if it is not known.
     memory_bytes: usize,
     log: ReplicatedLog,
@@ -57,7 +57,7 @@ pub struct Releases {
 /// The result of a release.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Released {
+pub struct ReleaseResult {
     /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
     pub release: Option<u64>,
     /// Number of the proposal that was created from the release.
@@ -71,9 +71,9 @@ pub struct Released {
     pub warnings: Vec<String>,
 }
 
-impl Released {
+impl ReleaseResult {
     /// Merges the result of another part of the release.
-    pub fn add(&mut self, part: Released) {
+    pub fn add(&mut self, part: ReleaseResult) {
         self.release = self.release.or(part.release);
         match self.proposal {
             None => self.proposal = part.proposal,
@@ -91,7 +91,7 @@ impl Releases {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             access,
-            syntax: Checks::new(shared),
+            syntax: SyntaxChecker::new(shared),
             memory_bytes: shared.memory_bytes,
             proposals,
         }
@@ -101,16 +101,16 @@ impl Releases {
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn make(&self, caller: &Caller, mut release: Release) -> Result<Released> {
-        let mut released = Released {
+    pub async fn make(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
+        let mut released = ReleaseResult {
             is_dry_run: caller.routing.is_dry_run,
-            ..Released::default()
+            ..ReleaseResult::default()
         };
         if release.is_empty() {
             return Ok(released);
         }
         self.permit(caller, &release)?;
-        let reason = sign(caller, &mut release)?;
+        let reason = attach_reason(caller, &mut release)?;
         self.check(caller, &mut release, &mut released.warnings).await?;
         match caller.routing.proposal {
             None => released.release = self.commit(caller, release).await?,
@@ -128,7 +128,7 @@ impl Releases {
     }
 
     /// Whether every node of the cluster supports release routes.
-    pub fn are_known_to_all_nodes(&self) -> bool {
+    pub fn is_supported_by_all_nodes(&self) -> bool {
         self.state.feature_level() >= LEVEL_4
     }
 
@@ -137,7 +137,8 @@ impl Releases {
     /// # Errors
     /// The caller does not have the permission.
     pub fn allow(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
-        self.access.allow(caller, &Needs::Resource(resource, action))
+        self.access
+            .allow(caller, &AccessRequirement::Resource(resource, action))
     }
 
     fn permit(&self, caller: &Caller, release: &Release) -> Result<()> {
@@ -177,7 +178,7 @@ impl Releases {
         let is_together = matches!(release.form, Form::Together);
         if is_together {
             self.log
-                .needs_level(LEVEL_3, "changes to several configs together need")?;
+                .require_level(LEVEL_3, "changes to several configs together need")?;
         }
         if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, Form::Listed(_)) {
             return Err(Error::TooLarge(format!(
@@ -189,12 +190,12 @@ impl Releases {
         if let Form::Resource(put) = &release.form
             && put.resource.is_some()
         {
-            self.log.check_owned_here(caller, &put.key.namespace)?;
+            self.log.check_locally_owned(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
             // A pre-existing gray version must not override a read-only copy forever.
-            if !step.removes_variant() {
-                self.log.check_owned_here(caller, &step.key().namespace_id())?;
+            if !step.removes_gray_version() {
+                self.log.check_locally_owned(caller, &step.key().namespace_id())?;
             }
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;
@@ -215,14 +216,14 @@ impl Releases {
 
     /// Returns the ID of the release, if the caller requested it.
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
-        let names = Names::of(&release);
+        let names = RejectionContext::of(&release);
         let command = release.into_command();
         let series = caller.routing.series.as_ref();
         if let Some(id) = series.and_then(|series| series.claimed) {
-            Box::pin(self.check_own(caller, id)).await?;
+            Box::pin(self.check_author(caller, id)).await?;
         }
         let outcome = if caller.routing.is_dry_run {
-            Box::pin(self.log.foresee(caller, &command)).await?
+            Box::pin(self.log.predict_rejection(caller, &command)).await?
         } else if let Some(series) = series.filter(|_| self.state.feature_level() >= LEVEL_4) {
             Some(Box::pin(self.log.propose_in(caller, series, command)).await?)
         } else {
@@ -238,7 +239,7 @@ impl Releases {
 
     /// Only its author may add to a release, because an undo reverts the entire release and needs the permissions for
     /// all of it.
-    async fn check_own(&self, caller: &Caller, id: u64) -> Result<()> {
+    async fn check_author(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
         let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
         let found = tokio::task::spawn_blocking(move || {
@@ -262,7 +263,7 @@ impl Releases {
         }
     }
 
-    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut Released) -> Result<()> {
+    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut ReleaseResult) -> Result<()> {
         if caller.routing.is_dry_run {
             released
                 .warnings
@@ -277,10 +278,10 @@ impl Releases {
 }
 
 /// Converts a release into a proposal edit.
-fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalEdit {
-    let time = proposing.at_ms.map(|at_ms| Time {
+fn proposal(proposing: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
+    let time = proposing.at_ms.map(|at_ms| ScheduledTime {
         at_ms,
-        ..Time::default()
+        ..ScheduledTime::default()
     });
     let edit = match proposing.replaces {
         None => Edit::Open {
@@ -307,7 +308,7 @@ fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalE
 }
 
 /// Sets the caller's reason on the steps. A proposal has one reason for all of its steps, which is returned.
-fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
+fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     let reason = &caller.routing.reason;
     if caller.routing.proposal.is_some() {
         if !caller.routing.emergency.is_empty() {
@@ -340,20 +341,20 @@ fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
 
 /// The names needed to describe a rejection by the state machine. The release itself has been moved into the log by
 /// then.
-struct Names {
+struct RejectionContext {
     steps: Vec<ConfigKey>,
     resource: String,
 }
 
-impl Names {
-    fn of(release: &Release) -> Names {
+impl RejectionContext {
+    fn of(release: &Release) -> RejectionContext {
         let (mut steps, mut resource) = (Vec::new(), String::new());
         match &release.form {
             Form::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
             Form::Resource(put) => resource = format!("{} {}", put.key.kind.as_str(), put.key.name),
             Form::Plain | Form::Listed(_) => {}
         }
-        Names { steps, resource }
+        RejectionContext { steps, resource }
     }
 
     fn error(&self, refusal: Outcome) -> Error {
@@ -361,7 +362,7 @@ impl Names {
             Outcome::CasMismatch => Error::CasMismatch,
             Outcome::GrayRefused(error)
             | Outcome::BatchRefused {
-                reason: StepRefusal::Gray(error),
+                reason: BatchStepError::Gray(error),
                 ..
             } => gray_error(error),
             Outcome::BatchRefused { position, reason } => {

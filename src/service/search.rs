@@ -21,23 +21,23 @@ impl SearchText {
     ///
     /// # Errors
     /// The pattern is too long.
-    pub fn part(text: &str) -> Result<SearchText> {
+    pub fn substring(text: &str) -> Result<SearchText> {
         let text = text.trim_matches('*');
         if text.trim().is_empty() {
             return Ok(SearchText { expression: None });
         }
-        compile(&wild(text))
+        compile(&wildcard_regex(text))
     }
 
     /// Creates a search that must match the entire text. A blank pattern matches everything.
     ///
     /// # Errors
     /// The pattern is too long.
-    pub fn whole(text: &str) -> Result<SearchText> {
+    pub fn exact(text: &str) -> Result<SearchText> {
         if text.trim().is_empty() {
             return Ok(SearchText { expression: None });
         }
-        compile(&format!(r"\A{}\z", wild(text)))
+        compile(&format!(r"\A{}\z", wildcard_regex(text)))
     }
 
     /// True if the pattern is blank, so that everything matches.
@@ -46,7 +46,7 @@ impl SearchText {
     }
 
     /// True if the pattern matches `text`.
-    pub fn finds(&self, text: impl AsRef<[u8]>) -> bool {
+    pub fn matches(&self, text: impl AsRef<[u8]>) -> bool {
         let expression = self.expression.as_ref();
         expression.is_none_or(|expression| expression.is_match(text.as_ref()))
     }
@@ -59,7 +59,7 @@ impl SearchText {
 }
 
 /// Converts the pattern to a regular expression. It prefers the shortest match, because the matching line is displayed.
-fn wild(text: &str) -> String {
+fn wildcard_regex(text: &str) -> String {
     text.split('*')
         .map(regex::escape)
         .collect::<Vec<_>>()
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn capitals_do_not_matter_and_a_star_is_any_text() {
+    fn search_ignores_case_and_supports_wildcards() {
         for (text, name, is_found) in [
             ("GATEWAY", "api-gateway.yaml", true),
             ("gate*YAML", "api-Gateway.yaml", true),
@@ -94,19 +94,19 @@ mod tests {
             (" ", "anything", true),
             ("b", "a", false),
         ] {
-            let found = SearchText::part(text).expect("a short text").finds(name);
+            let found = SearchText::substring(text).expect("a short text").matches(name);
             assert_eq!(found, is_found, "{text:?} in {name:?}");
         }
-        let whole = |text| SearchText::whole(text).expect("a short text");
-        assert!(whole("A*C").finds("abc") && whole("ABC").finds("abc") && whole("").finds("abc"));
-        assert!(!whole("ab").finds("abc") && !whole("b*").finds("abc"));
+        let whole = |text| SearchText::exact(text).expect("a short text");
+        assert!(whole("A*C").matches("abc") && whole("ABC").matches("abc") && whole("").matches("abc"));
+        assert!(!whole("ab").matches("abc") && !whole("b*").matches("abc"));
     }
 
     #[test]
-    fn a_match_has_a_place() {
-        let text = SearchText::part("needle").expect("a short text");
+    fn match_position_is_reported() {
+        let text = SearchText::substring("needle").expect("a short text");
         assert_eq!(text.first_in("a NEEDLE"), Some(2..8));
-        assert_eq!(SearchText::part("").expect("no text").first_in("a"), None);
-        assert!(SearchText::part(&"x".repeat(1 << 20)).is_err());
+        assert_eq!(SearchText::substring("").expect("no text").first_in("a"), None);
+        assert!(SearchText::substring(&"x".repeat(1 << 20)).is_err());
     }
 }

@@ -60,7 +60,7 @@ pub struct Naming {
     /// Health details of instances.
     pub health: naming::health::HealthReports,
     /// Instances behind proxies.
-    pub proxied: Arc<naming::proxied::Proxied>,
+    pub proxied: Arc<naming::proxied::ProxiedClients>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
     /// Clients of the registry.

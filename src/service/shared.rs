@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::node::ThisNode;
-use super::questions::OtherNodes;
+use super::peer_queries::PeerQuerier;
 use super::readiness::Readiness;
 use super::wall_clock::WallClock;
 use domain::state::Reader;
@@ -21,7 +21,7 @@ pub struct Shared {
     /// Names and addresses of this node.
     pub node: Arc<ThisNode>,
     /// For peer queries.
-    pub others: OtherNodes,
+    pub others: PeerQuerier,
     /// Request counters.
     pub metrics: Arc<Metrics>,
     /// Whether replicated data may be served.

@@ -10,31 +10,31 @@ use super::log::ReplicatedLog;
 use super::namespace::Namespaces;
 use super::outcome::unreadable;
 use super::shared::Shared;
-use domain::config::{Publish, Variant};
+use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};
 use domain::state::{LEVEL_3, Reader};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
 /// Limits concurrent syntax checks in this process. Each uses several times the content size in memory.
-static AT_ONCE: Semaphore = Semaphore::const_new(2);
+static CHECK_PERMITS: Semaphore = Semaphore::const_new(2);
 
 /// Data ID prefix of configs whose content is encrypted by clients.
-const ENCRYPTED: &str = "cipher-";
+const ENCRYPTED_PREFIX: &str = "cipher-";
 
 /// The syntax rules of the namespaces, and the validation of content against them.
 #[derive(Clone, Debug)]
-pub struct Checks {
+pub struct SyntaxChecker {
     log: ReplicatedLog,
     state: Arc<Reader>,
     documents: Documents,
     namespaces: Namespaces,
 }
 
-impl Checks {
+impl SyntaxChecker {
     /// Creates the syntax checker.
-    pub fn new(shared: &Shared) -> Checks {
-        Checks {
+    pub fn new(shared: &Shared) -> SyntaxChecker {
+        SyntaxChecker {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             documents: Documents::new(&shared.log, &shared.state),
@@ -55,7 +55,7 @@ impl Checks {
     /// # Errors
     /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
-        self.log.needs_level(LEVEL_3, "the syntax check needs")?;
+        self.log.require_level(LEVEL_3, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
@@ -77,10 +77,10 @@ impl Checks {
     /// # Errors
     /// The content is rejected because of a syntax error, or the rules cannot be read. Nothing was done.
     pub(super) async fn check_syntax(&self, publish: &mut Publish, is_copy: bool) -> Result<Option<String>> {
-        let Some((format, mode)) = self.wanted_check(publish)? else {
+        let Some((format, mode)) = self.required_check(publish)? else {
             return Ok(None);
         };
-        let permit = AT_ONCE.acquire().await;
+        let permit = CHECK_PERMITS.acquire().await;
         let content = publish.content.clone();
         let checked = tokio::task::spawn_blocking(move || {
             let _permit = permit;
@@ -92,21 +92,22 @@ impl Checks {
             .map_err(|error| Error::Internal(error.to_string()))?;
         let Err(found) = checked else { return Ok(None) };
         let warning = found.to_string();
-        if mode == Mode::Refuse && !is_copy && !self.had_text(publish).await? {
+        if mode == Mode::Refuse && !is_copy && !self.had_content(publish).await? {
             return Err(Error::Invalid(warning));
         }
         let message = &mut publish.authorship.message;
         if !message.is_empty() {
             message.push_str("; ");
         }
-        message.push_str(syntax::without_quotes(&warning));
+        message.push_str(syntax::without_content_excerpt(&warning));
         Ok(Some(warning))
     }
 
     /// The format to check the content against, and the action on an error. `None` if the content is not checked.
-    fn wanted_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
+    fn required_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
         let key = &publish.key;
-        let is_encrypted = key.data_id().starts_with(ENCRYPTED) || !publish.encrypted_data_key.is_empty();
+        let is_encrypted =
+            key.data_id().starts_with(ENCRYPTED_PREFIX) || !publish.encrypted_data_key.is_empty();
         let Some(format) = Format::of(publish.kind, key.data_id()).filter(|_| !is_encrypted) else {
             return Ok(None);
         };
@@ -114,7 +115,7 @@ impl Checks {
         if mode == Mode::Off {
             return Ok(None);
         }
-        let is_variant = publish.variant != Variant::Formal;
+        let is_variant = publish.variant != VersionSelector::Formal;
         let formal = is_variant.then(|| self.state.get(key)).flatten();
         // A client that encrypts a config also encrypts its gray versions.
         let is_variant_encrypted =
@@ -124,7 +125,7 @@ impl Checks {
 
     /// Whether the config has or had this content, in which case the publish is a rollback or changes only the
     /// description.
-    async fn had_text(&self, publish: &Publish) -> Result<bool> {
+    async fn had_content(&self, publish: &Publish) -> Result<bool> {
         let (key, md5) = (publish.key.clone(), publish.md5);
         if self.state.get(&key).is_some_and(|entry| entry.md5 == md5) {
             return Ok(true);

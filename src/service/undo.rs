@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::caller::Caller;
-use super::config::undo::TakenBack;
-use super::release::{Release, Released};
+use super::config::undo::UndoItem;
+use super::release::{Release, ReleaseResult};
 use super::services::Services;
 use domain::model::NamespaceId;
 use domain::state::LEVEL_4;
@@ -25,14 +25,14 @@ pub enum Target {
 /// The result of an undo.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Undone {
+pub struct UndoResult {
     /// IDs of the reverted releases.
     undoes: BTreeSet<u64>,
-    changes: Vec<TakenBack>,
+    changes: Vec<UndoItem>,
     /// Number of log entries. With more than one, the undo is not atomic.
     entries: usize,
     #[serde(flatten)]
-    released: Released,
+    released: ReleaseResult,
 }
 
 impl Services {
@@ -47,9 +47,9 @@ impl Services {
         caller: &Caller,
         namespace: Option<NamespaceId>,
         target: Target,
-    ) -> Result<Option<Undone>> {
+    ) -> Result<Option<UndoResult>> {
         let releases = &self.configs.releases;
-        self.configs.log.needs_level(LEVEL_4, "release IDs need")?;
+        self.configs.log.require_level(LEVEL_4, "release IDs need")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =
@@ -84,7 +84,7 @@ impl Services {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         target: Target,
-    ) -> Result<(Vec<Release>, Undone)> {
+    ) -> Result<(Vec<Release>, UndoResult)> {
         let ids = match target {
             Target::Ids(ids) => ids,
             Target::Reason(reason) => {
@@ -106,10 +106,10 @@ impl Services {
             changes.push(change);
             parts.extend(release);
         }
-        let undone = Undone {
+        let undone = UndoResult {
             undoes: ids,
             changes,
-            ..Undone::default()
+            ..UndoResult::default()
         };
         Ok((parts, undone))
     }

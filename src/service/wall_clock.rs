@@ -20,9 +20,9 @@ const TOLERANCE_MS: u64 = 60_000;
 /// Age at which a member's reading is no longer used.
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
 /// Time for which a node waits for a majority before it acts on its own clock.
-const MAJORITY_WITHIN: Duration = Duration::from_secs(5);
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Period after a jump during which nothing expires.
-const SETTLING: Duration = Duration::from_secs(3_600);
+const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
 
 /// A wall clock at an instant of the local monotonic clock.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +107,7 @@ impl WallClock {
         let check = self.check();
         check
             .trusted_ms
-            .filter(|_| check.since_jump.is_none_or(|time| time >= SETTLING))
+            .filter(|_| check.since_jump.is_none_or(|time| time >= SETTLING_PERIOD))
     }
 
     /// Like [`WallClock::trusted_ms`], but only if the clock has run for `time` without a jump. Startup counts as a
@@ -188,7 +188,7 @@ impl History {
         self.undecided = is_undecided.then(|| self.undecided.unwrap_or(now.at));
         let has_waited = self
             .undecided
-            .is_some_and(|since| now.at - since >= MAJORITY_WITHIN);
+            .is_some_and(|since| now.at - since >= MAJORITY_TIMEOUT);
         Check {
             trusted_ms: (verdict == Verdict::Confirmed || has_waited).then_some(now.wall_ms),
             verdict,
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn jump_is_refuted_before_the_members_are_asked_again() {
+    fn jump_is_detected_before_next_peer_query() {
         for error_ms in [YEAR_MS, -YEAR_MS, 62_000] {
             let mut node = Node::among(3);
             assert!(node.round(0, &[0, 0]).trusted_ms.is_some());
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn node_acts_on_its_own_clock_after_waiting_for_a_majority() {
+    fn node_uses_own_clock_after_majority_timeout() {
         for (errors_ms, verdict) in [
             (&[YEAR_MS, -YEAR_MS][..], Verdict::Disputed),
             (&[YEAR_MS], Verdict::Disputed),

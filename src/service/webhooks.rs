@@ -13,6 +13,7 @@
 //! Hooks and positions are [documents](domain::kinds::document). URLs are secrets, because those of chat services
 //! contain a token: only their host is ever shown.
 
+mod alerts;
 mod attempts;
 mod delivery;
 mod filter;
@@ -20,10 +21,9 @@ mod format;
 mod hook;
 mod message;
 mod monitor;
-mod pace;
+mod rate_limit;
 mod sender;
 mod sentences;
-mod troubles;
 
 use std::sync::Arc;
 
@@ -32,6 +32,7 @@ use rand::RngExt as _;
 use serde::Serialize;
 use tokio::sync::Notify;
 
+use self::alerts::Findings;
 use self::attempts::Attempts;
 pub use self::delivery::deliver;
 pub use self::filter::{Filter, Kind};
@@ -39,21 +40,20 @@ pub use self::format::Format;
 use self::hook::Progress;
 pub use self::hook::{Hook, HookChange};
 pub use self::monitor::Monitor;
-pub(super) use self::monitor::troubles_here;
-use self::pace::Pace;
+pub(super) use self::monitor::local_alerts;
+use self::rate_limit::WebhookRateLimiter;
 pub use self::sender::Egress;
-use self::sender::{ReceiverAnswer, Sender};
+use self::sender::{ReceiverResponse, Sender};
 pub use self::sentences::Language;
-use self::troubles::Findings;
 use super::caller::Caller;
 use super::documents::{self, ATTEMPTS_MAX, Documents};
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::outcome::unreadable;
-use super::questions::OtherNodes;
+use super::peer_queries::PeerQuerier;
 use super::shared::Shared;
 use domain::kinds::StoredKind;
-use domain::kinds::document::Seen;
+use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
 use domain::state::{Event, LEVEL_3, LEVEL_4, Reader};
 use engine::clock;
@@ -68,9 +68,9 @@ pub struct Webhooks {
     documents: Documents,
     wakeups: Arc<Wakeups>,
     node: Arc<ThisNode>,
-    others: OtherNodes,
+    others: PeerQuerier,
     egress: Egress,
-    pace: Pace,
+    pace: WebhookRateLimiter,
     pub(super) attempts: Attempts,
     /// The current alerts; `None` before the leader's first check.
     findings: ArcSwapOption<Findings>,
@@ -135,7 +135,7 @@ impl Webhooks {
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             egress,
-            pace: Pace::default(),
+            pace: WebhookRateLimiter::default(),
             attempts: Attempts::default(),
             findings: ArcSwapOption::empty(),
         }
@@ -182,18 +182,18 @@ impl Webhooks {
     }
 
     /// A hook that cannot be read counts as enabled, so that its task reports the error.
-    fn is_on(&self, number: u32) -> bool {
+    fn is_enabled(&self, number: u32) -> bool {
         self.hook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
     }
 
     fn has_hooks(&self) -> bool {
-        (1..=HOOKS_MAX).any(|number| self.is_on(number))
+        (1..=HOOKS_MAX).any(|number| self.is_enabled(number))
     }
 
     /// Waits until the condition is true. It is only re-evaluated when a hook changes, so a cluster without hooks does
     /// no work here.
-    async fn until(&self, is_true: impl Fn(&Webhooks) -> bool) {
+    async fn wait_until(&self, is_true: impl Fn(&Webhooks) -> bool) {
         loop {
             let changed = self.wakeups.0.notified();
             if is_true(self) {
@@ -207,8 +207,8 @@ impl Webhooks {
         self.documents.get::<Hook>(&number)
     }
 
-    fn known(&self, number: u32) -> Result<Hook> {
-        self.hook(number)?.ok_or_else(|| unknown(number))
+    fn require_hook(&self, number: u32) -> Result<Hook> {
+        self.hook(number)?.ok_or_else(|| hook_not_found(number))
     }
 
     fn progress(&self, number: u32) -> Result<Progress> {
@@ -222,7 +222,7 @@ impl Webhooks {
     /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
     /// write.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
-        self.log.needs_level(LEVEL_3, "webhooks need")?;
+        self.log.require_level(LEVEL_3, "webhooks need")?;
         if change.url.is_none() {
             return Err(Error::missing("url"));
         }
@@ -239,7 +239,7 @@ impl Webhooks {
         for _ in 0..ATTEMPTS_MAX {
             // Read while the number is free, so that if another hook takes the number first, this position skips none
             // of its changes.
-            let end = self.end().await?;
+            let end = self.next_change_number().await?;
             let (number, position, free) = self.free_number()?;
             let start = Progress::starting_at(end, &position);
             if self.documents.replace(caller, &position, Some(&start)).await?
@@ -248,11 +248,11 @@ impl Webhooks {
                 return Ok((number, hook.secret));
             }
         }
-        Err(documents::contended())
+        Err(documents::contention_error())
     }
 
     /// The lowest unused hook number, and the documents of its position and its hook.
-    fn free_number(&self) -> Result<(u32, Seen, Seen)> {
+    fn free_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
         let number =
@@ -263,7 +263,7 @@ impl Webhooks {
     /// Validates a change and returns the changed hook.
     fn changed(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
-            self.log.needs_level(LEVEL_4, "webhooks in Chinese need")?;
+            self.log.require_level(LEVEL_4, "webhooks in Chinese need")?;
         }
         hook.change(change.clone())?;
         if change.url.is_some() {
@@ -273,7 +273,7 @@ impl Webhooks {
     }
 
     /// Number that the next change will have.
-    async fn end(&self) -> Result<u64> {
+    async fn next_change_number(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
         let end = tokio::task::spawn_blocking(move || state.audit_since(u64::MAX, 0)).await;
         let end = end.map_err(|error| Error::Internal(error.to_string()))?;
@@ -285,16 +285,16 @@ impl Webhooks {
     /// # Errors
     /// There is no hook with this number, or a value is invalid; otherwise as for any write.
     pub async fn change(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
-        let before = self.known(number)?;
+        let before = self.require_hook(number)?;
         let was_on = before.is_on;
         if self.changed(before, &change)?.is_on && !was_on {
             // Changes that were made while the hook was disabled are not sent.
-            let end = self.end().await?;
-            let start = |seen: &Seen| Ok(Some(Progress::starting_at(end, seen)));
+            let end = self.next_change_number().await?;
+            let start = |seen: &DocumentSnapshot| Ok(Some(Progress::starting_at(end, seen)));
             self.documents.update::<Progress>(caller, &number, start).await?;
         }
-        let changed = |seen: &Seen| {
-            let hook = documents::value(seen)?.ok_or_else(|| unknown(number))?;
+        let changed = |seen: &DocumentSnapshot| {
+            let hook = documents::value(seen)?.ok_or_else(|| hook_not_found(number))?;
             self.changed(hook, &change).map(Some)
         };
         self.documents.update::<Hook>(caller, &number, changed).await
@@ -305,7 +305,11 @@ impl Webhooks {
     /// # Errors
     /// There is no hook with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
-        let removed = |seen: &Seen| seen.exists().then_some(None).ok_or_else(|| unknown(number));
+        let removed = |seen: &DocumentSnapshot| {
+            seen.exists()
+                .then_some(None)
+                .ok_or_else(|| hook_not_found(number))
+        };
         self.documents.update::<Hook>(caller, &number, removed).await
     }
 
@@ -315,9 +319,9 @@ impl Webhooks {
     /// # Errors
     /// There is no hook with this number; otherwise as for any write.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
-        self.known(number)?;
-        let end = self.end().await?;
-        let resumed = |seen: &Seen| {
+        self.require_hook(number)?;
+        let end = self.next_change_number().await?;
+        let resumed = |seen: &DocumentSnapshot| {
             let (next, missed) = match (documents::value::<Progress>(seen), skips) {
                 (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
                 (Ok(Some(before)), false) => (before.next, before.missed),
@@ -336,8 +340,8 @@ impl Webhooks {
     ///
     /// # Errors
     /// There is no hook with this number. An unresponsive receiver is not an error.
-    pub async fn test(&self, number: u32) -> Result<ReceiverAnswer> {
-        let hook = self.known(number)?;
+    pub async fn test(&self, number: u32) -> Result<ReceiverResponse> {
+        let hook = self.require_hook(number)?;
         let message = message::test(&self.node, clock::wall_ms());
         self.pace.count(&hook, clock::now());
         Ok(Sender::new(&hook, &self.egress).send(&message).await)
@@ -349,6 +353,6 @@ impl Webhooks {
     }
 }
 
-fn unknown(number: u32) -> Error {
+fn hook_not_found(number: u32) -> Error {
     Error::NotFound(format!("webhook {number} not found"))
 }

@@ -19,7 +19,7 @@ use raft::{
     Checksum, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Member, NodeId, Persist, Term,
     Token,
 };
-use storage::{ClusterId, Completion, Folder, Options, codec};
+use storage::{ClusterId, Completion, DataDir, Options, codec};
 
 const PAYLOAD_BYTES: usize = 256;
 
@@ -74,7 +74,7 @@ enum Mode {
 fn run(dir: &Path, mode: Mode, batch: usize, duration: Duration) -> Outcome<f64> {
     let (mut append, mut last) = match mode {
         Mode::Writer => writer(dir)?,
-        Mode::Fjall => fjall_alone(dir)?,
+        Mode::Fjall => fjall_baseline(dir)?,
     };
     let payload = Bytes::from(vec![0x5a; PAYLOAD_BYTES]);
     let (started, cpu) = (Instant::now(), cpu_time()?);
@@ -104,7 +104,7 @@ type Append = Box<dyn FnMut(Vec<Entry>) -> Outcome<()>>;
 
 fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     form(dir)?;
-    let opened = Folder::open(dir)?.start(Options::default())?;
+    let opened = DataDir::open(dir)?.start(Options::default())?;
     let (done, completions) = mpsc::channel();
     let handle = opened.writer.start(move |completion| {
         if let Completion::Persisted { token, .. } = completion {
@@ -127,7 +127,7 @@ fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
 }
 
 /// The baseline: fjall with the settings and keyspaces of the log, but without the log writer.
-fn fjall_alone(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
+fn fjall_baseline(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     let db = fjall::Database::builder(dir)
         .journal_compression(fjall::CompressionType::None)
         .max_journaling_size(64 << 20)
@@ -162,7 +162,7 @@ fn next(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
 }
 
 fn form(dir: &Path) -> Result<(), storage::OpenError> {
-    let mut folder = Folder::open(dir)?;
+    let mut folder = DataDir::open(dir)?;
     let id = NodeId(1);
     let incarnation = Incarnation(1);
     folder.begin(id, incarnation, None)?;

@@ -4,7 +4,9 @@ use raft::{AppendReply, Body, Index, Message, NodeId};
 
 /// Returns the messages in order, but an acknowledgement replaces the one directly before it if both go to the same
 /// leader in the same term. The higher index implies the lower one.
-pub(crate) fn without_repeats(messages: impl Iterator<Item = (NodeId, Message)>) -> Vec<(NodeId, Message)> {
+pub(crate) fn coalesce_acknowledgements(
+    messages: impl Iterator<Item = (NodeId, Message)>,
+) -> Vec<(NodeId, Message)> {
     let mut kept: Vec<(NodeId, Message)> = Vec::new();
     for (to, message) in messages {
         let covered = kept.last_mut().filter(|(before_to, before)| {
@@ -59,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn the_furthest_acknowledgement_of_a_term_is_kept() {
+    fn highest_acknowledgement_per_term_is_kept() {
         let refused = reply(
             1,
             AppendReply::Rejected {
@@ -83,6 +85,6 @@ mod tests {
             (NodeId(1), matched(2, 8)),
             (NodeId(3), matched(2, 9)),
         ];
-        assert_eq!(without_repeats(sent.into_iter()), left);
+        assert_eq!(coalesce_acknowledgements(sent.into_iter()), left);
     }
 }

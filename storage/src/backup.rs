@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::{BufMut, Bytes};
 use raft::Configuration;
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::error::{OpenError, StorageError};
 use crate::snapshot::{SnapshotStream, SnapshotWriter, StreamError};
 use crate::table::{Table, TablesView};
@@ -56,7 +56,7 @@ pub fn write(
     head.put_u32_le(crc);
     out.write_all(&head)?;
     let mut writer = SnapshotWriter::new(out, view.applied(), configuration)?;
-    for row in view.rows_from_first_table() {
+    for row in view.all_user_rows() {
         let (key, value) = row.map_err(io::Error::other)?;
         if let Some((table, rest)) = key.split_first()
             && let Some(value) = kept(Table(*table), rest, value)?
@@ -79,12 +79,12 @@ pub struct BackupFile {
 }
 
 /// A reader that counts the bytes read.
-struct Counted {
+struct CountingReader {
     file: File,
     read_bytes: Arc<AtomicU64>,
 }
 
-impl Read for Counted {
+impl Read for CountingReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.file.read(buffer)?;
         self.read_bytes.fetch_add(read as u64, Relaxed);
@@ -116,7 +116,7 @@ impl BackupFile {
         let size_bytes = file.metadata().map_err(error)?.len();
         let mut head = vec![0; 16];
         file.read_exact(&mut head).map_err(error)?;
-        let mut fields = Fields(&head);
+        let mut fields = FieldReader(&head);
         if fields.bytes(8) != Some(MAGIC) {
             return Err(wrong("invalid file header"));
         }
@@ -184,7 +184,7 @@ impl BackupFile {
         file.seek(SeekFrom::Start(head_bytes)).map_err(error)?;
         let left = self.size_bytes.saturating_sub(head_bytes);
         self.read_bytes.store(head_bytes, Relaxed);
-        let reader = Counted {
+        let reader = CountingReader {
             file,
             read_bytes: self.read_bytes(),
         };

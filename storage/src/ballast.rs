@@ -52,7 +52,7 @@ impl Ballast {
 
     /// Releases space for a write of this size, if the volume has too little and the file has enough. Returns whether
     /// there is enough free space.
-    pub(crate) fn make_room(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
+    pub(crate) fn release_for_write(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
         if free_bytes >= write_bytes + SLICE_BYTES / 2 {
             return true;
         }
@@ -82,23 +82,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_is_given_in_slices_and_taken_again() {
+    fn ballast_shrinks_in_slices_and_refills() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ballast");
         let size = || path.metadata().unwrap().len();
         let mut ballast = Ballast::open(path.clone());
-        assert!(!ballast.make_room(0, 100));
+        assert!(!ballast.release_for_write(0, 100));
         ballast.fill();
         if ballast.is_impossible {
             return;
         }
-        assert!(ballast.make_room(1 << 20, 100));
+        assert!(ballast.release_for_write(1 << 20, 100));
         assert!(
-            !ballast.make_room(0, BALLAST_BYTES),
+            !ballast.release_for_write(0, BALLAST_BYTES),
             "this write would not fit anyway"
         );
         assert_eq!(size(), BALLAST_BYTES);
-        assert!(ballast.make_room(0, 100));
+        assert!(ballast.release_for_write(0, 100));
         assert_eq!(size(), BALLAST_BYTES - SLICE_BYTES - 100);
         let mut ballast = Ballast::open(path.clone());
         ballast.fill();

@@ -24,10 +24,10 @@ impl DatabaseError {
     }
 
     /// The suggested remedy for the operator.
-    pub(crate) fn step(&self) -> &'static str {
+    pub(crate) fn remedy(&self) -> &'static str {
         match self.cause() {
-            Some(cause) => step_for(cause),
-            None if self.lacks_files() => RAISE_FILES,
+            Some(cause) => remedy_for(cause),
+            None if self.is_out_of_file_descriptors() => RAISE_OPEN_FILE_LIMIT,
             None => "run `rnacos recover inspect` while the node is stopped, and check the disk",
         }
     }
@@ -38,8 +38,8 @@ impl DatabaseError {
 
     /// After a failure in a background thread, fjall does not report the cause. If the process is out of file
     /// descriptors, that is taken as the cause.
-    fn lacks_files(&self) -> bool {
-        self.is_poisoned() && platform::no_file_is_free()
+    fn is_out_of_file_descriptors(&self) -> bool {
+        self.is_poisoned() && platform::is_open_file_limit_reached()
     }
 }
 
@@ -53,7 +53,9 @@ impl fmt::Display for DatabaseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.cause(), &self.0) {
             (Some(cause), _) => cause.fmt(f),
-            (None, fjall::Error::Poisoned) if self.lacks_files() => f.write_str("too many open files"),
+            (None, fjall::Error::Poisoned) if self.is_out_of_file_descriptors() => {
+                f.write_str("too many open files")
+            }
             (None, fjall::Error::Poisoned) => f.write_str("an earlier write failed"),
             (None, fjall::Error::Storage(lsm_tree::Error::ChecksumMismatch { .. })) => {
                 f.write_str("checksum mismatch in a table block")
@@ -70,12 +72,12 @@ impl Error for DatabaseError {
 }
 
 /// The suggested remedy for an OS error.
-pub(crate) fn step_for(error: &io::Error) -> &'static str {
+pub(crate) fn remedy_for(error: &io::Error) -> &'static str {
     if error.raw_os_error().is_none() {
         return CHECK_DISK;
     }
     match (platform::exhausted_limit(error), error.kind()) {
-        (Some(FileLimit::Process), _) => RAISE_FILES,
+        (Some(FileLimit::Process), _) => RAISE_OPEN_FILE_LIMIT,
         (Some(FileLimit::Machine), _) => "raise the system-wide open file limit (fs.file-max)",
         (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the user that runs the server",
         (None, ErrorKind::StorageFull) => "free up space on the volume",
@@ -95,7 +97,8 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
 }
 
 const CHECK_DISK: &str = "check the disk";
-const RAISE_FILES: &str = "raise the open file limit (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
+const RAISE_OPEN_FILE_LIMIT: &str =
+    "raise the open file limit (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
 
 #[cfg(test)]
 mod tests {
@@ -105,7 +108,7 @@ mod tests {
     use crate::StorageError;
 
     #[test]
-    fn each_cause_has_its_step_and_no_words_of_developers() {
+    fn each_cause_has_remedy_and_no_debug_output() {
         for (errno, step) in [
             (Errno::MFILE, "LimitNOFILE"),
             (Errno::NFILE, "fs.file-max"),

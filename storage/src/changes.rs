@@ -7,31 +7,31 @@ use std::ops::Range;
 pub(crate) struct Changes {
     pub(crate) keys: Vec<u8>,
     pub(crate) values: Vec<u8>,
-    pub(crate) rows: Vec<Places>,
+    pub(crate) rows: Vec<RowRanges>,
 }
 
 /// Location of a row in the buffers.
 #[derive(Clone, Debug)]
-pub(crate) struct Places {
+pub(crate) struct RowRanges {
     /// The complete key, including the table's byte.
     pub(crate) key: Range<usize>,
     /// `None` for a removed row.
     pub(crate) value: Option<Range<usize>>,
 }
 
-impl Places {
+impl RowRanges {
     pub(crate) fn value_bytes(&self) -> usize {
         self.value.as_ref().map_or(0, Range::len)
     }
 }
 
 /// Capacity reserved per key. Most keys identify a config.
-const USUAL_KEY_BYTES: usize = 64;
+const TYPICAL_KEY_BYTES: usize = 64;
 
 impl Changes {
     /// Reserves capacity for `rows` additional rows with values of this total size.
     pub(crate) fn reserve(&mut self, rows: usize, value_bytes: usize) {
-        self.keys.reserve(rows * USUAL_KEY_BYTES);
+        self.keys.reserve(rows * TYPICAL_KEY_BYTES);
         self.values.reserve(value_bytes);
         self.rows.reserve(rows);
     }
@@ -53,7 +53,7 @@ impl Changes {
         self.keys.push(table);
         self.keys.extend_from_slice(key);
         let key = start..self.keys.len();
-        self.rows.push(Places { key, value });
+        self.rows.push(RowRanges { key, value });
     }
 
     /// Total size of keys and values.

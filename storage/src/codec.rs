@@ -94,7 +94,7 @@ pub fn encode(entry: &Entry, out: &mut impl BufMut) {
 /// # Errors
 /// A [`CodecError`] unless the bytes start with a valid record.
 pub fn decode(bytes: &Bytes) -> Result<(Entry, usize), CodecError> {
-    let head = Head::read(bytes)?;
+    let head = RecordHeader::read(bytes)?;
     let end = HEADER_BYTES + head.length;
     if bytes.len() < end {
         return Err(CodecError::Short {
@@ -114,7 +114,7 @@ pub fn decode(bytes: &Bytes) -> Result<(Entry, usize), CodecError> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_slice(bytes: &[u8]) -> Result<(Entry, usize), CodecError> {
-    let head = Head::read(bytes)?;
+    let head = RecordHeader::read(bytes)?;
     let end = HEADER_BYTES + head.length;
     let Some(payload) = bytes.get(HEADER_BYTES..end) else {
         return Err(CodecError::Short {
@@ -130,7 +130,7 @@ pub fn decode_slice(bytes: &[u8]) -> Result<(Entry, usize), CodecError> {
 }
 
 /// The fields before the payload.
-struct Head {
+struct RecordHeader {
     kind: EntryKind,
     length: usize,
     id: EntryId,
@@ -138,15 +138,15 @@ struct Head {
     checksum: Checksum,
 }
 
-impl Head {
-    fn read(bytes: &[u8]) -> Result<Head, CodecError> {
+impl RecordHeader {
+    fn read(bytes: &[u8]) -> Result<RecordHeader, CodecError> {
         let Some((head, _)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
             return Err(CodecError::Short {
                 have: bytes.len(),
                 need: HEADER_BYTES,
             });
         };
-        let mut fields = Fields(head);
+        let mut fields = FieldReader(head);
         let version = fields.u8();
         if version != VERSION {
             return Err(CodecError::Version(version));
@@ -161,7 +161,7 @@ impl Head {
         let term = Term(fields.u64());
         let previous = Checksum(fields.u32());
         let checksum = Checksum(fields.u32());
-        Ok(Head {
+        Ok(RecordHeader {
             kind,
             length,
             id: EntryId { term, index },
@@ -183,9 +183,9 @@ impl Head {
 
 /// Reads little-endian fields from the front of a slice. Missing bytes are read as zero, so callers must check the
 /// length first and a checksum afterwards.
-pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
+pub(crate) struct FieldReader<'a>(pub(crate) &'a [u8]);
 
-impl<'a> Fields<'a> {
+impl<'a> FieldReader<'a> {
     fn take<const N: usize>(&mut self) -> [u8; N] {
         match self.0.split_first_chunk::<N>() {
             Some((head, rest)) => {

@@ -2,7 +2,7 @@
 //!
 //! fjall's recovery deletes unexpected files: a keyspace without `current`, tables that no manifest lists, and every
 //! file whose name begins with `v`. It fails or panics on other foreign files. Its errors also do not distinguish a
-//! corrupt file from a temporarily unreadable one. So a [`Survey`] reads the directory first, and fjall only opens a
+//! corrupt file from a temporarily unreadable one. So a [`DatabaseScan`] reads the directory first, and fjall only opens a
 //! directory in which it has nothing to delete except outdated manifests.
 //!
 //! **Only a directory scan or a checksum can prove corruption.** An OS error or a fjall error is never treated as
@@ -21,7 +21,7 @@ use crate::finding::Finding;
 use crate::internals::{self, Tree};
 use crate::journal::{self, Database};
 use crate::platform;
-pub(crate) use manifest::{Damage, Manifest, TableFile};
+pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
 
 /// Content of the file `version`.
 const VERSION: &[u8] = b"FJL\x03";
@@ -31,13 +31,13 @@ const VERSION: &[u8] = b"FJL\x03";
 const JOURNAL_BYTES: u64 = 128 << 20;
 
 /// Name prefix of orphaned files that are moved to the data directory during startup.
-pub(crate) const LEFTOVER: &str = "leftover-";
+pub(crate) const ORPHAN_PREFIX: &str = "leftover-";
 
 /// Result of scanning the directory of a database.
 #[derive(Debug, Default)]
-pub(crate) struct Survey {
+pub(crate) struct DatabaseScan {
     /// Manifests and keyspaces that are missing or invalid.
-    pub(crate) damage: Vec<Damage>,
+    pub(crate) damage: Vec<CorruptionMessage>,
     /// The tables in all manifests.
     pub(crate) tables: Vec<TableFile>,
     /// Keyspaces with a missing or invalid manifest.
@@ -53,19 +53,19 @@ pub(crate) struct Survey {
     written: Vec<PathBuf>,
 }
 
-impl Survey {
+impl DatabaseScan {
     /// Scans the directory without modifying it.
-    pub(crate) fn of(folder: &Path, database: Database) -> Result<Survey, StorageError> {
-        let mut survey = Survey::default();
+    pub(crate) fn of(folder: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+        let mut survey = DatabaseScan::default();
         if !dir::exists(folder)? {
             survey.damage.push(format!("{} is missing", folder.display()));
             return Ok(survey);
         }
-        survey.read_top(folder, database)?;
+        survey.read_top_level(folder, database)?;
         let mut keyspaces = Vec::new();
         for path in dir::list(&folder.join("keyspaces"))? {
             match dir::file_number(&path) {
-                Some(number) if dir::is_folder(&path)? => keyspaces.push((number, path)),
+                Some(number) if dir::is_directory(&path)? => keyspaces.push((number, path)),
                 _ => survey.strays.push(path),
             }
         }
@@ -88,7 +88,7 @@ impl Survey {
         Ok(survey)
     }
 
-    fn read_top(&mut self, folder: &Path, database: Database) -> Result<(), StorageError> {
+    fn read_top_level(&mut self, folder: &Path, database: Database) -> Result<(), StorageError> {
         let (version, lock) = (folder.join("version"), folder.join("lock"));
         if dir::read(&version)?.as_deref() != Some(VERSION) {
             self.constants.push((version, VERSION));
@@ -127,7 +127,7 @@ impl Survey {
         };
         for path in dir::list(keyspace)? {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            match manifest::list_number(&path) {
+            match manifest::parse_manifest_number(&path) {
                 Some(number) if number > manifest.number => self.leftovers.push(path),
                 Some(_) => {}
                 None if name == "tables" => self.written.push(path),
@@ -139,7 +139,7 @@ impl Survey {
             if manifest.tables.iter().any(|table| table.path == path) {
                 continue;
             }
-            if dir::file_number(&path).is_some() && !dir::is_folder(&path)? {
+            if dir::file_number(&path).is_some() && !dir::is_directory(&path)? {
                 self.leftovers.push(path);
             } else {
                 self.strays.push(path);
@@ -151,14 +151,14 @@ impl Survey {
     }
 
     /// Checks that this process has write permission for every path that fjall writes to.
-    pub(crate) fn check_rights(&self) -> Result<(), StorageError> {
+    pub(crate) fn check_permissions(&self) -> Result<(), StorageError> {
         self.written.iter().try_for_each(|path| check_writable(path))
     }
 
-    /// Like [`Survey::of`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
+    /// Like [`DatabaseScan::of`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
     /// internal tables.
-    pub(crate) fn with_ends(folder: &Path, database: Database) -> Result<Survey, StorageError> {
-        let mut survey = Survey::of(folder, database)?;
+    pub(crate) fn with_quick_checks(folder: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+        let mut survey = DatabaseScan::of(folder, database)?;
         for table in &survey.tables {
             let is_own = table
                 .path
@@ -171,7 +171,7 @@ impl Survey {
     }
 
     /// Returns all corruption, including within the tables. Reads every table completely.
-    pub(crate) fn verify(&self) -> Result<Vec<Damage>, StorageError> {
+    pub(crate) fn verify(&self) -> Result<Vec<CorruptionMessage>, StorageError> {
         let mut damage = self.damage.clone();
         let in_tables = verify_all(&self.tables)?;
         damage.extend(in_tables.into_iter().filter(|found| !self.damage.contains(found)));
@@ -179,10 +179,10 @@ impl Survey {
     }
 
     /// Moves all files that fjall would delete or fail on out of the directory, and writes the missing constant files.
-    /// Orphaned files remain in the data directory until [`settle_leftovers`].
+    /// Orphaned files remain in the data directory until [`dispose_of_orphans`].
     pub(crate) fn prepare(&self, paths: &Paths, findings: &mut Vec<Finding>) -> Result<(), StorageError> {
         for stray in &self.strays {
-            let moved = dir::move_aside(paths, stray)?;
+            let moved = dir::move_to_quarantine(paths, stray)?;
             findings.extend(moved.map(|moved| Finding::Stray {
                 path: stray.clone(),
                 moved,
@@ -192,18 +192,18 @@ impl Survey {
             let within = path.strip_prefix(&paths.root).unwrap_or(path);
             let parts: Vec<_> = within.iter().map(|part| part.to_string_lossy()).collect();
             let name = parts.join("-");
-            dir::rename(path, &paths.root.join(format!("{LEFTOVER}{name}")))?;
+            dir::rename(path, &paths.root.join(format!("{ORPHAN_PREFIX}{name}")))?;
         }
         for (path, content) in &self.constants {
-            dir::move_aside(paths, path)?;
-            dir::write_whole_file(path, content)?;
+            dir::move_to_quarantine(paths, path)?;
+            dir::write_file_atomically(path, content)?;
             findings.push(Finding::Rewritten(path.clone()));
         }
         Ok(())
     }
 }
 
-fn verify_all(tables: &[TableFile]) -> Result<Vec<Damage>, StorageError> {
+fn verify_all(tables: &[TableFile]) -> Result<Vec<CorruptionMessage>, StorageError> {
     let found = tables.iter().filter_map(|table| table.verify().transpose());
     found.collect()
 }
@@ -215,16 +215,16 @@ pub(crate) fn check_writable(path: &Path) -> Result<(), StorageError> {
 
 /// Disposes of the orphaned files. They are deleted if startup has found all data. Otherwise they are quarantined in
 /// `aside/`, because with an outdated manifest they are the newest tables.
-pub(crate) fn settle_leftovers(paths: &Paths, are_needless: bool) -> Result<(), StorageError> {
+pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<(), StorageError> {
     for path in dir::list(&paths.root)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if !name.starts_with(LEFTOVER) {
+        if !name.starts_with(ORPHAN_PREFIX) {
             continue;
         }
         if are_needless {
             dir::remove(&path)?;
         } else {
-            dir::move_aside(paths, &path)?;
+            dir::move_to_quarantine(paths, &path)?;
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ use raft::{Incarnation, NodeId};
 
 use crate::ClusterId;
 use crate::error::{OpenError, StorageError};
-use crate::fault::{Faults, Point};
+use crate::fault::{FailPoint, Faults};
 use crate::journal::Database;
 use crate::platform;
 use crate::space::is_full;
@@ -22,7 +22,7 @@ pub const FORMAT_VERSION: u32 = 1;
 
 /// How long a lock may remain held after its process has exited or released it. If that process was spawning another
 /// program, the child keeps copies of all open file descriptors until it calls `exec`.
-const LEFT_WITHIN: Duration = Duration::from_millis(200);
+const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Paths of the files in a data directory.
 #[derive(Clone, Debug)]
@@ -91,23 +91,23 @@ impl Paths {
     }
 
     /// The quarantine directory for unusable files.
-    pub fn aside(&self) -> PathBuf {
+    pub fn quarantine_dir(&self) -> PathBuf {
         self.root.join("aside")
     }
 }
 
 /// The lock on a data directory. Released when dropped, and by the kernel when the process exits.
 #[derive(Debug)]
-pub(crate) struct Lock {
+pub(crate) struct DataDirLock {
     /// `None` only for read-only access to a volume that is mounted read-only.
     file: Option<File>,
     path: PathBuf,
     format: PathBuf,
 }
 
-impl Lock {
+impl DataDirLock {
     /// Acquires the lock and writes this process's ID into the file, for the error messages of other processes.
-    pub(crate) fn take(paths: &Paths) -> Result<Lock, OpenError> {
+    pub(crate) fn take(paths: &Paths) -> Result<DataDirLock, OpenError> {
         let path = paths.lock();
         let error = |source| OpenError::io("cannot lock", &path, source);
         let file = OpenOptions::new()
@@ -117,7 +117,7 @@ impl Lock {
             .truncate(false)
             .open(&path);
         let mut file = file.map_err(error)?;
-        match lock_soon(&file) {
+        match try_lock_with_retry(&file) {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => {
                 let mut pid = String::new();
@@ -142,21 +142,21 @@ impl Lock {
         {
             return Err(error(source));
         }
-        Ok(Lock::held(Some(file), paths))
+        Ok(DataDirLock::held(Some(file), paths))
     }
 
     /// Acquires the lock for read-only access. A volume that is mounted read-only needs no lock.
-    pub(crate) fn take_read_only(paths: &Paths) -> Result<Lock, OpenError> {
-        match Lock::take(paths) {
+    pub(crate) fn take_read_only(paths: &Paths) -> Result<DataDirLock, OpenError> {
+        match DataDirLock::take(paths) {
             Err(OpenError::Io { source, .. }) if source.kind() == io::ErrorKind::ReadOnlyFilesystem => {
-                Ok(Lock::held(None, paths))
+                Ok(DataDirLock::held(None, paths))
             }
             taken => taken,
         }
     }
 
-    fn held(file: Option<File>, paths: &Paths) -> Lock {
-        Lock {
+    fn held(file: Option<File>, paths: &Paths) -> DataDirLock {
+        DataDirLock {
             file,
             path: paths.lock(),
             format: paths.format(),
@@ -178,13 +178,13 @@ impl Lock {
     }
 }
 
-/// Acquires the lock, retrying for up to [`LEFT_WITHIN`] while another process holds it.
-fn lock_soon(file: &File) -> Result<(), fs::TryLockError> {
-    let deadline = Instant::now() + LEFT_WITHIN;
+/// Acquires the lock, retrying for up to [`LOCK_RELEASE_TIMEOUT`] while another process holds it.
+fn try_lock_with_retry(file: &File) -> Result<(), fs::TryLockError> {
+    let deadline = Instant::now() + LOCK_RELEASE_TIMEOUT;
     loop {
         match file.try_lock() {
             Err(fs::TryLockError::WouldBlock) if Instant::now() < deadline => {
-                std::thread::sleep(LEFT_WITHIN / 20);
+                std::thread::sleep(LOCK_RELEASE_TIMEOUT / 20);
             }
             done => return done,
         }
@@ -197,7 +197,7 @@ fn write_pid(file: &mut File) -> io::Result<()> {
 }
 
 /// Names of all files that this server creates in a data directory.
-const OWN: [&str; 12] = [
+const KNOWN_FILE_NAMES: [&str; 12] = [
     "restoring",
     "wal",
     "state",
@@ -215,7 +215,7 @@ const OWN: [&str; 12] = [
 /// Rejects a directory that contains files of another program, before anything is created in it. An r-nacos directory
 /// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
 /// directory. Hidden files and the `lost+found` of a volume are ignored.
-pub(crate) fn refuse_foreign(paths: &Paths) -> Result<(), OpenError> {
+pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
     if exists(&paths.format())? || exists(&paths.mark())? {
         return Ok(());
     }
@@ -236,7 +236,7 @@ pub(crate) fn refuse_foreign(paths: &Paths) -> Result<(), OpenError> {
                 file: name,
             });
         }
-        is_ours |= OWN.contains(&name.as_str());
+        is_ours |= KNOWN_FILE_NAMES.contains(&name.as_str());
         if !name.starts_with('.') && name != "lost+found" {
             foreign.push(name);
         }
@@ -336,11 +336,11 @@ impl Format {
 
 /// Atomically replaces the contents of `path`. Writes a new file next to it, syncs and renames it, and then syncs the
 /// directory. Without the last step, the old file could reappear after a power failure.
-pub fn write_whole_file(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
+pub fn write_file_atomically(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     replace_file(path, bytes, &Faults::default())
 }
 
-/// Like [`write_whole_file`], with failures injected by a test.
+/// Like [`write_file_atomically`], with failures injected by a test.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result<(), StorageError> {
     let mut tmp = path.as_os_str().to_owned();
     tmp.push(".tmp");
@@ -353,24 +353,24 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result
         drop(fs::remove_file(&tmp));
         return Err(error(source));
     }
-    faults.at(Point::FileRename).map_err(error)?;
+    faults.at(FailPoint::FileRename).map_err(error)?;
     fs::rename(&tmp, path).map_err(error)?;
-    faults.at(Point::FileRenamed).map_err(error)?;
+    faults.at(FailPoint::FileRenamed).map_err(error)?;
     match path.parent() {
-        Some(folder) => sync_folder(folder),
+        Some(folder) => sync_directory(folder),
         None => Ok(()),
     }
 }
 
 /// Syncs a directory, which makes file creations, renames and deletions in it durable.
-pub(crate) fn sync_folder(folder: &Path) -> Result<(), StorageError> {
-    platform::sync_folder(folder).map_err(|source| StorageError::file("cannot sync", folder, source))
+pub(crate) fn sync_directory(folder: &Path) -> Result<(), StorageError> {
+    platform::sync_directory(folder).map_err(|source| StorageError::file("cannot sync", folder, source))
 }
 
 /// Creates `folder` and its missing parents, and makes each new directory entry durable. Otherwise a power failure
 /// could remove the entire directory, even though the files in it were synced. Other users cannot read the new
 /// directories, because the data contains secrets.
-pub(crate) fn make_folder(folder: &Path) -> Result<(), StorageError> {
+pub(crate) fn create_directory_durably(folder: &Path) -> Result<(), StorageError> {
     // If the directory cannot be accessed, creating it fails and reports the cause.
     if folder.is_dir() {
         return Ok(());
@@ -381,19 +381,19 @@ pub(crate) fn make_folder(folder: &Path) -> Result<(), StorageError> {
         Some(parent) => parent,
         None => folder,
     };
-    make_folder(parent)?;
-    match platform::private_folder().create(folder) {
+    create_directory_durably(parent)?;
+    match platform::private_dir_builder().create(folder) {
         // Another process has created it in the meantime.
         Err(_) if folder.is_dir() => {}
         created => created.map_err(|source| StorageError::file("cannot create", folder, source))?,
     }
-    sync_folder(parent)
+    sync_directory(parent)
 }
 
 /// An unused path in `aside/`, of the form `<number>-<name>`.
-pub(crate) fn aside_path(paths: &Paths, name: &str) -> Result<PathBuf, StorageError> {
-    let folder = paths.aside();
-    make_folder(&folder)?;
+pub(crate) fn quarantine_path(paths: &Paths, name: &str) -> Result<PathBuf, StorageError> {
+    let folder = paths.quarantine_dir();
+    create_directory_durably(&folder)?;
     let error = |source| StorageError::file("cannot read", &folder, source);
     let mut highest = 0u64;
     for entry in fs::read_dir(&folder).map_err(error)? {
@@ -409,7 +409,7 @@ pub(crate) fn aside_path(paths: &Paths, name: &str) -> Result<PathBuf, StorageEr
 }
 
 /// Moves `path` into `aside/` and returns the new path; `None` if it does not exist.
-pub(crate) fn move_aside(paths: &Paths, path: &Path) -> Result<Option<PathBuf>, StorageError> {
+pub(crate) fn move_to_quarantine(paths: &Paths, path: &Path) -> Result<Option<PathBuf>, StorageError> {
     if !exists(path)? {
         return Ok(None);
     }
@@ -417,10 +417,10 @@ pub(crate) fn move_aside(paths: &Paths, path: &Path) -> Result<Option<PathBuf>, 
         .file_name()
         .map(|name| name.to_string_lossy().into_owned())
         .unwrap_or_default();
-    let target = aside_path(paths, &name)?;
+    let target = quarantine_path(paths, &name)?;
     rename(path, &target)?;
-    sync_folder(&paths.aside())?;
-    sync_folder(path.parent().unwrap_or(&paths.root))?;
+    sync_directory(&paths.quarantine_dir())?;
+    sync_directory(path.parent().unwrap_or(&paths.root))?;
     Ok(Some(target))
 }
 
@@ -434,11 +434,11 @@ pub(crate) fn remove(file: &Path) -> Result<(), StorageError> {
 
 /// Unlike [`Path::exists`], this returns an error instead of false if the file cannot be accessed.
 pub(crate) fn exists(path: &Path) -> Result<bool, StorageError> {
-    Ok(unless_missing(path, fs::symlink_metadata(path))?.is_some())
+    Ok(none_if_not_found(path, fs::symlink_metadata(path))?.is_some())
 }
 
-pub(crate) fn is_folder(path: &Path) -> Result<bool, StorageError> {
-    Ok(unless_missing(path, fs::metadata(path))?.is_some_and(|metadata| metadata.is_dir()))
+pub(crate) fn is_directory(path: &Path) -> Result<bool, StorageError> {
+    Ok(none_if_not_found(path, fs::metadata(path))?.is_some_and(|metadata| metadata.is_dir()))
 }
 
 /// Reads a file; `None` if it does not exist.
@@ -446,16 +446,16 @@ pub(crate) fn is_folder(path: &Path) -> Result<bool, StorageError> {
 /// # Errors
 /// Any other OS error.
 pub fn read(file: &Path) -> Result<Option<Vec<u8>>, StorageError> {
-    unless_missing(file, fs::read(file))
+    none_if_not_found(file, fs::read(file))
 }
 
 /// Lists the paths in a directory; empty if it does not exist.
 pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, StorageError> {
     let paths = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    Ok(unless_missing(folder, paths)?.unwrap_or_default())
+    Ok(none_if_not_found(folder, paths)?.unwrap_or_default())
 }
 
-fn unless_missing<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, StorageError> {
+fn none_if_not_found<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, StorageError> {
     match result {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -464,7 +464,7 @@ fn unless_missing<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, St
 }
 
 /// Parses a number, if it is formatted exactly as fjall formats it.
-pub(crate) fn number(text: &str) -> Option<u64> {
+pub(crate) fn parse_canonical_number(text: &str) -> Option<u64> {
     text.parse()
         .ok()
         .filter(|number: &u64| number.to_string() == text)
@@ -472,5 +472,5 @@ pub(crate) fn number(text: &str) -> Option<u64> {
 
 /// Parses a file name as a number.
 pub(crate) fn file_number(path: &Path) -> Option<u64> {
-    number(path.file_name()?.to_str()?)
+    parse_canonical_number(path.file_name()?.to_str()?)
 }

@@ -7,7 +7,7 @@ use raft::{Boot, Index, NodeId, Term};
 
 use crate::cause::{self, DatabaseError};
 use crate::codec::CodecError;
-use crate::space::{NoRoom, is_full};
+use crate::space::{InsufficientSpace, is_full};
 
 /// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are fatal: the
 /// state on disk is unknown, and a later successful sync proves nothing, because the kernel has marked the pages as
@@ -17,7 +17,7 @@ pub enum StorageError {
     /// The log could not be read, written or synced.
     #[error(
         "raft log error in {folder}: {source}; {}, then restart: acknowledged writes are verified at startup",
-        .source.step()
+        .source.remedy()
     )]
     Wal {
         /// `wal/`.
@@ -29,7 +29,7 @@ pub enum StorageError {
     /// The state tables could not be read, written or synced.
     #[error(
         "state table error in {folder}: {source}; {}, then restart",
-        .source.step()
+        .source.remedy()
     )]
     State {
         /// `state/`.
@@ -39,7 +39,7 @@ pub enum StorageError {
         source: DatabaseError,
     },
     /// A file could not be read, written, synced or renamed.
-    #[error("{what} {path}: {source}; {}, then restart", cause::step_for(.source))]
+    #[error("{what} {path}: {source}; {}, then restart", cause::remedy_for(.source))]
     File {
         /// The operation that failed.
         what: &'static str,
@@ -67,7 +67,7 @@ pub enum StorageError {
     },
     /// A large write was not started because there is not enough free space. No I/O has failed.
     #[error("not enough free space on the volume: {0}")]
-    NoRoom(#[from] NoRoom),
+    NoRoom(#[from] InsufficientSpace),
     /// The data directory is no longer at the path at which it was opened.
     #[error(
         "the data directory {folder} was deleted, moved or replaced while this node was running: later writes are \
@@ -102,7 +102,7 @@ pub enum OpenError {
         pid: String,
     },
     /// The data directory cannot be created, read or written.
-    #[error("{what} {path}: {source}; {}", cause::step_for(.source))]
+    #[error("{what} {path}: {source}; {}", cause::remedy_for(.source))]
     Io {
         /// The operation that failed.
         what: &'static str,
@@ -363,7 +363,7 @@ impl StorageError {
 
     /// Returns whether a system call failed. I/O errors that libraries create for invalid content have no OS error
     /// code.
-    pub fn is_of_system(&self) -> bool {
+    pub fn is_os_error(&self) -> bool {
         let cause = match self {
             StorageError::Wal { source, .. } | StorageError::State { source, .. } => source.cause(),
             StorageError::File { source, .. } => Some(source),

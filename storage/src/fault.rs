@@ -9,7 +9,7 @@ use std::io;
 /// A failpoint, at which a test can make the I/O fail, or copy the data directory in the state that a crash would
 /// leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Point {
+pub enum FailPoint {
     /// The log writer is about to write and sync a batch.
     WalCommit,
     /// The batch is synced, but not reported yet.
@@ -60,10 +60,10 @@ pub enum Point {
     FormationState,
 }
 
-/// A test callback that is called at every [`Point`].
-pub type Hook = dyn Fn(Point) -> io::Result<()> + Send + Sync;
+/// A test callback that is called at every [`FailPoint`].
+pub type Hook = dyn Fn(FailPoint) -> io::Result<()> + Send + Sync;
 
-/// Decides at every [`Point`] whether to fail. By default nothing fails.
+/// Decides at every [`FailPoint`] whether to fail. By default nothing fails.
 #[derive(Clone, Default)]
 pub struct Faults {
     #[cfg(any(debug_assertions, feature = "fault"))]
@@ -73,7 +73,7 @@ pub struct Faults {
 impl Faults {
     /// Calls `hook` at every point. If it returns an error, the I/O at this point fails with it.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub fn new(hook: impl Fn(Point) -> io::Result<()> + Send + Sync + 'static) -> Faults {
+    pub fn new(hook: impl Fn(FailPoint) -> io::Result<()> + Send + Sync + 'static) -> Faults {
         Faults {
             hook: Some(std::sync::Arc::new(hook)),
         }
@@ -81,7 +81,7 @@ impl Faults {
 
     /// Fails when `point` is reached for the n-th time, counting from 0.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub fn fail_nth(point: Point, n: usize) -> Faults {
+    pub fn fail_nth(point: FailPoint, n: usize) -> Faults {
         let visits = std::sync::atomic::AtomicUsize::new(0);
         Faults::new(move |at| {
             if at == point && visits.fetch_add(1, std::sync::atomic::Ordering::SeqCst) == n {
@@ -93,14 +93,14 @@ impl Faults {
 
     /// Returns the error injected by the test, if any.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub(crate) fn at(&self, point: Point) -> io::Result<()> {
+    pub(crate) fn at(&self, point: FailPoint) -> io::Result<()> {
         self.hook.as_ref().map_or(Ok(()), |hook| hook(point))
     }
 
     /// Never fails.
     #[cfg(not(any(debug_assertions, feature = "fault")))]
     #[inline]
-    pub(crate) fn at(&self, _point: Point) -> io::Result<()> {
+    pub(crate) fn at(&self, _point: FailPoint) -> io::Result<()> {
         Ok(())
     }
 }

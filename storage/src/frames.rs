@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use bytes::{Buf, Bytes};
 
 const MAGIC: &[u8; 8] = b"rnacosFR";
-const HEAD_BYTES: u64 = 8;
+const FRAME_HEADER_BYTES: u64 = 8;
 
 /// Maximum size of a frame in bytes. A larger length field is treated as corruption.
 const FRAME_BYTES_MAX: usize = 64 << 20;
@@ -48,7 +48,7 @@ impl FrameFile {
         }
         let mut bytes = MAGIC.len() as u64;
         while let Some(frame) = next_frame(&mut reader, length - bytes)? {
-            bytes += HEAD_BYTES + frame.len() as u64;
+            bytes += FRAME_HEADER_BYTES + frame.len() as u64;
             read(frame);
         }
         drop(reader);
@@ -121,15 +121,15 @@ impl FrameFile {
 
 /// The next complete frame among the remaining `left` bytes.
 fn next_frame(reader: &mut impl Read, left: u64) -> io::Result<Option<Bytes>> {
-    if left < HEAD_BYTES {
+    if left < FRAME_HEADER_BYTES {
         return Ok(None);
     }
-    let mut head = [0; HEAD_BYTES as usize];
+    let mut head = [0; FRAME_HEADER_BYTES as usize];
     reader.read_exact(&mut head)?;
     let mut fields = head.as_slice();
     let (length, crc) = (fields.get_u32_le() as usize, fields.get_u32_le());
     // After a power failure the end of a file may consist of zeros.
-    if length == 0 || length > FRAME_BYTES_MAX || length as u64 > left - HEAD_BYTES {
+    if length == 0 || length > FRAME_BYTES_MAX || length as u64 > left - FRAME_HEADER_BYTES {
         return Ok(None);
     }
     let mut frame = vec![0; length];
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_appended_comes_back_and_more_can_follow() {
+    fn frames_round_trip_and_appending_resumes() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("list");
         assert!(read(&path).0.is_none());
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_or_a_flipped_byte_ends_the_file_there() {
+    fn reading_stops_at_truncation_or_corruption() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("list");
         let mut draft = FrameFile::draft(&path).unwrap();

@@ -6,7 +6,7 @@
 use bytes::{BufMut, Bytes};
 use raft::{Boot, Configuration, HardState, Index, LogBase, NodeId, Term};
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::log::log_base;
 
 /// Term, vote and commit index, and the boot that wrote them.
@@ -20,14 +20,14 @@ use crate::log::log_base;
 /// | 25 | 8 | boot |
 /// | 33 | 4 | crc32 of the preceding bytes |
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct HardRecord {
+pub(crate) struct HardStateRecord {
     pub(crate) hard_state: HardState,
     /// Newest boot that has written this record. The boot number in the mark takes precedence. This one ensures that
     /// boot numbers still increase after the mark was lost.
     pub(crate) boot: Boot,
 }
 
-impl HardRecord {
+impl HardStateRecord {
     pub(crate) fn encode(self) -> Bytes {
         let mut out = Vec::with_capacity(37);
         out.put_u8(1);
@@ -35,11 +35,11 @@ impl HardRecord {
         out.put_u64_le(self.hard_state.vote.map_or(0, |id| id.0));
         out.put_u64_le(self.hard_state.commit.0);
         out.put_u64_le(self.boot.0);
-        seal(out)
+        append_crc(out)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Option<HardRecord> {
-        let mut fields = Fields(unseal(bytes)?);
+    pub(crate) fn decode(bytes: &[u8]) -> Option<HardStateRecord> {
+        let mut fields = FieldReader(verify_and_strip_crc(bytes)?);
         if fields.0.len() != 33 || fields.u8() != 1 {
             return None;
         }
@@ -47,7 +47,7 @@ impl HardRecord {
         let vote = fields.u64();
         let vote = (vote != 0).then_some(NodeId(vote));
         let commit = Index(fields.u64());
-        Some(HardRecord {
+        Some(HardStateRecord {
             hard_state: HardState { term, vote, commit },
             boot: Boot(fields.u64()),
         })
@@ -80,11 +80,11 @@ impl BaseRecord {
         if let Some((_, configuration)) = &self.membership {
             out.put_slice(&configuration.encode());
         }
-        seal(out)
+        append_crc(out)
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<BaseRecord> {
-        let mut fields = Fields(unseal(bytes)?);
+        let mut fields = FieldReader(verify_and_strip_crc(bytes)?);
         if fields.0.len() < 29 || fields.u8() != 1 {
             return None;
         }
@@ -105,21 +105,21 @@ pub(crate) fn put_base(out: &mut impl BufMut, base: LogBase) {
     out.put_u32_le(base.checksum.0);
 }
 
-pub(crate) fn take_base(fields: &mut Fields<'_>) -> LogBase {
+pub(crate) fn take_base(fields: &mut FieldReader<'_>) -> LogBase {
     let index = fields.u64();
     let term = fields.u64();
     log_base(index, term, fields.u32())
 }
 
 /// Appends the crc32 of the given bytes.
-pub(crate) fn seal(mut bytes: Vec<u8>) -> Bytes {
+pub(crate) fn append_crc(mut bytes: Vec<u8>) -> Bytes {
     let crc = crc32fast::hash(&bytes);
     bytes.put_u32_le(crc);
     bytes.into()
 }
 
 /// The bytes without their crc32; `None` if it does not match.
-pub(crate) fn unseal(bytes: &[u8]) -> Option<&[u8]> {
+pub(crate) fn verify_and_strip_crc(bytes: &[u8]) -> Option<&[u8]> {
     let (body, crc) = bytes.split_last_chunk::<4>()?;
     (crc32fast::hash(body).to_le_bytes() == *crc).then_some(body)
 }

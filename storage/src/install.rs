@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use raft::LogBase;
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::error::StorageError;
-use crate::fault::Point;
-use crate::gather::RowChange;
-use crate::hard_state::{take_base, unseal};
+use crate::fault::FailPoint;
+use crate::hard_state::{take_base, verify_and_strip_crc};
 use crate::snapshot::SnapshotFile;
 use crate::store::Store;
 use crate::table::{INSTALLING_KEY, Rows, Tables};
+use crate::write_buffer::RowChange;
 
 impl Tables {
     /// Replaces all rows with those of a snapshot.
@@ -31,11 +31,11 @@ impl Tables {
         file.verify()?;
         self.sync()?;
         let store = self.store();
-        store.fault(Point::InstallBegun)?;
+        store.fault(FailPoint::InstallBegun)?;
         let marker = unfinished.then(|| Ok((Bytes::from_static(&INSTALLING_KEY), None)));
-        let difference = Difference {
+        let difference = SnapshotDiff {
             store,
-            here: self.view().rows_from_first_table(),
+            here: self.view().all_user_rows(),
             next_here: None,
             there: file.rows()?,
             next_there: None,
@@ -47,7 +47,7 @@ impl Tables {
             marker.into_iter().chain(difference),
         )?;
         store.installed(point);
-        store.fault(Point::InstallDone)?;
+        store.fault(FailPoint::InstallDone)?;
         Ok(point)
     }
 
@@ -58,14 +58,14 @@ impl Tables {
         let Some(value) = value.map_err(|source| self.store().error(source))? else {
             return Ok(None);
         };
-        let body = unseal(&value).ok_or(StorageError::StateRecord { what: "install" })?;
-        Ok(Some(take_base(&mut Fields(body))))
+        let body = verify_and_strip_crc(&value).ok_or(StorageError::StateRecord { what: "install" })?;
+        Ok(Some(take_base(&mut FieldReader(body))))
     }
 }
 
 /// Iterates in key order over the changes that turn the current rows into those of a snapshot. Both inputs are read in
 /// lockstep. Rows missing from the snapshot are removed, different ones are written, and equal ones are skipped.
-struct Difference<'a, T> {
+struct SnapshotDiff<'a, T> {
     store: &'a Store,
     here: Rows,
     /// A row read from `here` but not compared yet; `next_there` is the same for the snapshot.
@@ -75,7 +75,7 @@ struct Difference<'a, T> {
     is_over: bool,
 }
 
-impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Difference<'_, T> {
+impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> SnapshotDiff<'_, T> {
     fn next_change(&mut self) -> Result<Option<RowChange>, StorageError> {
         loop {
             if self.next_here.is_none() {
@@ -100,7 +100,7 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Difference<'_, T>
     }
 }
 
-impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Difference<'_, T> {
+impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for SnapshotDiff<'_, T> {
     type Item = Result<RowChange, StorageError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -111,7 +111,7 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Diff
         if change.is_none() {
             self.is_over = true;
             // All rows are in table files, which are not part of the tables yet.
-            return self.store.fault(Point::InstallPart).err().map(Err);
+            return self.store.fault(FailPoint::InstallPart).err().map(Err);
         }
         change
     }
@@ -126,9 +126,9 @@ mod journaled {
     use raft::LogBase;
 
     use crate::error::StorageError;
-    use crate::gather::{Gather, RowChange};
-    use crate::hard_state::{put_base, seal};
+    use crate::hard_state::{append_crc, put_base};
     use crate::table::{APPLIED_KEY, INSTALLING_KEY, Tables, encode_applied};
+    use crate::write_buffer::{RowChange, WriteBuffer};
 
     impl Tables {
         /// Marks the tables as being replaced by the snapshot at `point`, without installing any rows.
@@ -138,7 +138,10 @@ mod journaled {
         pub fn begin_install_journaled(&self, point: LogBase) -> Result<(), StorageError> {
             let mut marker = Vec::new();
             put_base(&mut marker, point);
-            self.write_rows(vec![(Bytes::from_static(&INSTALLING_KEY), Some(seal(marker)))])?;
+            self.write_rows(vec![(
+                Bytes::from_static(&INSTALLING_KEY),
+                Some(append_crc(marker)),
+            )])?;
             self.store().sync_journal()
         }
 
@@ -166,7 +169,7 @@ mod journaled {
             tables.sync()?;
             // fjall gives all operations of a batch the same sequence number. With two operations on one key, either
             // could win.
-            let newest = Gather::default();
+            let newest = WriteBuffer::default();
             newest.put(changes);
             let mut rows: Vec<_> = newest.all().collect();
             rows.push((Bytes::from_static(&APPLIED_KEY), Some(encode_applied(point))));

@@ -29,10 +29,10 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
+use crate::fault::{FailPoint, Faults};
 use crate::platform::{self, FileExt as _};
 
 const TAG_START: u8 = 1;
@@ -50,7 +50,7 @@ const SEQUENCE_MAX: u64 = 1 << 62;
 
 /// Maximum gap between the sequence numbers of two consecutive batches. Table changes also consume sequence numbers,
 /// but never this many.
-const SEQUENCE_LEAP_MAX: u64 = 1 << 32;
+const SEQUENCE_GAP_MAX: u64 = 1 << 32;
 
 /// Maximum cost of the search for a later batch, as a multiple of the searched bytes. Only input crafted to look like
 /// nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
@@ -69,12 +69,12 @@ pub struct Scan {
     /// Sequence numbers of the first and last intact batch.
     pub sequences: Option<(u64, u64)>,
     /// The first invalid batch, unless only zeros follow the intact ones.
-    pub bad: Option<Bad>,
+    pub bad: Option<InvalidBatch>,
 }
 
 /// The first invalid batch of a journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bad {
+pub struct InvalidBatch {
     /// Why the batch is invalid.
     pub reason: &'static str,
     /// Number of intact batches at or after this one, in any order. Includes this batch if only its sequence number is
@@ -107,11 +107,11 @@ pub fn scan(bytes: &[u8]) -> Scan {
 
 /// Like [`scan`], but calls `on_item` with the operations of every intact batch before the first invalid one.
 pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
-    scan_on(Scan::default(), bytes, on_item)
+    continue_scan(Scan::default(), bytes, on_item)
 }
 
 /// Continues a scan with the bytes that follow its intact batches.
-fn scan_on<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
+fn continue_scan<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
     let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
@@ -131,9 +131,9 @@ fn scan_on<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>
                     .iter()
                     .rposition(|byte| *byte != 0)
                     .map_or(0, |last| last + 1);
-                scan.bad = Some(Bad {
+                scan.bad = Some(InvalidBatch {
                     reason,
-                    batches_after: batches_in(rest.get(..content).unwrap_or_default()),
+                    batches_after: count_intact_batches(rest.get(..content).unwrap_or_default()),
                     is_out_of_order: parse_batch(rest, None).is_ok(),
                     ends_at: start + (position + content) as u64,
                 });
@@ -159,8 +159,8 @@ fn scan_file(path: &Path) -> Result<Scan, StorageError> {
         rest.drain(..used);
         Ok(())
     };
-    for_each_piece(&file, &mut take).map_err(error)?;
-    Ok(scan_on(scan, &rest, &mut |_| {}))
+    for_each_file_chunk(&file, &mut take).map_err(error)?;
+    Ok(continue_scan(scan, &rest, &mut |_| {}))
 }
 
 impl Scan {
@@ -208,7 +208,7 @@ struct ParsedBatch {
 
 fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
     let (start, _) = bytes.split_first_chunk::<START_BYTES>()?;
-    let mut fields = Fields(start);
+    let mut fields = FieldReader(start);
     (fields.u8() == TAG_START).then(|| (fields.u32(), fields.u64()))
 }
 
@@ -221,7 +221,7 @@ fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static
     if count == 0 {
         return Err("empty batch");
     }
-    let mut fields = Fields(bytes.get(START_BYTES..).unwrap_or_default());
+    let mut fields = FieldReader(bytes.get(START_BYTES..).unwrap_or_default());
     let total = fields.0.len();
     for _ in 0..count {
         next_item(&mut fields)?;
@@ -248,11 +248,11 @@ fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static
 }
 
 fn is_next_sequence(sequence: u64, after: Option<u64>) -> bool {
-    let leap = |after: u64| sequence > after && sequence - after <= SEQUENCE_LEAP_MAX;
+    let leap = |after: u64| sequence > after && sequence - after <= SEQUENCE_GAP_MAX;
     sequence < SEQUENCE_MAX && after.is_none_or(leap)
 }
 
-fn next_item<'a>(fields: &mut Fields<'a>) -> Result<Option<Item<'a>>, &'static str> {
+fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'static str> {
     if fields.0.len() < 9 {
         return Err("truncated batch");
     }
@@ -288,7 +288,7 @@ fn next_item<'a>(fields: &mut Fields<'a>) -> Result<Option<Item<'a>>, &'static s
 }
 
 fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) {
-    let mut fields = Fields(items);
+    let mut fields = FieldReader(items);
     while !fields.0.is_empty() {
         match next_item(&mut fields) {
             Ok(Some(item)) => on_item(item),
@@ -303,7 +303,7 @@ fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) {
 /// NOTE: The order of their sequence numbers is ignored. If corruption increases a sequence number, all later batches
 /// are out of order, although they were synced. A torn write never leaves a complete batch, because the start marker
 /// ends directly before the items covered by the checksum.
-fn batches_in(bytes: &[u8]) -> u64 {
+fn count_intact_batches(bytes: &[u8]) -> u64 {
     let mut work_left = bytes
         .len()
         .saturating_mul(SEARCH_WORK_MAX)
@@ -340,7 +340,7 @@ fn plausible_length(bytes: &[u8]) -> usize {
     let Some((count, _)) = parse_start(bytes) else {
         return 0;
     };
-    let mut fields = Fields(bytes.get(START_BYTES..).unwrap_or_default());
+    let mut fields = FieldReader(bytes.get(START_BYTES..).unwrap_or_default());
     let total = fields.0.len();
     // Parsing has a small cost per item, and hashing has a cost per byte. Both are counted as bytes.
     let mut items = 0;
@@ -363,12 +363,12 @@ pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
         append_content(&mut content, bytes, position);
         Ok(())
     };
-    for_each_piece(&file, &mut keep).map_err(error)?;
+    for_each_file_chunk(&file, &mut keep).map_err(error)?;
     Ok(content)
 }
 
 /// Calls `piece` with the bytes of a file and their position, skipping holes.
-fn for_each_piece(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Result<()>) -> io::Result<()> {
+fn for_each_file_chunk(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Result<()>) -> io::Result<()> {
     let length = file.metadata()?.len();
     let mut buffer = vec![0u8; READ_BYTES];
     let mut position = 0;
@@ -402,19 +402,19 @@ impl Database {
     /// NOTE: This is not allowed if the batch is out of order. A sequence number that corruption has increased would
     /// take precedence over newer rows in table files. An old applied position could then shadow newer rows, and the
     /// log would be applied to them again.
-    fn is_ended_by(self, bad: &Bad) -> bool {
+    fn may_truncate_at(self, bad: &InvalidBatch) -> bool {
         self == Database::State && !bad.is_out_of_order
     }
 }
 
 /// Repairs that the journals of a database need before fjall may open it.
 #[derive(Clone, Debug, Default)]
-pub struct FolderScan {
+pub struct JournalRepairs {
     /// Journals with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the log
     /// (`state/`).
-    pub torn: Vec<Cut>,
+    pub torn: Vec<JournalTruncation>,
     /// Journals that have lost synced data.
-    pub damaged: Vec<Cut>,
+    pub damaged: Vec<JournalTruncation>,
     /// Descriptions of additional corruption.
     pub missing: Vec<String>,
     /// Number of intact batches in all journals.
@@ -423,7 +423,7 @@ pub struct FolderScan {
 
 /// A journal that must be truncated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cut {
+pub struct JournalTruncation {
     /// The journal.
     pub path: PathBuf,
     /// End of its intact batches.
@@ -432,11 +432,11 @@ pub struct Cut {
     pub ends_at: u64,
     /// Why the batch at the offset is invalid.
     pub reason: &'static str,
-    /// See [`Bad::batches_after`].
+    /// See [`InvalidBatch::batches_after`].
     pub batches_after: u64,
 }
 
-impl FolderScan {
+impl JournalRepairs {
     /// Returns whether synced data was lost.
     pub fn is_damaged(&self) -> bool {
         !self.damaged.is_empty() || !self.missing.is_empty()
@@ -469,8 +469,8 @@ impl FolderScan {
 ///
 /// # Errors
 /// A directory or file cannot be read.
-pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, StorageError> {
-    let mut result = FolderScan::default();
+pub fn scan_journals(folder: &Path, database: Database) -> Result<JournalRepairs, StorageError> {
+    let mut result = JournalRepairs::default();
     let journals = journals(folder)?;
     if journals.is_empty() && database == Database::Wal {
         result.missing.push("no journal found".to_owned());
@@ -493,7 +493,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
                 let batches_after = scan.batches;
                 let reason = "sequence numbers do not continue from the previous journal";
                 scan = Scan {
-                    bad: Some(Bad {
+                    bad: Some(InvalidBatch {
                         reason,
                         batches_after,
                         is_out_of_order: true,
@@ -505,7 +505,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
         }
         result.batches += scan.batches;
         if let Some(bad) = &scan.bad {
-            let cut = Cut {
+            let cut = JournalTruncation {
                 path: path.clone(),
                 offset: scan.valid_bytes,
                 ends_at: bad.ends_at,
@@ -513,7 +513,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
                 batches_after: bad.batches_after,
             };
             let active = Some(number) == newest;
-            let torn = active && (database.is_ended_by(bad) || bad.batches_after == 0);
+            let torn = active && (database.may_truncate_at(bad) || bad.batches_after == 0);
             if torn {
                 result.torn.push(cut)
             } else {
@@ -528,7 +528,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
 
 /// The number in the name of a journal; `None` for any other file.
 pub(crate) fn number(path: &Path) -> Option<u64> {
-    dir::number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
+    dir::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
 }
 
 /// The journals by number, ascending.
@@ -545,26 +545,26 @@ pub(crate) fn journals(folder: &Path) -> Result<Vec<(u64, PathBuf)>, StorageErro
 /// page cache until a power failure. Then there would be a gap before everything that was appended and synced later.
 /// Writing them again marks the pages as dirty, so that the sync reports whether they reach the disk. Older journals
 /// need no such treatment, because they were synced before the next one was created.
-pub(crate) fn write_again(folder: &Path, faults: &Faults) -> Result<(), StorageError> {
+pub(crate) fn rewrite_newest_journal(folder: &Path, faults: &Faults) -> Result<(), StorageError> {
     let Some((_, path)) = journals(folder)?.pop() else {
         return Ok(());
     };
     let error = |source| StorageError::file("cannot write", &path, source);
-    faults.at(Point::JournalWrittenAgain).map_err(error)?;
+    faults.at(FailPoint::JournalWrittenAgain).map_err(error)?;
     let file = File::options()
         .read(true)
         .write(true)
         .open(&path)
         .map_err(error)?;
-    for_each_piece(&file, &mut |bytes, position| file.write_all_at(bytes, position)).map_err(error)?;
+    for_each_file_chunk(&file, &mut |bytes, position| file.write_all_at(bytes, position)).map_err(error)?;
     file.sync_all().map_err(error)
 }
 
 /// Copies the part after `cut.offset` (the entire journal if it is corrupt) into `aside/`, truncates the journal, and
 /// syncs the file and the directory. Returns the path of the copy.
-pub(crate) fn apply_cut(
+pub(crate) fn quarantine_and_truncate(
     paths: &Paths,
-    cut: &Cut,
+    cut: &JournalTruncation,
     whole: bool,
     faults: &Faults,
 ) -> Result<PathBuf, StorageError> {
@@ -579,13 +579,13 @@ pub(crate) fn apply_cut(
     let from = if whole { 0 } else { cut.offset as usize };
     let end = (cut.ends_at as usize).min(content.len());
     let name = format!("{database}-{journal}-from-{from}");
-    let copied = dir::aside_path(paths, &name).and_then(|copy| {
-        dir::write_whole_file(&copy, content.get(from..end).unwrap_or_default())?;
+    let copied = dir::quarantine_path(paths, &name).and_then(|copy| {
+        dir::write_file_atomically(&copy, content.get(from..end).unwrap_or_default())?;
         Ok(copy)
     });
     let copy = match copied {
         // Skip the copy on a full volume: preserving a write that was never acknowledged must not prevent startup.
-        Err(error) if error.is_full() && !whole => paths.aside().join(name),
+        Err(error) if error.is_full() && !whole => paths.quarantine_dir().join(name),
         copied => copied?,
     };
     truncate(cut, faults)?;
@@ -593,11 +593,11 @@ pub(crate) fn apply_cut(
 }
 
 /// Truncates a journal, and syncs the file and the directory.
-pub(crate) fn truncate(cut: &Cut, faults: &Faults) -> Result<(), StorageError> {
+pub(crate) fn truncate(cut: &JournalTruncation, faults: &Faults) -> Result<(), StorageError> {
     let error = |source| StorageError::file("cannot truncate", &cut.path, source);
-    faults.at(Point::JournalCut).map_err(error)?;
+    faults.at(FailPoint::JournalCut).map_err(error)?;
     let file = File::options().write(true).open(&cut.path).map_err(error)?;
     file.set_len(cut.offset).map_err(error)?;
     file.sync_all().map_err(error)?;
-    cut.path.parent().map_or(Ok(()), dir::sync_folder)
+    cut.path.parent().map_or(Ok(()), dir::sync_directory)
 }

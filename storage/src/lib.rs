@@ -24,7 +24,7 @@
 //! Folder::open ── stage ──► Empty ── begin ──► Begun ── finish ──► Formed ── start ──► Opened
 //! ```
 //!
-//! [`Opened`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
+//! [`OpenedStorage`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
 //! entries for slow peers, [`Tables`] for the applier, [`Snapshots`] for creating and installing snapshots, and
 //! [`raft::Recovered`] for the core.
 //!
@@ -53,15 +53,15 @@ mod ballast;
 mod cause;
 mod changes;
 pub mod codec;
+mod data_dir;
 mod database;
 mod dir;
 mod error;
 pub mod fault;
 mod finding;
-mod folder;
 mod frames;
-mod gather;
 mod hard_state;
+mod incremental_sync;
 mod install;
 mod internals;
 pub mod journal;
@@ -76,32 +76,32 @@ pub mod recover;
 mod secret_hash;
 pub mod snapshot;
 mod space;
-mod steady;
 mod store;
 mod table;
 mod verify;
 mod watermark;
+mod write_buffer;
 mod writer;
 
 use std::fmt;
 use std::str::FromStr;
 
 pub use cause::DatabaseError;
-pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_whole_file};
+pub use data_dir::{DataDir, InitStage};
+pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_file_atomically};
 pub use error::{OpenError, ReadError, StorageError};
 pub use finding::Finding;
-pub use folder::{Folder, Stage};
 pub use frames::FrameFile;
+pub use incremental_sync::IncrementalSyncFile;
 pub use log::LogReader;
 pub use metrics::{BATCH_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
 pub use secret_hash::SecretHash;
 pub use snapshot::{SnapshotFile, Snapshots};
-pub use space::{NoRoom, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
-pub use steady::SteadyFile;
+pub use space::{InsufficientSpace, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};
-pub use verify::{Verdict, Verifier};
+pub use verify::{VerificationReport, Verifier};
 pub use watermark::{Watermark, WatermarkFile};
-pub use writer::{Completion, LogWriter, SnapshotRefusal, WriterHandle};
+pub use writer::{Completion, LogWriter, SnapshotRejection, WriterHandle};
 
 /// Identifies a cluster. Generated randomly by the node that bootstraps the cluster. 0 means no cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -151,7 +151,7 @@ pub struct StateLayout {
 }
 
 /// An open data directory, split into one part for each owner. The directory stays locked until all parts are dropped.
-pub struct Opened {
+pub struct OpenedStorage {
     /// ID, incarnation and boot of this node. The boot number is new and already durable.
     pub identity: raft::Identity,
     /// The cluster to which the node belongs.

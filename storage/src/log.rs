@@ -20,10 +20,10 @@ use fjall::config::{BlockSizePolicy, FilterPolicy};
 use fjall::{Database, KeyspaceCreateOptions, PersistMode, Readable};
 use raft::{Checksum, Entry, EntryId, Index, LogBase, Term};
 
-use crate::dir::Lock;
+use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
-use crate::hard_state::{BaseRecord, HardRecord};
+use crate::hard_state::{BaseRecord, HardStateRecord};
 use crate::internals::{self, Tree};
 use crate::{codec, database, journal};
 pub(crate) use chain::Chain;
@@ -34,16 +34,16 @@ const MEMTABLE_BYTES: u64 = 8 << 20;
 
 /// Maximum number of sealed memtables that are waiting to be flushed. At the limit, the writer waits. With one more,
 /// fjall would stall the writer in steps of 100 ms.
-const SEALED_MAX: usize = 3;
+const SEALED_MEMTABLES_MAX: usize = 3;
 
 /// Upper estimate of the size that fjall counts for a row besides its key and value.
 const ROW_BYTES: u64 = 96;
 
 /// Minimum size of a memtable that is flushed when the log is idle. Many small tables would cost more than they save.
-pub(crate) const REST_BYTES_MIN: u64 = 256 << 10;
+pub(crate) const IDLE_FLUSH_BYTES_MIN: u64 = 256 << 10;
 
 /// Polling interval of a writer that is waiting for a flush.
-const SEALED_POLL: Duration = Duration::from_millis(1);
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Size of a block in the log's tables. Writing a block costs a checksum and a system call. fjall's default of 4 KiB is
 /// intended for reading single rows.
@@ -63,7 +63,7 @@ pub(crate) struct Wal {
     open: Arc<RwLock<Option<Keyspaces>>>,
     folder: PathBuf,
     /// Keeps the data directory locked as long as the log can be written.
-    _lock: Arc<Lock>,
+    _lock: Arc<DataDirLock>,
 }
 
 struct Keyspaces {
@@ -80,13 +80,17 @@ pub(crate) struct WalChange {
     pub(crate) entries: Vec<Entry>,
     /// Indices to delete. None of them is in `entries`.
     pub(crate) removed: Vec<u64>,
-    pub(crate) hard: Option<HardRecord>,
+    pub(crate) hard: Option<HardStateRecord>,
     pub(crate) base: Option<BaseRecord>,
 }
 
 impl Wal {
     /// Opens or creates the database. An existing directory and its journals must have been scanned first.
-    pub(crate) fn open(folder: &Path, lock: &Arc<Lock>, has_worker: bool) -> Result<Wal, StorageError> {
+    pub(crate) fn open(
+        folder: &Path,
+        lock: &Arc<DataDirLock>,
+        has_worker: bool,
+    ) -> Result<Wal, StorageError> {
         let open = Keyspaces::open(folder, has_worker).map_err(|source| StorageError::wal(folder, source))?;
         Ok(Wal {
             open: Arc::new(RwLock::new(Some(open))),
@@ -100,14 +104,14 @@ impl Wal {
     pub(crate) fn reopen(&self, has_worker: bool, faults: &Faults) -> Result<(), StorageError> {
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
         *open = None;
-        let scan = journal::scan_folder(&self.folder, journal::Database::Wal)?;
+        let scan = journal::scan_journals(&self.folder, journal::Database::Wal)?;
         if scan.is_damaged() {
             return Err(StorageError::Poisoned);
         }
         scan.torn
             .iter()
             .try_for_each(|cut| journal::truncate(cut, faults))?;
-        journal::write_again(&self.folder, faults)?;
+        journal::rewrite_newest_journal(&self.folder, faults)?;
         let opened = Keyspaces::open(&self.folder, has_worker);
         *open = Some(opened.map_err(|source| StorageError::wal(&self.folder, source))?);
         Ok(())
@@ -132,7 +136,7 @@ impl Wal {
         let bytes = bytes.sum::<usize>() + 8 * change.removed.len();
         let count = change.entries.len() + change.removed.len() + 2;
         self.with(|open| {
-            open.make_room(bytes as u64 + count as u64 * ROW_BYTES)?;
+            open.ensure_memtable_capacity(bytes as u64 + count as u64 * ROW_BYTES)?;
             let (log, hard) = (&open.log.keyspace, &open.hard.keyspace);
             let mut buffer = BytesMut::with_capacity(bytes);
             let mut batch = fjall::OwnedWriteBatch::with_capacity(open.db.clone(), count)
@@ -159,13 +163,13 @@ impl Wal {
 
     /// Flushes the memtables of an idle log to free memory and journals, if they are large enough to justify a table
     /// file. Does not wait for the flushes.
-    pub(crate) fn rest(&self) -> Result<(), StorageError> {
+    pub(crate) fn flush_when_idle(&self) -> Result<(), StorageError> {
         self.with(|open| {
             let has_journals = open.db.journal_count() > 1;
             // The order matters: a journal can be deleted after both are flushed.
             for tree in [&open.hard, &open.log] {
                 let bytes = tree.memtable_bytes();
-                if open.has_worker && (bytes >= REST_BYTES_MIN || (bytes > 0 && has_journals)) {
+                if open.has_worker && (bytes >= IDLE_FLUSH_BYTES_MIN || (bytes > 0 && has_journals)) {
                     tree.flush()?;
                 }
             }
@@ -185,11 +189,11 @@ impl Wal {
     }
 
     /// Reads the hard state and base records, which every valid log contains; `None` if one is missing or corrupt.
-    pub(crate) fn records(&self) -> Result<Option<(HardRecord, BaseRecord)>, StorageError> {
+    pub(crate) fn records(&self) -> Result<Option<(HardStateRecord, BaseRecord)>, StorageError> {
         self.with(|open| {
             let hard = open.hard.keyspace.get(HARD_KEY)?;
             let base = open.hard.keyspace.get(BASE_KEY)?;
-            let hard = hard.and_then(|value| HardRecord::decode(&value));
+            let hard = hard.and_then(|value| HardStateRecord::decode(&value));
             Ok(hard.zip(base.and_then(|value| BaseRecord::decode(&value))))
         })
     }
@@ -271,7 +275,7 @@ impl Keyspaces {
     ///
     /// # Errors
     /// The database is poisoned. A failed worker never flushes again, so the writer would wait forever.
-    fn make_room(&self, bytes: u64) -> fjall::Result<()> {
+    fn ensure_memtable_capacity(&self, bytes: u64) -> fjall::Result<()> {
         if !self.has_worker {
             return Ok(());
         }
@@ -284,9 +288,9 @@ impl Keyspaces {
                 self.hard.flush()?;
             }
         }
-        while self.log.sealed_memtables() > SEALED_MAX {
+        while self.log.sealed_memtables() > SEALED_MEMTABLES_MAX {
             self.db.persist(PersistMode::Buffer)?;
-            std::thread::sleep(SEALED_POLL);
+            std::thread::sleep(FLUSH_POLL_INTERVAL);
         }
         Ok(())
     }

@@ -17,9 +17,9 @@ use bytes::BufMut;
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 
 use crate::ClusterId;
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
+use crate::fault::{FailPoint, Faults};
 use crate::platform::FileExt as _;
 
 /// Number of bytes used in a slot. The rest of its page stays zero and is never read.
@@ -123,7 +123,7 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, Mark), SlotError> {
     if crc32fast::hash(body).to_le_bytes() != crc {
         return Err(SlotError::Checksum);
     }
-    let mut fields = Fields(body.get(MAGIC.len()..).unwrap_or_default());
+    let mut fields = FieldReader(body.get(MAGIC.len()..).unwrap_or_default());
     let version = fields.u32();
     if version != VERSION {
         return Err(SlotError::Version(version));
@@ -243,7 +243,7 @@ impl MarkFile {
         this.write_both(mark)?;
         this.file.sync_all().map_err(error)?;
         if let Some(folder) = path.parent() {
-            crate::dir::sync_folder(folder)?;
+            crate::dir::sync_directory(folder)?;
         }
         Ok(this)
     }
@@ -282,16 +282,16 @@ impl MarkFile {
         let sequence = self.sequence + 1;
         let slot = encode_slot(sequence, &mark);
         let error = |source| StorageError::file("cannot write", &self.path, source);
-        self.faults.at(Point::MarkWrite).map_err(error)?;
+        self.faults.at(FailPoint::MarkWrite).map_err(error)?;
         self.file
             .write_all_at(&slot, (sequence % 2) * SLOT_STRIDE)
             .map_err(error)?;
-        self.faults.at(Point::MarkSync).map_err(error)?;
+        self.faults.at(FailPoint::MarkSync).map_err(error)?;
         self.file.sync_data().map_err(error)?;
         self.sequence = sequence;
         self.mark = mark;
         self.writes += 1;
-        self.faults.at(Point::MarkSynced).map_err(error)
+        self.faults.at(FailPoint::MarkSynced).map_err(error)
     }
 
     /// Writes and syncs one slot after the other. Used for a suspicion, which must not be lost if one slot is corrupted

@@ -10,7 +10,7 @@ use std::path::Path;
 use bytes::BufMut;
 use raft::{Configuration, Index, NodeId};
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::dir;
 use crate::error::StorageError;
 use crate::fault::Faults;
@@ -21,7 +21,7 @@ const MAGIC: &[u8; 8] = b"rnacosMB";
 pub(crate) type Memberships = Vec<(Index, Configuration)>;
 
 /// Returns whether `node` is the only voter, so that no other node could restore what it has lost.
-pub(crate) fn is_lone(memberships: &[(Index, Configuration)], node: NodeId) -> bool {
+pub(crate) fn is_only_voter(memberships: &[(Index, Configuration)], node: NodeId) -> bool {
     memberships.last().is_some_and(|(_, newest)| {
         newest.voters.len() == 1
             && newest.voters.contains(&node)
@@ -30,7 +30,7 @@ pub(crate) fn is_lone(memberships: &[(Index, Configuration)], node: NodeId) -> b
 }
 
 /// The membership in effect at `index`: the last one at or before it.
-pub(crate) fn in_force_at(memberships: &[(Index, Configuration)], index: Index) -> Option<&Configuration> {
+pub(crate) fn effective_at(memberships: &[(Index, Configuration)], index: Index) -> Option<&Configuration> {
     memberships
         .iter()
         .rev()
@@ -71,7 +71,7 @@ fn decode_file(bytes: &[u8]) -> Option<Memberships> {
     if !body.starts_with(MAGIC) || crc32fast::hash(body).to_le_bytes() != *crc {
         return None;
     }
-    let mut fields = Fields(body.get(MAGIC.len()..)?);
+    let mut fields = FieldReader(body.get(MAGIC.len()..)?);
     let count = fields.u32();
     let mut memberships = Memberships::new();
     for _ in 0..count {

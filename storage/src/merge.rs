@@ -17,18 +17,18 @@ use fjall::Readable;
 use raft::Index;
 
 use crate::error::StorageError;
-use crate::space::NoRoom;
-use crate::steady::sync_new_tables;
+use crate::incremental_sync::sync_new_tables;
+use crate::space::InsufficientSpace;
 use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
-use plan::{AMPLE_BYTES, LEVELED_RUNS, Plan, SCAN_BYTES_MAX};
+use plan::{LEVELED_RUNS, MERGE_HEADROOM_BYTES, MergePlan, SCAN_BYTES_MAX};
 
 /// Interval at which the thread checks for work without being woken.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When space is low, the thread pauses for a multiple of a merge's duration if the merge failed or was smaller than
 /// this. Otherwise, with a large state, a slow sequence of deletions would keep the disk permanently busy.
-const LITTLE_BYTES: u64 = 1 << 20;
+const SMALL_MERGE_BYTES: u64 = 1 << 20;
 const PAUSE_FACTOR: u32 = 2;
 
 /// Size of a row in a table besides key and value: lengths, sequence number, and its share of index and filter.
@@ -36,15 +36,15 @@ const ROW_OVERHEAD_BYTES: usize = 32;
 
 /// A merge that is blocked because there is not enough disk space.
 #[derive(Clone, Copy)]
-pub(crate) struct Stuck {
-    pub(crate) no_room: NoRoom,
+pub(crate) struct BlockedMerge {
+    pub(crate) no_room: InsufficientSpace,
     /// Whether the merge fits once the rows in memory are stored.
     pub(crate) removals_help: bool,
 }
 
 /// Size of the live rows, which no merge can remove. Measured while space is low.
 #[derive(Clone, Copy)]
-pub(crate) struct Live {
+pub(crate) struct LiveRowsSize {
     pub(crate) bytes: u64,
     /// The last log entry that the size includes.
     pub(crate) index: Index,
@@ -52,12 +52,12 @@ pub(crate) struct Live {
 
 /// Upper estimates of the size that a full merge writes.
 #[derive(Clone, Copy)]
-struct Count {
+struct FullMergeEstimate {
     /// The manifest whose tables were read.
     manifest: u64,
     stored_bytes: u64,
     /// The size after the rows in memory are stored.
-    live: Live,
+    live: LiveRowsSize,
 }
 
 impl Store {
@@ -65,61 +65,64 @@ impl Store {
     pub(crate) fn merge_runs(&self) -> Result<(), StorageError> {
         let (mut counted, mut is_open) = (None, true);
         while is_open {
-            is_open = self.await_merge_work(LOOK_EVERY);
+            is_open = self.await_merge_work(MERGE_POLL_INTERVAL);
             if !is_open && (!self.must_merge_large_rows() || self.check().is_err()) {
                 break;
             }
             self.remove_unfinished()?;
-            let (begun, is_little) = (Instant::now(), self.tree.levels().run_bytes < LITTLE_BYTES);
-            let stuck = match self.merge_what_is_due(&mut counted) {
+            let (begun, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_MERGE_BYTES);
+            let stuck = match self.run_due_merges(&mut counted) {
                 Ok(stuck) => stuck,
-                Err(StorageError::NoRoom(no_room)) => Some(Stuck {
+                Err(StorageError::NoRoom(no_room)) => Some(BlockedMerge {
                     no_room,
                     removals_help: false,
                 }),
-                Err(_) if !self.verifier.confirm().state.is_empty() => None,
+                Err(_) if !self.verifier.verify_now().state.is_empty() => None,
                 Err(error) => return Err(error),
             };
             self.remove_unfinished()?;
             self.tree
                 .release_replaced()
                 .map_err(|source| self.error(source))?;
-            self.count_due();
+            self.report_next_merge_cost();
             let was_stuck = self.set_stuck(stuck);
-            if let Some(Stuck { no_room, .. }) = stuck.filter(|_| !was_stuck) {
+            if let Some(BlockedMerge { no_room, .. }) = stuck.filter(|_| !was_stuck) {
                 tracing::warn!(
                     folder = %self.folder.display(),
                     "cannot compact the state tables, so deleting configs does not free disk space: {no_room}"
                 );
             }
-            if stuck.is_some() || (self.room.is_short() && is_little) {
+            if stuck.is_some() || (self.room.is_low_on_space() && is_little) {
                 self.pause(begun.elapsed() * PAUSE_FACTOR);
             }
         }
         Ok(())
     }
 
-    fn merge_what_is_due(&self, counted: &mut Option<Count>) -> Result<Option<Stuck>, StorageError> {
+    fn run_due_merges(
+        &self,
+        counted: &mut Option<FullMergeEstimate>,
+    ) -> Result<Option<BlockedMerge>, StorageError> {
         if self.verifier.is_state_damaged() {
             return Ok(None);
         }
-        if self.room.is_short() {
-            return self.merge_for_room(counted);
+        if self.room.is_low_on_space() {
+            return self.merge_to_free_space(counted);
         }
         let levels = self.tree.levels();
         let garbage = self.is_quiet().then(|| self.garbage_bytes.load(Relaxed));
-        let ample_bytes = levels.cost(levels.usual_plan()) + AMPLE_BYTES;
+        let ample_bytes = levels.cost(levels.regular_plan()) + MERGE_HEADROOM_BYTES;
         let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
             || self.room.check_merge(ample_bytes).is_err();
         let due = match self.must_merge_large_rows() {
-            true => Some(Plan::All),
+            true => Some(MergePlan::All),
             false => levels.plan(garbage, is_tight, SystemTime::now()),
         };
         // The volume only reserves space for the regular merge of a large state.
         let fitting = due.filter(|plan| self.room.check_merge(levels.cost(*plan)).is_ok());
         match fitting.or_else(|| levels.plan(None, is_tight, SystemTime::now())) {
-            Some(Plan::All) => self.merge(Plan::All, levels.all_bytes())?,
-            Some(Plan::Leveled) => self.merge_levels()?,
+            Some(MergePlan::All) => self.merge(MergePlan::All, levels.all_bytes())?,
+            Some(MergePlan::Leveled) => self.merge_levels()?,
             None => {}
         }
         Ok(None)
@@ -130,14 +133,14 @@ impl Store {
     fn must_merge_large_rows(&self) -> bool {
         let largest_bytes = self.largest_rows_bytes.load(Relaxed);
         let is_due = self.tree.levels().has_large_rows(largest_bytes);
-        is_due && !self.room.is_short() && (self.is_quiet() || self.is_closing())
+        is_due && !self.room.is_low_on_space() && (self.is_quiet() || self.is_closing())
     }
 
     /// Runs fjall's leveled strategy until it has nothing left to merge.
     fn merge_levels(&self) -> Result<(), StorageError> {
         loop {
             let before = self.tree.manifest_number();
-            self.merge(Plan::Leveled, self.tree.levels().cost(Plan::Leveled))?;
+            self.merge(MergePlan::Leveled, self.tree.levels().cost(MergePlan::Leveled))?;
             if self.tree.manifest_number() == before || self.is_closing() {
                 return Ok(());
             }
@@ -146,12 +149,15 @@ impl Store {
     }
 
     /// Runs a full merge if there is enough space, and records the size of the live rows.
-    fn merge_for_room(&self, counted: &mut Option<Count>) -> Result<Option<Stuck>, StorageError> {
+    fn merge_to_free_space(
+        &self,
+        counted: &mut Option<FullMergeEstimate>,
+    ) -> Result<Option<BlockedMerge>, StorageError> {
         let (index, levels) = (self.stored_index(), self.tree.levels());
         let mut cost_bytes = levels.all_bytes();
         if cost_bytes > 0 && self.room.check_merge(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case far less is written.
-            let Count {
+            let FullMergeEstimate {
                 stored_bytes, live, ..
             } = *counted.insert(self.count_rows(*counted)?);
             cost_bytes = stored_bytes;
@@ -159,36 +165,38 @@ impl Store {
                 self.set_live(live);
                 let removals_help = self.room.check_merge(live.bytes).is_ok();
                 if removals_help {
-                    self.seal_from(1)?;
+                    self.seal_if_at_least(1)?;
                 }
-                return Ok(Some(Stuck {
+                return Ok(Some(BlockedMerge {
                     no_room,
                     removals_help,
                 }));
             }
         }
         if !levels.is_merged() {
-            self.merge(Plan::All, cost_bytes)?;
+            self.merge(MergePlan::All, cost_bytes)?;
         }
         let bytes = self.tree.levels().all_bytes();
-        self.set_live(Live { bytes, index });
+        self.set_live(LiveRowsSize { bytes, index });
         Ok(None)
     }
 
-    fn merge(&self, plan: Plan, cost_bytes: u64) -> Result<(), StorageError> {
+    fn merge(&self, plan: MergePlan, cost_bytes: u64) -> Result<(), StorageError> {
         self.room.check_merge(cost_bytes)?;
         self.set_stuck(None);
         let counters = [&self.garbage_bytes, &self.largest_rows_bytes].map(|it| (it, it.load(Relaxed)));
         let merge = || match plan {
-            Plan::All => self.tree.merge_all(),
-            Plan::Leveled => self.tree.merge_leveled(LEVELED_RUNS),
+            MergePlan::All => self.tree.merge_all(),
+            MergePlan::Leveled => self.tree.merge_leveled(LEVELED_RUNS),
         };
         let tables = self.tree.keyspace.path().join("tables");
         self.write_tables(cost_bytes, || {
-            let merged = self.room.merging(cost_bytes, || sync_new_tables(&tables, merge));
+            let merged = self
+                .room
+                .track_merge(cost_bytes, || sync_new_tables(&tables, merge));
             merged.map_err(|source| self.error(source))
         })?;
-        if plan == Plan::All {
+        if plan == MergePlan::All {
             for (counter, merged_bytes) in counters {
                 counter.fetch_sub(merged_bytes, Relaxed);
             }
@@ -197,7 +205,7 @@ impl Store {
     }
 
     /// Reads all rows, unless nothing has changed since the last count.
-    fn count_rows(&self, last: Option<Count>) -> Result<Count, StorageError> {
+    fn count_rows(&self, last: Option<FullMergeEstimate>) -> Result<FullMergeEstimate, StorageError> {
         let manifest = self.tree.manifest_number();
         let (gathered, snapshot) = self.view();
         let index = gathered.applied.id.index;
@@ -214,16 +222,16 @@ impl Store {
             stored_bytes += row_bytes(&value);
             bytes += row_bytes(&value).min(newer.unwrap_or(u64::MAX));
         }
-        Ok(Count {
+        Ok(FullMergeEstimate {
             manifest,
             stored_bytes,
-            live: Live { bytes, index },
+            live: LiveRowsSize { bytes, index },
         })
     }
 
     /// Reports the maximum output size of the next merge to the disk space check.
-    pub(crate) fn count_due(&self) {
+    pub(crate) fn report_next_merge_cost(&self) {
         let levels = self.tree.levels();
-        self.room.merge_is_due(levels.cost(levels.usual_plan()));
+        self.room.set_next_merge_cost(levels.cost(levels.regular_plan()));
     }
 }

@@ -25,68 +25,68 @@ use std::sync::atomic::AtomicU64;
 use raft::{Boot, HardState, Identity, Recovered};
 
 use crate::ballast::Ballast;
-use crate::database::{self, Manifest, Survey};
+use crate::data_dir::DataDir;
+use crate::database::{self, DatabaseScan, Manifest};
 use crate::dir::{self, FORMAT_VERSION, Format, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::finding::Finding;
-use crate::folder::Folder;
-use crate::hard_state::HardRecord;
+use crate::hard_state::HardStateRecord;
 use crate::journal::Database;
 use crate::log::{LogReader, WalChange};
 use crate::mark::{Mark, MarkFile, Slots};
 use crate::membership::{self, Memberships};
 use crate::metrics::WriterMetrics;
 use crate::snapshot::Snapshots;
-use crate::space::{Room, SpaceWatch, statvfs};
+use crate::space::{DiskBudget, SpaceMonitor, statvfs};
 use crate::table::Tables;
 use crate::writer::{LogWriter, WriterState};
-use crate::{Opened, Options};
+use crate::{OpenedStorage, Options};
 use log::Log;
 
 /// Upper estimate of the bytes that a startup without repairs writes.
-const START_BYTES: u64 = 64 << 10;
+const STARTUP_WRITE_BYTES: u64 = 64 << 10;
 
 /// The purpose for which the data directory is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub(crate) enum OpenMode {
     /// Server startup. Fails if the node is suspect and the only voter.
     Normal,
     /// Recovery by an operator who has accepted the loss. The suspicion is cleared.
     AcceptLoss,
 }
 
-pub(crate) fn open(folder: Folder, options: Options, mode: Mode) -> Result<Opened, OpenError> {
+pub(crate) fn open(folder: DataDir, options: Options, mode: OpenMode) -> Result<OpenedStorage, OpenError> {
     log::finish_rewrite(&folder.paths)?;
     let (log_survey, state_survey) = (
-        survey(&folder.paths, Database::Wal)?,
-        survey(&folder.paths, Database::State)?,
+        scan_database(&folder.paths, Database::Wal)?,
+        scan_database(&folder.paths, Database::State)?,
     );
     let mut opening = Opening::begin(folder, &options, mode)?;
     let mut log = opening.open_log(log_survey)?;
     let state = opening.open_state(state_survey, &log)?;
     if let Ok(tables) = &state {
         opening.membership_from_state(tables, options.layout)?;
-        opening.skip_damage(&mut log, tables)?;
+        opening.skip_corrupt_prefix(&mut log, tables)?;
     }
     opening.check_chain(&log)?;
     opening.check_mark(&mut log)?;
-    let tables = opening.settle_state(&mut log, state)?;
-    let (log, hard_state) = opening.write_again(log)?;
+    let tables = opening.recover_state(&mut log, state)?;
+    let (log, hard_state) = opening.rewrite_log_tail(log)?;
     opening.finish(log, tables, hard_state)
 }
 
 /// Detects corruption that would prevent a database from being opened, and checks the permissions of its files.
-fn survey(paths: &Paths, database: Database) -> Result<Survey, StorageError> {
+fn scan_database(paths: &Paths, database: Database) -> Result<DatabaseScan, StorageError> {
     database::check_writable(&paths.root)?;
-    let survey = Survey::with_ends(&paths.of(database), database)?;
-    survey.check_rights()?;
+    let survey = DatabaseScan::with_quick_checks(&paths.of(database), database)?;
+    survey.check_permissions()?;
     Ok(survey)
 }
 
 /// State while a data directory is being opened.
 struct Opening {
-    folder: Folder,
-    mode: Mode,
+    folder: DataDir,
+    mode: OpenMode,
     mark_file: MarkFile,
     /// The mark found in the directory.
     mark: Mark,
@@ -99,13 +99,13 @@ struct Opening {
     one_slot_bad: bool,
     repairs_state: bool,
     snapshots: Snapshots,
-    room: Arc<Room>,
+    room: Arc<DiskBudget>,
     ballast: Ballast,
     findings: Vec<Finding>,
 }
 
 impl Opening {
-    fn begin(folder: Folder, options: &Options, mode: Mode) -> Result<Opening, OpenError> {
+    fn begin(folder: DataDir, options: &Options, mode: OpenMode) -> Result<Opening, OpenError> {
         if let (Some(expected), Some((found, _, _))) = (options.node_id, folder.identity())
             && expected != found
         {
@@ -127,12 +127,12 @@ impl Opening {
         }
         let probe = options.space_probe.clone();
         let probe = probe.unwrap_or_else(|| statvfs(&folder.paths.root));
-        let room = Arc::new(Room::new(probe, options.reserve_bytes));
+        let room = Arc::new(DiskBudget::new(probe, options.reserve_bytes));
         let mut ballast = Ballast::open(folder.paths.ballast());
-        ballast.make_room(room.free_bytes(), START_BYTES);
+        ballast.release_for_write(room.free_bytes(), STARTUP_WRITE_BYTES);
         let (snapshots, damaged) = Snapshots::open(&folder.paths.snapshots(), &room, &folder.faults)?;
         for path in damaged {
-            dir::move_aside(&folder.paths, &path)?;
+            dir::move_to_quarantine(&folder.paths, &path)?;
             findings.push(Finding::SnapshotDamaged(path));
         }
         Ok(Opening {
@@ -158,7 +158,7 @@ impl Opening {
     ///
     /// If this node is the only voter, it stops without updating the mark. Each startup detects the loss again, until
     /// the correct files are restored.
-    fn suspect(&mut self, reason: String) -> Result<(), OpenError> {
+    fn mark_suspect(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
         // After an old copy was used, the other members have the missing entries. This need not be true for any other
         // loss.
@@ -169,7 +169,7 @@ impl Opening {
             reason: reason.clone(),
         });
         self.reason.get_or_insert(reason);
-        self.refuse_lone()?;
+        self.fail_if_only_voter()?;
         if self.mark_file.mark().suspicion != self.suspicion {
             let mark = Mark {
                 boot: self.boot,
@@ -183,11 +183,11 @@ impl Opening {
 
     /// Fails if this node is the only voter, because no other node can restore its data. Only the operator can decide
     /// to continue.
-    fn refuse_lone(&self) -> Result<(), OpenError> {
-        let Some(since) = self.suspicion.filter(|_| self.mode == Mode::Normal) else {
+    fn fail_if_only_voter(&self) -> Result<(), OpenError> {
+        let Some(since) = self.suspicion.filter(|_| self.mode == OpenMode::Normal) else {
             return Ok(());
         };
-        if self.mark.is_old_copy || !membership::is_lone(&self.memberships, self.mark.node_id) {
+        if self.mark.is_old_copy || !membership::is_only_voter(&self.memberships, self.mark.node_id) {
             return Ok(());
         }
         let reason = self.reason.clone();
@@ -200,10 +200,10 @@ impl Opening {
         })
     }
 
-    /// Like [`Opening::refuse_lone`], for corruption that every startup will detect again. The mark is left unchanged,
+    /// Like [`Opening::fail_if_only_voter`], for corruption that every startup will detect again. The mark is left unchanged,
     /// so that the node starts once the files are repaired.
-    fn refuse_lone_damaged(&self, reason: &str) -> Result<(), OpenError> {
-        if self.mode == Mode::Normal && membership::is_lone(&self.memberships, self.mark.node_id) {
+    fn fail_if_corrupt_only_voter(&self, reason: &str) -> Result<(), OpenError> {
+        if self.mode == OpenMode::Normal && membership::is_only_voter(&self.memberships, self.mark.node_id) {
             let reason = reason.to_owned();
             return Err(OpenError::LoneDamaged { reason });
         }
@@ -211,8 +211,12 @@ impl Opening {
     }
 
     /// When an operator accepts a loss, points keyspaces without a usable `current` to their newest intact manifest.
-    fn restore_manifests(&mut self, found: Survey, database: Database) -> Result<Survey, StorageError> {
-        if self.mode == Mode::Normal || found.without_manifest.is_empty() {
+    fn restore_manifests(
+        &mut self,
+        found: DatabaseScan,
+        database: Database,
+    ) -> Result<DatabaseScan, StorageError> {
+        if self.mode == OpenMode::Normal || found.without_manifest.is_empty() {
             return Ok(found);
         }
         for keyspace in &found.without_manifest {
@@ -220,23 +224,23 @@ impl Opening {
                 self.findings.push(Finding::Rewritten(keyspace.join("current")));
             }
         }
-        survey(&self.folder.paths, database)
+        scan_database(&self.folder.paths, database)
     }
 
     /// Steps 5 and 6.
-    fn write_again(&mut self, mut log: Log) -> Result<(Log, HardState), OpenError> {
+    fn rewrite_log_tail(&mut self, mut log: Log) -> Result<(Log, HardState), OpenError> {
         let last = log.last().id.index;
         let hard_state = self.merge_votes(&log)?;
         let hard_state = HardState {
             commit: hard_state.commit.min(last),
             ..hard_state
         };
-        if self.mode == Mode::AcceptLoss {
+        if self.mode == OpenMode::AcceptLoss {
             self.suspicion = None;
         }
-        self.refuse_lone()?;
+        self.fail_if_only_voter()?;
         let mut change = WalChange {
-            hard: Some(HardRecord {
+            hard: Some(HardStateRecord {
                 hard_state,
                 boot: self.boot,
             }),
@@ -279,7 +283,7 @@ impl Opening {
             std::cmp::Ordering::Equal => {
                 if let (Some(in_log), Some(in_mark)) = (found.vote, mark.vote)
                     && in_log != in_mark
-                    && self.mode == Mode::Normal
+                    && self.mode == OpenMode::Normal
                 {
                     let folder = self.folder.paths.root.clone();
                     return Err(OpenError::TwoVotes {
@@ -307,7 +311,7 @@ impl Opening {
     }
 
     /// Step 7. Starts all parts.
-    fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<Opened, OpenError> {
+    fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<OpenedStorage, OpenError> {
         let memberships = self.store_memberships(&log)?;
         let last = log.last();
         let snapshot = if log.restart {
@@ -328,7 +332,7 @@ impl Opening {
         let cluster_id = self.restore_format()?;
         let paths = &self.folder.paths;
         let is_moved = |it: &Finding| matches!(it, Finding::StateMoved { .. } | Finding::LogMoved { .. });
-        database::settle_leftovers(
+        database::dispose_of_orphans(
             paths,
             self.reason.is_none() && !self.findings.iter().any(is_moved),
         )?;
@@ -346,7 +350,7 @@ impl Opening {
                 first: first.clone(),
                 snapshots: self.snapshots.clone(),
                 tables: tables.clone(),
-                space: SpaceWatch::new(self.room.clone()),
+                space: SpaceMonitor::new(self.room.clone()),
                 room: self.room.clone(),
                 ballast: self.ballast,
                 lock: self.folder.lock.clone(),
@@ -355,7 +359,7 @@ impl Opening {
                 faults: self.folder.faults.clone(),
             },
         };
-        Ok(Opened {
+        Ok(OpenedStorage {
             identity: Identity {
                 id: mark.node_id,
                 incarnation: mark.incarnation,
@@ -436,7 +440,7 @@ impl Opening {
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
-        dir::move_aside(&self.folder.paths, &self.folder.paths.format())?;
+        dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.format())?;
         Format {
             version: FORMAT_VERSION,
             cluster_id,
@@ -452,8 +456,8 @@ impl Opening {
 /// It then gets a new mark with the identity from the FORMAT file, and becomes suspect. For the only voter, this
 /// requires the operator's confirmation.
 fn find_mark(
-    folder: &Folder,
-    mode: Mode,
+    folder: &DataDir,
+    mode: OpenMode,
     memberships: &Memberships,
     findings: &mut Vec<Finding>,
 ) -> Result<(Mark, MarkFile, bool), OpenError> {
@@ -471,7 +475,7 @@ fn find_mark(
         folder: folder.paths.root.clone(),
     };
     let format = folder.format.ok_or_else(lost)?;
-    if mode == Mode::Normal && membership::is_lone(memberships, format.node_id) {
+    if mode == OpenMode::Normal && membership::is_only_voter(memberships, format.node_id) {
         return Err(lost());
     }
     let boot = unused_boot(folder)?;
@@ -486,7 +490,7 @@ fn find_mark(
         suspicion: Some(since),
         ..Mark::default()
     };
-    dir::move_aside(&folder.paths, &path)?;
+    dir::move_to_quarantine(&folder.paths, &path)?;
     let file = MarkFile::create(&path, mark, &folder.faults)?;
     Ok((mark, file, false))
 }
@@ -495,7 +499,7 @@ fn find_mark(
 /// earlier ones, because the state ignores operations of older boots. The Unix time in seconds satisfies this, as no
 /// node restarts once per second for long. It is taken from the modification time of the lock file, which was just
 /// written.
-fn unused_boot(folder: &Folder) -> Result<Boot, OpenError> {
+fn unused_boot(folder: &DataDir) -> Result<Boot, OpenError> {
     let lock = folder.paths.lock();
     let written = std::fs::metadata(&lock).and_then(|metadata| metadata.modified());
     let written = written.map_err(|source| OpenError::io("cannot read", lock, source))?;

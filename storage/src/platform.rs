@@ -14,10 +14,10 @@ use self::unix as system;
 #[cfg(windows)]
 use self::windows as system;
 
-pub use self::system::{FileExt, exhausted_limit, private_file, private_folder, sync_folder};
+pub use self::system::{FileExt, exhausted_limit, private_dir_builder, private_file, sync_directory};
 pub(crate) use self::system::{
-    allocate, allocated_bytes, check_writable, forget_cached, is_same_file, next_data, no_file_is_free,
-    space_probe,
+    allocate, allocated_bytes, check_writable, evict_from_page_cache, is_open_file_limit_reached,
+    is_same_file, next_data, space_probe,
 };
 
 /// A limit on the number of open files.

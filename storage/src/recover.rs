@@ -2,55 +2,55 @@
 //! functions work on the directory of a stopped node and return a report. The caller must ask for confirmation first.
 
 mod inspect;
-mod put_back;
 mod quarantine;
 mod salvage;
+mod unquarantine;
 
 use std::fmt;
 use std::path::Path;
 
 use raft::{Boot, Configuration, Entry, EntryId, EntryKind, HardState, Index, Member};
 
+use crate::data_dir::DataDir;
 use crate::dir::{self, FORMAT_VERSION, Format};
 use crate::error::OpenError;
-use crate::folder::Folder;
-use crate::hard_state::HardRecord;
+use crate::hard_state::HardStateRecord;
 use crate::log::{WalChange, base_of};
 use crate::mark::{Mark, Slots};
-use crate::open::{self, Mode};
-use crate::{ClusterId, Finding, Opened, Options, Paths, StateLayout, membership};
+use crate::open::{self, OpenMode};
+use crate::{ClusterId, Finding, OpenedStorage, Options, Paths, StateLayout, membership};
 pub use inspect::{Inspection, inspect};
-pub use put_back::{PutBack, put_back};
-pub(crate) use quarantine::note_last_entry;
+pub(crate) use quarantine::record_last_entry;
 pub use quarantine::{QuarantinedLog, append_log, quarantined_logs};
+pub use unquarantine::{UnquarantineReport, unquarantine};
 
 /// Returns whether the node can start with all acknowledged data readable, so that there is no loss to accept. Opens
 /// the directory as at startup, including the repairs.
 ///
 /// # Errors
 /// An OS error, which says nothing about the integrity of the data.
-pub fn is_whole(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, OpenError> {
-    let opened = Folder::open(dir).and_then(|folder| match folder.stage()? {
-        crate::Stage::Formed => folder.start(options(layout)).map(Some),
+pub fn is_data_intact(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, OpenError> {
+    let opened = DataDir::open(dir).and_then(|folder| match folder.stage()? {
+        crate::InitStage::Formed => folder.start(options(layout)).map(Some),
         _ => Ok(None),
     });
     match opened {
-        Ok(Some(opened)) => Ok(opened.recovered.suspicion.is_none() && !has_lasting_damage(&opened)),
-        Err(OpenError::Storage(error)) if error.is_of_system() => Err(error.into()),
+        Ok(Some(opened)) => Ok(opened.recovered.suspicion.is_none() && !has_unrepairable_corruption(&opened)),
+        Err(OpenError::Storage(error)) if error.is_os_error() => Err(error.into()),
         Err(error @ (OpenError::Io { .. } | OpenError::Locked { .. })) => Err(error),
         Ok(None) | Err(_) => Ok(false),
     }
 }
 
 /// Returns whether a state table is corrupt and no other voter can repair it.
-fn has_lasting_damage(opened: &Opened) -> bool {
-    membership::is_lone(&opened.recovered.configurations, opened.identity.id)
-        && !opened.tables.verifier().confirm().state.is_empty()
+fn has_unrepairable_corruption(opened: &OpenedStorage) -> bool {
+    membership::is_only_voter(&opened.recovered.configurations, opened.identity.id)
+        && !opened.tables.verifier().verify_now().state.is_empty()
 }
 
 /// Result of [`accept_loss`] or [`force_single`].
 #[derive(Clone, Debug)]
-pub struct Recovery {
+pub struct RecoveryReport {
     /// Problems that were found, and how they were handled.
     pub findings: Vec<Finding>,
     /// Last entry of the log after the repair.
@@ -71,21 +71,21 @@ pub struct Recovery {
 ///
 /// # Errors
 /// The directory is in use or belongs to a newer version, or rows of a non-dispensable table are unreadable.
-pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recovery, OpenError> {
+pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<RecoveryReport, OpenError> {
     let dir = dir.as_ref();
-    if let Some(report) = free_unknown_data(dir)? {
+    if let Some(report) = quarantine_unknown_data(dir)? {
         return Ok(report);
     }
     let (mut opened, synced_before) = repair(dir, layout)?;
-    if has_lasting_damage(&opened) {
+    if has_unrepairable_corruption(&opened) {
         let mut findings = std::mem::take(&mut opened.findings);
-        findings.extend(salvage::make_snapshot(&opened, layout.dispensable)?);
+        findings.extend(salvage::create_snapshot(&opened, layout.dispensable)?);
         drop(opened);
         let options = Options {
             repairs_state: true,
             ..options(layout)
         };
-        opened = open::open(Folder::open(dir)?, options, Mode::AcceptLoss)?;
+        opened = open::open(DataDir::open(dir)?, options, OpenMode::AcceptLoss)?;
         opened.findings.splice(..0, findings);
     }
     Ok(report(&opened, synced_before))
@@ -93,22 +93,22 @@ pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recover
 
 /// Quarantines data whose owner is unknown because there is neither a FORMAT file nor a mark. This leaves an empty
 /// directory.
-fn free_unknown_data(dir: &Path) -> Result<Option<Recovery>, OpenError> {
-    let folder = Folder::open(dir)?;
+fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenError> {
+    let folder = DataDir::open(dir)?;
     if !matches!(folder.stage(), Err(OpenError::UnknownData { .. })) {
         return Ok(None);
     }
     let paths = &folder.paths;
     let reason = "neither the FORMAT file nor the mark file identifies the node".to_owned();
     let mut findings = Vec::new();
-    if let Some(moved) = dir::move_aside(paths, &paths.wal())? {
+    if let Some(moved) = dir::move_to_quarantine(paths, &paths.wal())? {
         findings.push(Finding::LogMoved {
             reason: reason.clone(),
             moved,
         });
     }
     for path in [paths.state(), paths.snapshots(), paths.members(), paths.mark()] {
-        if let Some(moved) = dir::move_aside(paths, &path)? {
+        if let Some(moved) = dir::move_to_quarantine(paths, &path)? {
             findings.push(Finding::StateMoved {
                 reason: reason.clone(),
                 moved,
@@ -116,7 +116,7 @@ fn free_unknown_data(dir: &Path) -> Result<Option<Recovery>, OpenError> {
         }
     }
     let (last, applied, boot) = Default::default();
-    Ok(Some(Recovery {
+    Ok(Some(RecoveryReport {
         findings,
         last,
         synced_before: None,
@@ -137,7 +137,7 @@ pub fn force_single(
     dir: impl AsRef<Path>,
     cluster_id: ClusterId,
     layout: StateLayout,
-) -> Result<Recovery, OpenError> {
+) -> Result<RecoveryReport, OpenError> {
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
@@ -190,7 +190,7 @@ pub fn force_single(
 /// finally the FORMAT file.
 fn write_forced(
     paths: &Paths,
-    opened: Opened,
+    opened: OpenedStorage,
     entry: Entry,
     configuration: Configuration,
     cluster_id: ClusterId,
@@ -214,7 +214,7 @@ fn write_forced(
     state.memberships.push((entry.id.index, configuration));
     state.wal.commit(&WalChange {
         entries: vec![entry],
-        hard: Some(HardRecord {
+        hard: Some(HardStateRecord {
             hard_state,
             boot: node.boot,
         }),
@@ -245,20 +245,20 @@ fn options(layout: StateLayout) -> Options {
     }
 }
 
-fn repair(dir: impl AsRef<Path>, layout: StateLayout) -> Result<(Opened, Option<Index>), OpenError> {
-    let folder = Folder::open(dir)?;
+fn repair(dir: impl AsRef<Path>, layout: StateLayout) -> Result<(OpenedStorage, Option<Index>), OpenError> {
+    let folder = DataDir::open(dir)?;
     let synced_before = match folder.slots {
         Slots::Read { mark, .. } => Some(mark.synced.id.index),
         Slots::Missing | Slots::Lost => None,
     };
     Ok((
-        open::open(folder, options(layout), Mode::AcceptLoss)?,
+        open::open(folder, options(layout), OpenMode::AcceptLoss)?,
         synced_before,
     ))
 }
 
-fn report(opened: &Opened, synced_before: Option<Index>) -> Recovery {
-    Recovery {
+fn report(opened: &OpenedStorage, synced_before: Option<Index>) -> RecoveryReport {
+    RecoveryReport {
         findings: opened.findings.clone(),
         last: opened.recovered.last,
         synced_before,
@@ -267,7 +267,7 @@ fn report(opened: &Opened, synced_before: Option<Index>) -> Recovery {
     }
 }
 
-impl fmt::Display for Recovery {
+impl fmt::Display for RecoveryReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for finding in &self.findings {
             writeln!(f, "{finding}")?;

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_map_has_a_hash_of_its_own() {
+    fn each_map_has_different_seed() {
         let (one, other) = (SecretHash::default(), SecretHash::default());
         assert_eq!(one.hash_one("name"), one.clone().hash_one("name"));
         assert_ne!(one.hash_one("name"), other.hash_one("name"));

@@ -19,10 +19,10 @@ use raft::{ChunkWrite, Configuration, Index, LogBase, SnapshotMeta};
 
 use crate::dir;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
+use crate::fault::{FailPoint, Faults};
+use crate::incremental_sync::IncrementalSyncFile;
 use crate::platform::FileExt as _;
-use crate::space::{NoRoom, Room};
-use crate::steady::SteadyFile;
+use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::TablesView;
 
 pub(crate) use stream::SnapshotWriter;
@@ -33,14 +33,14 @@ pub use stream::{BLOCK_BYTES, SnapshotStream, StreamError};
 const RECEIVE_SYNC_BYTES: u64 = 16 << 20;
 
 /// While a snapshot is being created, the free disk space is checked each time the file has grown by this much.
-const LOOK_BYTES: u64 = 16 << 20;
+const SPACE_CHECK_INTERVAL_BYTES: u64 = 16 << 20;
 
 /// Size of a row in a snapshot besides key and value.
 const ROW_OVERHEAD_BYTES: usize = 8;
 
 /// Names of the temporary files of snapshots that are being created or received.
-const MAKING: &str = "making.tmp";
-const RECEIVING: &str = "receiving.tmp";
+const CREATING_FILE: &str = "making.tmp";
+const RECEIVING_FILE: &str = "receiving.tmp";
 
 /// Callback that receives the complete key and the value of a row.
 pub(crate) type PutRow<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
@@ -51,7 +51,7 @@ pub struct Snapshots(Arc<Inner>);
 
 struct Inner {
     folder: PathBuf,
-    room: Arc<Room>,
+    room: Arc<DiskBudget>,
     faults: Faults,
     state: Mutex<State>,
 }
@@ -68,10 +68,10 @@ impl Snapshots {
     /// header cannot be read.
     pub(crate) fn open(
         folder: &Path,
-        room: &Arc<Room>,
+        room: &Arc<DiskBudget>,
         faults: &Faults,
     ) -> Result<(Snapshots, Vec<PathBuf>), StorageError> {
-        dir::make_folder(folder)?;
+        dir::create_directory_durably(folder)?;
         let error = |source| StorageError::file("cannot read", folder, source);
         let mut files: Vec<SnapshotFile> = Vec::new();
         let mut damaged = Vec::new();
@@ -79,7 +79,9 @@ impl Snapshots {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
                 // An unfinished file, which is useless.
-                Some("tmp") if path.ends_with(MAKING) || path.ends_with(RECEIVING) => dir::remove(&path)?,
+                Some("tmp") if path.ends_with(CREATING_FILE) || path.ends_with(RECEIVING_FILE) => {
+                    dir::remove(&path)?
+                }
                 Some("snapshot") => match SnapshotFile::open(&path) {
                     Ok(file) => files.push(file),
                     Err(StorageError::SnapshotDamaged { .. }) => damaged.push(path),
@@ -131,7 +133,7 @@ impl Snapshots {
     ///
     /// # Errors
     /// There is not enough disk space, or the disk failed. The unfinished file is deleted.
-    pub fn make(
+    pub fn create_from_view(
         &self,
         view: &TablesView,
         configuration: &Configuration,
@@ -140,21 +142,21 @@ impl Snapshots {
         if let Some(meta) = self.latest().filter(|meta| meta.last == point.id) {
             return Ok(meta);
         }
-        self.find_room(view)?;
-        self.make_of(point, configuration, |put| {
-            let mut rows = view.rows_from_first_table();
+        self.ensure_disk_space(view)?;
+        self.create_from_rows(point, configuration, |put| {
+            let mut rows = view.all_user_rows();
             rows.try_for_each(|row| row.and_then(|(key, value)| put(&key, &value)))
         })
     }
 
     /// Writes a snapshot with the rows that `fill` passes to its callback, in ascending order and with complete keys.
-    pub(crate) fn make_of<E: From<StorageError>>(
+    pub(crate) fn create_from_rows<E: From<StorageError>>(
         &self,
         point: LogBase,
         configuration: &Configuration,
         fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
-        let tmp = self.0.folder.join(MAKING);
+        let tmp = self.0.folder.join(CREATING_FILE);
         let made = self.write(&tmp, point, configuration, fill);
         if made.is_err() {
             remove_unfinished(&tmp);
@@ -164,12 +166,12 @@ impl Snapshots {
 
     /// Checks whether there is enough disk space for the rows of `view`. If necessary, the previous snapshot is
     /// deleted, since the tables and the log contain all of its data.
-    fn find_room(&self, view: &TablesView) -> Result<(), NoRoom> {
+    fn ensure_disk_space(&self, view: &TablesView) -> Result<(), InsufficientSpace> {
         if self.0.room.check_snapshot(view.size_bytes_max()).is_ok() {
             return Ok(());
         }
         // The tables may contain many removed or replaced rows, so only the size that will be written counts.
-        let rows = view.rows_from_first_table().map_while(Result::ok);
+        let rows = view.all_user_rows().map_while(Result::ok);
         let needed_bytes = rows
             .map(|(key, value)| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64)
             .sum();
@@ -193,16 +195,16 @@ impl Snapshots {
         fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
         let error = |source| StorageError::file("cannot write", tmp, source);
-        self.fault(Point::SnapshotWrite)?;
-        let out = SteadyFile::new(File::create(tmp).map_err(error)?);
+        self.fault(FailPoint::SnapshotWrite)?;
+        let out = IncrementalSyncFile::new(File::create(tmp).map_err(error)?);
         let out = BufWriter::with_capacity(BLOCK_BYTES, out);
         let mut writer = SnapshotWriter::new(out, point, configuration).map_err(error)?;
         let mut unchecked_bytes = 0;
         fill(&mut |key, value| {
             unchecked_bytes += (key.len() + value.len()) as u64;
-            if unchecked_bytes >= LOOK_BYTES {
+            if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
                 // Other parts of the server write to the disk as well.
-                self.0.room.check_snapshot(LOOK_BYTES)?;
+                self.0.room.check_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
             writer.row(key, value).map_err(error)
@@ -217,7 +219,7 @@ impl Snapshots {
             size_bytes,
             file_checksum,
         };
-        self.give_name(tmp, &file, meta.clone())?;
+        self.finalize_file(tmp, &file, meta.clone())?;
         Ok(meta)
     }
 
@@ -277,25 +279,25 @@ impl Snapshots {
     /// final name.
     pub(crate) fn receive(
         &self,
-        receiver: &mut Option<Receiver>,
+        receiver: &mut Option<SnapshotReceiver>,
         chunk: &ChunkWrite,
     ) -> Result<(), StorageError> {
         if self.latest().as_ref() == Some(&chunk.meta) {
             return Ok(());
         }
-        self.fault(Point::SnapshotWrite)?;
+        self.fault(FailPoint::SnapshotWrite)?;
         if chunk.offset == 0 && !chunk.data.is_empty() {
             // Dropping the previous receiver deletes its file, which has the same name.
             *receiver = None;
             self.0
                 .room
                 .check_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
-            *receiver = Some(Receiver::create(
-                &self.0.folder.join(RECEIVING),
+            *receiver = Some(SnapshotReceiver::create(
+                &self.0.folder.join(RECEIVING_FILE),
                 chunk.meta.clone(),
             )?);
         }
-        let path = self.0.folder.join(RECEIVING);
+        let path = self.0.folder.join(RECEIVING_FILE);
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
@@ -313,19 +315,19 @@ impl Snapshots {
             return Ok(());
         };
         complete.verify()?;
-        self.give_name(&complete.path, &complete.file, complete.meta.clone())
+        self.finalize_file(&complete.path, &complete.file, complete.meta.clone())
     }
 
     /// Syncs a complete file, renames it, syncs the directory, and deletes the previous snapshot.
-    fn give_name(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
+    fn finalize_file(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
         let path = self.0.folder.join(file_name(&meta));
         let error = |source| StorageError::file("cannot write", &path, source);
-        self.fault(Point::SnapshotSync)?;
+        self.fault(FailPoint::SnapshotSync)?;
         file.sync_all().map_err(error)?;
-        self.fault(Point::SnapshotRename)?;
+        self.fault(FailPoint::SnapshotRename)?;
         fs::rename(tmp, &path).map_err(error)?;
-        self.fault(Point::SnapshotRenamed)?;
-        dir::sync_folder(&self.0.folder)?;
+        self.fault(FailPoint::SnapshotRenamed)?;
+        dir::sync_directory(&self.0.folder)?;
         let opened = SnapshotFile {
             file: Arc::new(File::open(&path).map_err(error)?),
             meta,
@@ -360,7 +362,7 @@ impl Snapshots {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn fault(&self, point: Point) -> Result<(), StorageError> {
+    fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
         self.0
             .faults
             .at(point)
@@ -378,7 +380,7 @@ fn remove_unfinished(path: &Path) {
 }
 
 /// A snapshot being received. Dropping it deletes the file, unless it already has its final name.
-pub(crate) struct Receiver {
+pub(crate) struct SnapshotReceiver {
     meta: SnapshotMeta,
     path: PathBuf,
     file: File,
@@ -389,8 +391,8 @@ pub(crate) struct Receiver {
     hasher: crc32fast::Hasher,
 }
 
-impl Receiver {
-    fn create(path: &Path, meta: SnapshotMeta) -> Result<Receiver, StorageError> {
+impl SnapshotReceiver {
+    fn create(path: &Path, meta: SnapshotMeta) -> Result<SnapshotReceiver, StorageError> {
         let file = File::options()
             .read(true)
             .write(true)
@@ -399,7 +401,7 @@ impl Receiver {
             .open(path);
         let file = file.map_err(|source| StorageError::file("cannot create", path, source))?;
         let hasher = crc32fast::Hasher::new();
-        Ok(Receiver {
+        Ok(SnapshotReceiver {
             meta,
             path: path.to_owned(),
             file,
@@ -471,7 +473,7 @@ impl Receiver {
     }
 }
 
-impl Drop for Receiver {
+impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
         remove_unfinished(&self.path);
     }

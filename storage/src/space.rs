@@ -21,7 +21,7 @@ pub const RESERVE_BYTES: u64 = 512 << 20;
 const SMALL_VOLUME_BYTES: u64 = 5 << 30;
 
 /// For this long after a write has filled the volume, other failed writes are assumed to have the same cause.
-const FULL_FOR: Duration = Duration::from_secs(10);
+const DISK_FULL_WINDOW: Duration = Duration::from_secs(10);
 
 /// Size of a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,10 +50,10 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
 
 /// The disk space budget of all large writers: merges of the state tables, runs and snapshots. They check it before
 /// they start. There is one for each open data directory.
-pub(crate) struct Room {
+pub(crate) struct DiskBudget {
     probe: SpaceProbe,
     reserve_bytes: Option<u64>,
-    merges: Mutex<Merges>,
+    merges: Mutex<MergeReservations>,
     /// Whether the level is not `Ample`. Merges then run to free space, and not only to keep reads fast.
     is_short: AtomicBool,
     /// Free bytes at the last check; 0 before the first one.
@@ -64,7 +64,7 @@ pub(crate) struct Room {
 
 /// Space that merges need before they free any.
 #[derive(Default)]
-struct Merges {
+struct MergeReservations {
     /// Maximum size written by the next merge; during a merge, by the one after it.
     due_bytes: u64,
     under_way: Option<RunningMerge>,
@@ -88,7 +88,7 @@ impl RunningMerge {
     }
 }
 
-impl Merges {
+impl MergeReservations {
     fn written_bytes(&self, free_bytes: u64) -> u64 {
         self.under_way
             .as_ref()
@@ -96,7 +96,7 @@ impl Merges {
     }
 
     /// Number of bytes that the current merge still has to write.
-    fn left_bytes(&self, free_bytes: u64) -> u64 {
+    fn remaining_bytes(&self, free_bytes: u64) -> u64 {
         self.under_way
             .as_ref()
             .map_or(0, |merge| merge.cost_bytes - merge.written_bytes(free_bytes))
@@ -118,9 +118,9 @@ impl Measurement {
     }
 }
 
-impl Room {
-    pub(crate) fn new(probe: SpaceProbe, reserve_bytes: Option<u64>) -> Room {
-        Room {
+impl DiskBudget {
+    pub(crate) fn new(probe: SpaceProbe, reserve_bytes: Option<u64>) -> DiskBudget {
+        DiskBudget {
             probe,
             reserve_bytes,
             merges: Mutex::default(),
@@ -132,20 +132,20 @@ impl Room {
 
     /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
     /// the log keeps growing in the meantime and deletions must not be rejected.
-    pub(crate) fn check_merge(&self, bytes: u64) -> Result<(), NoRoom> {
+    pub(crate) fn check_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
     /// Checks whether there is space for a run of rows in addition to the current merge.
-    pub(crate) fn check_run(&self, bytes: u64) -> Result<(), NoRoom> {
+    pub(crate) fn check_run(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, merges| {
-            let left = merges.left_bytes(seen.free_bytes);
+            let left = merges.remaining_bytes(seen.free_bytes);
             (seen.free_bytes.saturating_sub(left), seen.reserve_bytes / 4)
         })
     }
 
     /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next merge.
-    pub(crate) fn check_snapshot(&self, bytes: u64) -> Result<(), NoRoom> {
+    pub(crate) fn check_snapshot(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
 
@@ -153,8 +153,8 @@ impl Room {
     fn check(
         &self,
         needed_bytes: u64,
-        usable_and_kept: impl FnOnce(Measurement, &Merges) -> (u64, u64),
-    ) -> Result<(), NoRoom> {
+        usable_and_kept: impl FnOnce(Measurement, &MergeReservations) -> (u64, u64),
+    ) -> Result<(), InsufficientSpace> {
         let Some(seen) = self.measure(0) else {
             return Ok(());
         };
@@ -162,21 +162,23 @@ impl Room {
         if free_bytes >= needed_bytes.saturating_add(kept_bytes) {
             return Ok(());
         }
-        Err(NoRoom {
+        Err(InsufficientSpace {
             needed_bytes,
             free_bytes: free_bytes.saturating_sub(kept_bytes),
         })
     }
 
     /// Records that a write failed for lack of space. Once its files are deleted, the volume no longer looks full.
-    pub(crate) fn note_full(&self) {
+    pub(crate) fn record_disk_full(&self) {
         *self.full_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
     /// Whether a lack of space explains why a write of this size has failed.
     pub(crate) fn explains_failure(&self, bytes: u64) -> bool {
         let full_at = *self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
-        full_at.is_some_and(|at| at.elapsed() < FULL_FOR) || self.is_short() || self.check_run(bytes).is_err()
+        full_at.is_some_and(|at| at.elapsed() < DISK_FULL_WINDOW)
+            || self.is_low_on_space()
+            || self.check_run(bytes).is_err()
     }
 
     pub(crate) fn is_merging(&self) -> bool {
@@ -189,12 +191,12 @@ impl Room {
     }
 
     /// Sets the maximum size written by the next merge.
-    pub(crate) fn merge_is_due(&self, due_bytes: u64) {
+    pub(crate) fn set_next_merge_cost(&self, due_bytes: u64) {
         self.merges().due_bytes = due_bytes;
     }
 
     /// Runs a merge that writes at most this many bytes.
-    pub(crate) fn merging<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
+    pub(crate) fn track_merge<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
         self.merges().under_way = (self.probe)().ok().map(|volume| RunningMerge {
             cost_bytes,
             free_bytes: volume.free_bytes,
@@ -206,13 +208,13 @@ impl Room {
     }
 
     /// Records bytes that were written by something other than a merge.
-    pub(crate) fn wrote(&self, bytes: u64) {
+    pub(crate) fn record_written(&self, bytes: u64) {
         if let Some(merge) = &mut self.merges().under_way {
             merge.others_bytes += bytes;
         }
     }
 
-    pub(crate) fn is_short(&self) -> bool {
+    pub(crate) fn is_low_on_space(&self) -> bool {
         self.is_short.load(Ordering::Relaxed)
     }
 
@@ -244,7 +246,7 @@ impl Room {
             })
     }
 
-    fn merges(&self) -> MutexGuard<'_, Merges> {
+    fn merges(&self) -> MutexGuard<'_, MergeReservations> {
         self.merges.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -256,17 +258,17 @@ impl Room {
     needed_bytes.div_ceil(1 << 20),
     free_bytes >> 20
 )]
-pub struct NoRoom {
+pub struct InsufficientSpace {
     /// Maximum number of bytes that would have been written.
     pub needed_bytes: u64,
     /// Number of bytes available for it.
     pub free_bytes: u64,
 }
 
-impl NoRoom {
+impl InsufficientSpace {
     /// Creates the error for a volume on which nothing can currently be written.
-    pub(crate) fn at_all(needed_bytes: u64) -> NoRoom {
-        NoRoom {
+    pub(crate) fn disk_full(needed_bytes: u64) -> InsufficientSpace {
+        InsufficientSpace {
             needed_bytes,
             free_bytes: 0,
         }
@@ -274,15 +276,15 @@ impl NoRoom {
 }
 
 /// Tracks the free space level. The level is stored, because leaving it requires more free space than entering it.
-pub(crate) struct SpaceWatch {
-    room: Arc<Room>,
+pub(crate) struct SpaceMonitor {
+    room: Arc<DiskBudget>,
     level: Space,
     seen: Measurement,
 }
 
-impl SpaceWatch {
-    pub(crate) fn new(room: Arc<Room>) -> SpaceWatch {
-        SpaceWatch {
+impl SpaceMonitor {
+    pub(crate) fn new(room: Arc<DiskBudget>) -> SpaceMonitor {
+        SpaceMonitor {
             room,
             level: Space::Ample,
             seen: Measurement {
@@ -324,7 +326,7 @@ impl SpaceWatch {
         let needed_after = needed_bytes
             .saturating_sub(tables_bytes)
             .saturating_add(live_bytes);
-        let missing_after = lift(reserve_bytes)
+        let missing_after = recovery_threshold(reserve_bytes)
             .saturating_add(needed_after)
             .saturating_sub(free_after);
         let missing_for_merge = (live_bytes + reserve_bytes / 2).saturating_sub(free_bytes);
@@ -332,7 +334,7 @@ impl SpaceWatch {
     }
 
     /// Free space below which writes are rejected: the reserve plus the size written by the next merge.
-    pub(crate) fn wanted_bytes(&self) -> u64 {
+    pub(crate) fn required_free_bytes(&self) -> u64 {
         self.seen.reserve_bytes.saturating_add(self.seen.needed_bytes)
     }
 }
@@ -344,15 +346,15 @@ fn next_level(level: Space, seen: Measurement) -> Space {
     let quarter = reserve / 4;
     match level {
         _ if free < quarter => Space::Critical,
-        Space::Critical if free < lift(quarter) => Space::Critical,
+        Space::Critical if free < recovery_threshold(quarter) => Space::Critical,
         _ if spare < reserve => Space::Low,
-        Space::Low | Space::Critical if spare < lift(reserve) => Space::Low,
+        Space::Low | Space::Critical if spare < recovery_threshold(reserve) => Space::Low,
         _ => Space::Ample,
     }
 }
 
 /// Free space needed to leave a level whose threshold is `bytes`.
-fn lift(bytes: u64) -> u64 {
+fn recovery_threshold(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 4)
 }
 
@@ -361,7 +363,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_fall_at_the_reserve_and_lift_a_quarter_above() {
+    fn level_drops_at_reserve_and_recovers_with_hysteresis() {
         let steps = [
             (1_000, Space::Ample),
             (999, Space::Low),
@@ -383,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_quota_is_a_full_volume() {
+    fn exceeded_quota_counts_as_full_volume() {
         use rustix::io::Errno;
         let is_full = |errno: Errno| is_full(&errno.into());
         assert!(is_full(Errno::NOSPC) && is_full(Errno::DQUOT));
@@ -400,7 +402,7 @@ mod tests {
 
     /// Deletions must be accepted as long as there is space for the merge that they need.
     #[test]
-    fn room_for_a_merge_makes_it_low_and_never_critical() {
+    fn merge_reservation_causes_low_but_not_critical_level() {
         assert_eq!(next_level(Space::Ample, measure(50_000, 900)), Space::Low);
         assert_eq!(next_level(Space::Ample, measure(50_000, 0)), Space::Low);
         assert_eq!(next_level(Space::Low, measure(50_000, 1_250)), Space::Ample);
@@ -408,9 +410,9 @@ mod tests {
     }
 
     #[test]
-    fn only_rows_that_no_merge_can_remove_are_in_excess() {
-        let room = Room::new(statvfs(Path::new(".")), None);
-        let mut watch = SpaceWatch::new(Arc::new(room));
+    fn only_live_rows_count_as_excess() {
+        let room = DiskBudget::new(statvfs(Path::new(".")), None);
+        let mut watch = SpaceMonitor::new(Arc::new(room));
         watch.seen = measure(2_900, 900);
         assert_eq!(watch.excess_bytes(2_000, 300), 0, "the merge alone makes room");
         assert_eq!(watch.excess_bytes(2_000, 2_000), 175);
@@ -424,7 +426,7 @@ mod tests {
 
     /// Bytes already written by a merge are no longer free and must not be subtracted twice.
     #[test]
-    fn a_merge_under_way_is_counted_once() {
+    fn running_merge_is_counted_once() {
         let free = Arc::new(std::sync::atomic::AtomicU64::new(10_000));
         let probed = Arc::clone(&free);
         let probe: SpaceProbe = Arc::new(move || {
@@ -433,21 +435,21 @@ mod tests {
                 total_bytes: 1 << 40,
             })
         });
-        let room = Arc::new(Room::new(probe, Some(1_000)));
-        room.merge_is_due(6_000);
-        let mut watch = SpaceWatch::new(Arc::clone(&room));
-        let spare = |watch: &mut SpaceWatch| {
+        let room = Arc::new(DiskBudget::new(probe, Some(1_000)));
+        room.set_next_merge_cost(6_000);
+        let mut watch = SpaceMonitor::new(Arc::clone(&room));
+        let spare = |watch: &mut SpaceMonitor| {
             assert_eq!(watch.measure(0), None);
             watch.seen.spare_bytes()
         };
         assert_eq!(spare(&mut watch), 4_000);
-        room.merging(6_000, || {
+        room.track_merge(6_000, || {
             free.store(6_000, Ordering::Relaxed);
             assert_eq!(spare(&mut watch), 4_000);
             // A new run uses space, and the next merge must read it as well.
             free.store(5_500, Ordering::Relaxed);
-            room.wrote(500);
-            room.merge_is_due(6_500);
+            room.record_written(500);
+            room.set_next_merge_cost(6_500);
             assert_eq!(spare(&mut watch), 3_000);
             free.store(6_000, Ordering::Relaxed);
         });

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The log is the durable copy of all applied data, so rows need not be stored immediately. They are collected in a
-//! write buffer (`Gather`), which readers search before fjall. The buffer is sealed when it reaches 8 MiB, when a
+//! write buffer (`WriteBuffer`), which readers search before fjall. The buffer is sealed when it reaches 8 MiB, when a
 //! caller requests a sync, when the node is idle, or when disk space is low. A thread then writes it as one *run*
 //! (`Keyspace::start_ingestion`): the table files become part of the LSM tree without passing through fjall's journal
 //! and memtable. All rows of a run and their applied position (the last log entry that they include) become visible and
@@ -44,35 +44,35 @@ use raft::{Index, LogBase};
 
 use crate::changes::Changes;
 use crate::database;
-use crate::dir::Lock;
+use crate::dir::DataDirLock;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
-use crate::gather::{Gather, GatherView, KeyRange, RowChange};
+use crate::fault::{FailPoint, Faults};
 use crate::internals::{self, RUNS_LISTED_MAX, Tree};
-use crate::log::REST_BYTES_MIN;
-use crate::merge::{GARBAGE_BYTES_MIN, Live, Stuck};
-use crate::space::{NoRoom, Room};
-use crate::table::{APPLIED_KEY, Context, encode_applied};
+use crate::log::IDLE_FLUSH_BYTES_MIN;
+use crate::merge::{BlockedMerge, GARBAGE_BYTES_MIN, LiveRowsSize};
+use crate::space::{DiskBudget, InsufficientSpace};
+use crate::table::{APPLIED_KEY, TablesContext, encode_applied};
 use crate::verify::Verifier;
+use crate::write_buffer::{KeyRange, RowChange, WriteBuffer, WriteBufferView};
 
 /// Size at which a write buffer is flushed. It determines the memory use, the number of entries replayed after a crash,
 /// and how often runs are merged. Rows that change several times within one buffer are stored once.
-const GATHER_BYTES: usize = 8 << 20;
+const WRITE_BUFFER_BYTES: usize = 8 << 20;
 
 /// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not beyond the
 /// fraction of the free disk space set by the divisor below.
-const BEHIND_FACTOR: usize = 8;
-const FREE_PART: u64 = 32;
+const BACKLOG_FACTOR: usize = 8;
+const FREE_SPACE_DIVISOR: u64 = 32;
 
-/// Size of the buffered rows above which commits are throttled to [`SLOW_BYTES_PER_S`]. Otherwise writers would hit the
+/// Size of the buffered rows above which commits are throttled to [`THROTTLED_BYTES_PER_S`]. Otherwise writers would hit the
 /// limit at full speed, and then all stall until they time out.
-const SLOW_FROM_BYTES: usize = 2 * GATHER_BYTES;
-const SLOW_BYTES_PER_S: f64 = 4e6;
+const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
+const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
 /// When disk space is low, a run must wait for the previous merge, and the write buffer may meanwhile grow to this
 /// multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are never
 /// written to disk.
-const SHORT_FACTOR: usize = 32;
+const LOW_SPACE_FACTOR: usize = 32;
 
 /// Number of runs at which the next one waits if they cannot be merged. It leaves a margin to [`RUNS_LISTED_MAX`].
 const RUNS_STUCK_MAX: usize = 200;
@@ -92,49 +92,49 @@ const QUIET_AFTER: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Polling interval of a waiting thread.
-const POLL: Duration = Duration::from_millis(2);
+const STORE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Interval at which a waiting thread rechecks the disk space.
-const POLL_ROOM: Duration = Duration::from_millis(50);
+const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The database of the state, and the rows still to be stored in it.
 pub(crate) struct Store {
     pub(crate) tree: Tree,
     pub(crate) folder: PathBuf,
     pub(crate) faults: Faults,
-    layers: Mutex<Layers>,
+    layers: Mutex<BufferState>,
     /// Notified when a write buffer was sealed or flushed, when there may be something to merge, or when the threads
     /// must stop.
     changed: Condvar,
     /// Held while a run is written. No merge starts meanwhile, so the tables of a failed run can be distinguished from
     /// all others.
     writing_run: Mutex<()>,
-    pub(crate) room: Arc<Room>,
+    pub(crate) room: Arc<DiskBudget>,
     pub(crate) verifier: Verifier,
     /// Estimated size of the stored rows that this process has deleted or overwritten since the last full merge.
     pub(crate) garbage_bytes: AtomicU64,
     /// Sum of the sizes of the largest row of each run that this process has stored since the last full merge.
     pub(crate) largest_rows_bytes: AtomicU64,
     /// Keeps the data directory locked as long as the store can be written.
-    _lock: Arc<Lock>,
+    _lock: Arc<DataDirLock>,
 }
 
 /// Rows that are newer than those in fjall.
-struct Layers {
+struct BufferState {
     /// The applied position, including the buffered rows.
     applied: LogBase,
-    gathering: Arc<Gather>,
-    /// Fill level of `gathering` ([`Gather::put`]).
+    gathering: Arc<WriteBuffer>,
+    /// Fill level of `gathering` ([`WriteBuffer::put`]).
     gathered_bytes: usize,
     /// The sealed write buffer that is being flushed, with its applied position.
-    storing: Option<(Arc<Gather>, LogBase)>,
+    storing: Option<(Arc<WriteBuffer>, LogBase)>,
     /// The applied position stored in fjall.
     stored: LogBase,
     /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
     /// because the page cache does not prove that earlier data is on disk.
     durable: LogBase,
     /// Set if there is not enough disk space for the sealed write buffer.
-    held: Option<NoRoom>,
+    held: Option<InsufficientSpace>,
     /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
     is_quiet: bool,
     /// When `is_quiet` last became false.
@@ -144,9 +144,9 @@ struct Layers {
     /// Set if there is a new run, or space has become low.
     has_merge_work: bool,
     /// Set if there is not enough disk space for the next merge.
-    stuck: Option<Stuck>,
+    stuck: Option<BlockedMerge>,
     /// The newest measurement while space was low.
-    live: Option<Live>,
+    live: Option<LiveRowsSize>,
     /// Lowest number of the tables that a failed run or merge may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
@@ -160,13 +160,13 @@ struct Failure {
 }
 
 /// A consistent view of the buffered rows, which readers search before fjall.
-pub(crate) struct Layered {
-    pub(crate) gathering: GatherView,
-    pub(crate) storing: Option<Arc<Gather>>,
+pub(crate) struct BufferedView {
+    pub(crate) gathering: WriteBufferView,
+    pub(crate) storing: Option<Arc<WriteBuffer>>,
     pub(crate) applied: LogBase,
 }
 
-impl Layered {
+impl BufferedView {
     /// The buffered change of a key: `None` for no change, `Some(None)` for a deleted row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let older = || self.storing.as_ref()?.get(key);
@@ -182,7 +182,7 @@ impl Layered {
     /// Buffered changes of the keys in a range, in ascending order.
     pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         let older = self.storing.as_ref();
-        crate::gather::merged(
+        crate::write_buffer::merged(
             self.gathering.in_range(range),
             older.map_or_else(Vec::new, |gather| gather.in_range(range)),
         )
@@ -191,19 +191,19 @@ impl Layered {
 
 /// The store with its threads. Dropping it stops them after the current run and merge, and after any due merge of large
 /// rows. Rows that are not stored yet are restored from the log.
-pub(crate) struct Stored {
+pub(crate) struct RunningStore {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
 }
 
-impl Stored {
-    pub(crate) fn start(store: Store) -> Result<Stored, StorageError> {
-        let mut stored = Stored {
+impl RunningStore {
+    pub(crate) fn start(store: Store) -> Result<RunningStore, StorageError> {
+        let mut stored = RunningStore {
             store: Arc::new(store),
             threads: Vec::new(),
         };
-        stored.store.count_due();
-        stored.spawn("state-writer", Store::store_gathers)?;
+        stored.store.report_next_merge_cost();
+        stored.spawn("state-writer", Store::flush_write_buffers)?;
         stored.spawn("state-merger", Store::merge_runs)?;
         Ok(stored)
     }
@@ -225,7 +225,7 @@ impl Stored {
     }
 }
 
-impl Drop for Stored {
+impl Drop for RunningStore {
     fn drop(&mut self) {
         self.store.layers().closing = true;
         self.store.changed.notify_all();
@@ -237,7 +237,7 @@ impl Drop for Stored {
 }
 
 impl Store {
-    pub(crate) fn new(tree: Tree, applied: LogBase, context: &Context) -> Store {
+    pub(crate) fn new(tree: Tree, applied: LogBase, context: &TablesContext) -> Store {
         // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
         // table. After a failed sync of the previous process, syncing the journal would prove nothing.
         let has_journal_rows = internals::memtables_bytes(&tree.db) > 0;
@@ -245,7 +245,7 @@ impl Store {
             tree,
             folder: context.paths.state(),
             faults: context.faults.clone(),
-            layers: Mutex::new(Layers {
+            layers: Mutex::new(BufferState {
                 applied,
                 gathering: Arc::default(),
                 gathered_bytes: 0,
@@ -277,11 +277,11 @@ impl Store {
         }
     }
 
-    fn layers(&self) -> MutexGuard<'_, Layers> {
+    fn layers(&self) -> MutexGuard<'_, BufferState> {
         self.layers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, layers: MutexGuard<'a, Layers>) -> MutexGuard<'a, Layers> {
+    fn wait<'a>(&self, layers: MutexGuard<'a, BufferState>) -> MutexGuard<'a, BufferState> {
         self.changed.wait(layers).unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -301,9 +301,9 @@ impl Store {
     }
 
     /// A consistent view of the buffered rows with their applied position, and of the stored rows.
-    pub(crate) fn view(&self) -> (Layered, Snapshot) {
+    pub(crate) fn view(&self) -> (BufferedView, Snapshot) {
         let layers = self.layers();
-        let gathered = Layered {
+        let gathered = BufferedView {
             gathering: layers.gathering.view(),
             storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
@@ -314,7 +314,7 @@ impl Store {
     }
 
     /// The currently buffered change of a key.
-    pub(crate) fn gathered(&self, key: &[u8]) -> Option<Option<Bytes>> {
+    pub(crate) fn buffered_change(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let layers = self.layers();
         let gathering = Arc::clone(&layers.gathering);
         let storing = layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather));
@@ -331,11 +331,11 @@ impl Store {
     /// If `point` is not higher than the current one: each range must be applied once and in order.
     pub(crate) fn commit(&self, changes: Changes, point: LogBase) -> Result<(), StorageError> {
         let mut layers = self.layers();
-        while layers.failure.is_none() && layers.must_wait(self.gathered_max()) {
+        while layers.failure.is_none() && layers.must_wait(self.buffered_bytes_max()) {
             layers = self.wait(layers);
         }
         if layers.is_behind() {
-            layers = self.slow_down(layers, &changes);
+            layers = self.throttle_commit(layers, &changes);
         }
         layers.check()?;
         let applied = layers.applied;
@@ -348,7 +348,7 @@ impl Store {
         assert!(point.id.term >= applied.id.term, "the term decreased");
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
-        if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
+        if layers.gathered_bytes >= WRITE_BUFFER_BYTES && layers.storing.is_none() {
             (layers.is_quiet, layers.busy_at) = (false, Instant::now());
             layers.seal();
             self.changed.notify_all();
@@ -356,9 +356,13 @@ impl Store {
         Ok(())
     }
 
-    /// Waits as long as these changes take at [`SLOW_BYTES_PER_S`], or until the previous write buffer is flushed.
-    fn slow_down<'a>(&self, layers: MutexGuard<'a, Layers>, changes: &Changes) -> MutexGuard<'a, Layers> {
-        let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / SLOW_BYTES_PER_S);
+    /// Waits as long as these changes take at [`THROTTLED_BYTES_PER_S`], or until the previous write buffer is flushed.
+    fn throttle_commit<'a>(
+        &self,
+        layers: MutexGuard<'a, BufferState>,
+        changes: &Changes,
+    ) -> MutexGuard<'a, BufferState> {
+        let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / THROTTLED_BYTES_PER_S);
         let waited = self.changed.wait_timeout_while(layers, pause, |layers| {
             layers.failure.is_none() && layers.is_behind()
         });
@@ -366,12 +370,13 @@ impl Store {
     }
 
     /// Maximum size of the active write buffer while the previous one is being flushed.
-    fn gathered_max(&self) -> usize {
-        if self.room.is_short() {
-            GATHER_BYTES * SHORT_FACTOR
+    fn buffered_bytes_max(&self) -> usize {
+        if self.room.is_low_on_space() {
+            WRITE_BUFFER_BYTES * LOW_SPACE_FACTOR
         } else {
-            let part = usize::try_from(self.room.last_free_bytes() / FREE_PART).unwrap_or(usize::MAX);
-            part.clamp(GATHER_BYTES, GATHER_BYTES * BEHIND_FACTOR)
+            let part =
+                usize::try_from(self.room.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
+            part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * BACKLOG_FACTOR)
         }
     }
 
@@ -379,7 +384,7 @@ impl Store {
     ///
     /// [`StorageError::NoRoom`] is not fatal. The rows are in the log, and are flushed when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
-        self.fault(Point::StateSync)?;
+        self.fault(FailPoint::StateSync)?;
         let mut layers = self.layers();
         let target = layers.applied;
         loop {
@@ -412,7 +417,7 @@ impl Store {
     }
 
     /// Frees memory and the space of deleted rows when the node is idle. Does not block.
-    pub(crate) fn rest(&self) {
+    pub(crate) fn flush_when_idle(&self) {
         let mut layers = self.layers();
         (layers.is_quiet, layers.must_rest) = (true, true);
         self.changed.notify_all();
@@ -420,15 +425,15 @@ impl Store {
 
     /// Flushes the buffered rows when disk space is low, so that merging them can free the space of deleted rows. Does
     /// not block.
-    pub(crate) fn free_room(&self) -> Result<(), StorageError> {
+    pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
         // Runs that cannot be merged would only pile up.
         if self.layers().stuck.is_none() && !self.verifier.is_state_damaged() {
-            self.seal_from(1)?;
+            self.seal_if_at_least(1)?;
         }
         Ok(())
     }
 
-    pub(crate) fn seal_from(&self, bytes_min: u64) -> Result<(), StorageError> {
+    pub(crate) fn seal_if_at_least(&self, bytes_min: u64) -> Result<(), StorageError> {
         let mut layers = self.layers();
         layers.check()?;
         if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
@@ -440,7 +445,7 @@ impl Store {
     }
 
     /// Returns whether a flush is waiting for disk space.
-    pub(crate) fn is_held(&self) -> bool {
+    pub(crate) fn is_waiting_for_space(&self) -> bool {
         self.layers().held.is_some()
     }
 
@@ -454,30 +459,30 @@ impl Store {
     }
 
     /// Records whether the next merge is blocked. Returns whether it was blocked before.
-    pub(crate) fn set_stuck(&self, stuck: Option<Stuck>) -> bool {
+    pub(crate) fn set_stuck(&self, stuck: Option<BlockedMerge>) -> bool {
         std::mem::replace(&mut self.layers().stuck, stuck).is_some()
     }
 
-    pub(crate) fn set_live(&self, live: Live) {
+    pub(crate) fn set_live(&self, live: LiveRowsSize) {
         self.layers().live = Some(live);
     }
 
     /// The size of the live rows; `None` if it has not been measured since space became low.
-    pub(crate) fn live(&self) -> Option<Live> {
+    pub(crate) fn live(&self) -> Option<LiveRowsSize> {
         let mut layers = self.layers();
-        layers.live = layers.live.filter(|_| self.room.is_short());
+        layers.live = layers.live.filter(|_| self.room.is_low_on_space());
         layers.live
     }
 
     fn wake_merges(&self) {
-        self.count_due();
+        self.report_next_merge_cost();
         self.layers().has_merge_work = true;
         self.changed.notify_all();
     }
 
     /// Waits until there may be something to merge, or until the timeout. Returns false when the thread must stop.
     pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
-        let idle = |layers: &mut Layers| !layers.has_merge_work && !layers.closing;
+        let idle = |layers: &mut BufferState| !layers.has_merge_work && !layers.closing;
         let waited = self.changed.wait_timeout_while(self.layers(), timeout, idle);
         let mut layers = waited.unwrap_or_else(PoisonError::into_inner).0;
         layers.has_merge_work = false;
@@ -518,7 +523,7 @@ impl Store {
         }
     }
 
-    fn store_gathers(&self) -> Result<(), StorageError> {
+    fn flush_write_buffers(&self) -> Result<(), StorageError> {
         loop {
             let mut layers = self.layers();
             while layers.storing.is_none() && !layers.must_rest && !layers.closing {
@@ -533,54 +538,61 @@ impl Store {
                 drop(layers);
                 let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
                 if !self.verifier.is_state_damaged() {
-                    self.seal_from(if frees_space { 1 } else { REST_BYTES_MIN })?;
+                    self.seal_if_at_least(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
                 }
                 continue;
             };
             drop(layers);
-            if self.wait_for_room(&gather) {
+            if self.wait_for_disk_space(&gather) {
                 self.store(&gather, point)?;
             }
         }
     }
 
     /// Waits until this write buffer can be written as a run. Returns false if the thread must stop first.
-    fn wait_for_room(&self, gather: &Gather) -> bool {
+    fn wait_for_disk_space(&self, gather: &WriteBuffer) -> bool {
         let bytes = gather.bytes() as u64;
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
             let mut room = self.room.check_run(bytes);
             if room.is_err() && self.room.is_merging() {
                 // The merge will free space when it finishes.
-                std::thread::sleep(POLL);
+                std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
             }
             let mut layers = self.layers();
             if layers.closing || layers.failure.is_some() {
                 drop(layers);
-                self.pause(POLL_ROOM);
+                self.pause(SPACE_POLL_INTERVAL);
                 return false;
             }
             let removals_help = layers.stuck.is_some_and(|stuck| stuck.removals_help);
             let can_merge = layers.stuck.is_none() && !is_damaged;
             if !can_merge && levels.runs >= RUNS_STUCK_MAX + usize::from(removals_help) * RUNS_FREEING_MAX {
-                room = Err(layers.stuck.map_or(NoRoom::at_all(bytes), |stuck| stuck.no_room));
+                room = Err(layers
+                    .stuck
+                    .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.no_room));
             }
             // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
             // the space for their merge.
-            let must_merge = can_merge && (levels.is_overdue() || (self.room.is_short() && levels.runs > 0));
+            let must_merge =
+                can_merge && (levels.is_overdue() || (self.room.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
-            self.hold(&mut layers, room.err());
+            self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
             if room.is_ok() && !must_wait {
                 return true;
             }
-            std::thread::sleep(if room.is_ok() { POLL } else { POLL_ROOM });
+            std::thread::sleep(if room.is_ok() {
+                STORE_POLL_INTERVAL
+            } else {
+                SPACE_POLL_INTERVAL
+            });
         }
     }
 
     /// Records whether the sealed write buffer must wait for disk space.
-    fn hold(&self, layers: &mut Layers, no_room: Option<NoRoom>) {
+    fn set_waiting_for_space(&self, layers: &mut BufferState, no_room: Option<InsufficientSpace>) {
         let was_held = std::mem::replace(&mut layers.held, no_room).is_some();
         if was_held == no_room.is_some() {
             return;
@@ -600,8 +612,8 @@ impl Store {
 
     /// Writes the rows and the applied position as one run. If the volume fills meanwhile, the write buffer stays
     /// sealed.
-    fn store(&self, gather: &Gather, point: LogBase) -> Result<(), StorageError> {
-        self.fault(Point::StateCommit)?;
+    fn store(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
+        self.fault(FailPoint::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
         let mut largest_bytes = 0;
         let rows = gather.all().inspect(|(_, value)| {
@@ -609,14 +621,14 @@ impl Store {
         });
         match self.write_run(point, bytes, rows.map(Ok)) {
             Err(StorageError::NoRoom(no_room)) => {
-                self.hold(&mut self.layers(), Some(no_room));
+                self.set_waiting_for_space(&mut self.layers(), Some(no_room));
                 self.pause(RETRY_AFTER);
                 return Ok(());
             }
             written => written?,
         }
-        self.fault(Point::StateStored)?;
-        self.room.wrote(bytes);
+        self.fault(FailPoint::StateStored)?;
+        self.room.record_written(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
         // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and an installation
@@ -630,7 +642,7 @@ impl Store {
     }
 
     /// Estimates the size of the stored rows that a write buffer deletes or overwrites, from a sample of its keys.
-    fn replaced_bytes(&self, gather: &Gather) -> u64 {
+    fn replaced_bytes(&self, gather: &WriteBuffer) -> u64 {
         let (keys, count) = gather.sample(if self.is_quiet() {
             SAMPLES_QUIET
         } else {
@@ -640,7 +652,7 @@ impl Store {
             Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
             Err(_) => {
                 // Skip this row in the estimate. The verifier diagnoses and reports the problem.
-                self.verifier.hurry();
+                self.verifier.request_urgent_pass();
                 0
             }
         };
@@ -658,7 +670,7 @@ impl Store {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         // Rows from the journal become a run as well.
         if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.layers().unfinished_from.is_some() {
-            return Err(NoRoom::at_all(bytes).into());
+            return Err(InsufficientSpace::disk_full(bytes).into());
         }
         let error = |source| self.error(source);
         self.write_tables(bytes, || {
@@ -673,7 +685,7 @@ impl Store {
                 }
                 .map_err(error)?;
             }
-            self.fault(Point::StateWritten)?;
+            self.fault(FailPoint::StateWritten)?;
             run.finish().map_err(error)
         })
     }
@@ -694,8 +706,8 @@ impl Store {
         if !error.is_full() {
             return Err(error);
         }
-        self.room.note_full();
-        Err(NoRoom::at_all(bytes).into())
+        self.room.record_disk_full();
+        Err(InsufficientSpace::disk_full(bytes).into())
     }
 
     /// Waits for the run that is being written, and deletes the files left by failed runs and merges. Only called by
@@ -717,7 +729,7 @@ impl Store {
         synced.map_err(|source| self.error(source))
     }
 
-    pub(crate) fn fault(&self, point: Point) -> Result<(), StorageError> {
+    pub(crate) fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
         self.faults
             .at(point)
             .map_err(|source| StorageError::file("cannot write", &self.folder, source))
@@ -728,20 +740,20 @@ impl Store {
     pub(crate) fn error(&self, source: fjall::Error) -> StorageError {
         let error = StorageError::state(&self.folder, source);
         if !error.is_full() {
-            self.verifier.hurry();
+            self.verifier.request_urgent_pass();
         }
         error
     }
 }
 
-impl Layers {
+impl BufferState {
     /// Seals the active write buffer so that it will be flushed. No other flush may be in progress.
     fn seal(&mut self) {
         assert!(self.storing.is_none(), "a write buffer is already being flushed");
         // When idle, free the memory. Under load, preallocate the next write buffer, so that it need not grow
         // incrementally.
         let next = if self.is_quiet {
-            Gather::default()
+            WriteBuffer::default()
         } else {
             self.gathering.next()
         };
@@ -758,7 +770,7 @@ impl Layers {
 
     /// Returns whether flushing lags behind the commits.
     fn is_behind(&self) -> bool {
-        self.storing.is_some() && self.gathered_bytes >= SLOW_FROM_BYTES && self.held.is_none()
+        self.storing.is_some() && self.gathered_bytes >= THROTTLE_THRESHOLD_BYTES && self.held.is_none()
     }
 
     fn check(&mut self) -> Result<(), StorageError> {

@@ -16,20 +16,20 @@ use fjall::{KeyspaceCreateOptions, Readable};
 use raft::LogBase;
 
 use crate::changes::Changes;
-use crate::codec::Fields;
-use crate::dir::{self, Lock, Paths};
+use crate::codec::FieldReader;
+use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
-use crate::gather::{KeyRange, RowChange};
-use crate::hard_state::{put_base, seal, take_base, unseal};
+use crate::hard_state::{append_crc, put_base, take_base, verify_and_strip_crc};
 use crate::internals::Tree;
-use crate::space::Room;
-use crate::store::{Layered, Store, Stored};
+use crate::space::DiskBudget;
+use crate::store::{BufferedView, RunningStore, Store};
 use crate::verify::Verifier;
+use crate::write_buffer::{KeyRange, RowChange};
 use crate::{database, journal};
 
 /// Timeout for removing the journals of version 0.1. If it expires, a later startup removes them.
-const JOURNALS_MAX: Duration = Duration::from_secs(10);
+const JOURNAL_REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Size of a block in a table. Rows are mostly written, and scanned at startup; they are rarely read individually.
 const BLOCK_BYTES: u32 = 16 << 10;
@@ -49,28 +49,28 @@ pub struct Table(pub u8);
 
 /// The table of this crate's internal rows: the applied position, and the marker of an unfinished installation. Not
 /// accessible to callers, and not part of snapshots.
-const OWN: Table = Table(0);
+const INTERNAL_TABLE: Table = Table(0);
 pub(crate) const APPLIED_KEY: [u8; 2] = [0, b'a'];
 pub(crate) const INSTALLING_KEY: [u8; 2] = [0, b'i'];
 
 /// Resources that the tables share with the rest of an open data directory.
-pub(crate) struct Context {
+pub(crate) struct TablesContext {
     pub(crate) paths: Paths,
-    pub(crate) room: Arc<Room>,
+    pub(crate) room: Arc<DiskBudget>,
     pub(crate) faults: Faults,
-    pub(crate) lock: Arc<Lock>,
+    pub(crate) lock: Arc<DataDirLock>,
 }
 
 /// The state tables. Clones share the same tables. When the last clone is dropped, unflushed rows remain only in the
 /// log. So call [`Tables::sync`] before a graceful shutdown.
 #[derive(Clone)]
-pub struct Tables(Arc<Stored>);
+pub struct Tables(Arc<RunningStore>);
 
 impl Tables {
     /// Opens or creates the tables. The scanner must have checked the directory first.
     ///
     /// Returns `Ok(None)` if the record of the applied position is corrupt.
-    pub(crate) fn open(context: &Context) -> Result<Option<Tables>, StorageError> {
+    pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
         let folder = context.paths.state();
         let error = |source| StorageError::state(&folder, source);
         let journals = dir::list(&folder)?
@@ -98,7 +98,7 @@ impl Tables {
             None => return Ok(None),
         };
         let store = Store::new(Tree::new(db, data), applied, context);
-        Ok(Some(Tables(Arc::new(Stored::start(store)?))))
+        Ok(Some(Tables(Arc::new(RunningStore::start(store)?))))
     }
 
     pub(crate) fn store(&self) -> &Store {
@@ -122,7 +122,7 @@ impl Tables {
     /// A failed read.
     pub fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let key = row_key(table, key);
-        if let Some(gathered) = self.store().gathered(&key) {
+        if let Some(gathered) = self.store().buffered_change(&key) {
             return Ok(gathered);
         }
         let value = self.store().tree.keyspace.get(key);
@@ -225,7 +225,7 @@ impl TablesBatch {
 /// A consistent view of the tables.
 pub struct TablesView {
     tables: Tables,
-    gathered: Layered,
+    gathered: BufferedView,
     stored: fjall::Snapshot,
 }
 
@@ -274,8 +274,8 @@ impl TablesView {
     }
 
     /// All rows of all tables except the internal one, with complete keys.
-    pub(crate) fn rows_from_first_table(&self) -> Rows {
-        let start = row_key(Table(OWN.0 + 1), &[]);
+    pub(crate) fn all_user_rows(&self) -> Rows {
+        let start = row_key(Table(INTERNAL_TABLE.0 + 1), &[]);
         self.rows(&KeyRange { start, end: None }, 0)
     }
 
@@ -360,7 +360,7 @@ fn remove_journals(folder: &Path) -> fjall::Result<()> {
         data.insert(APPLIED_KEY, applied)?;
     }
     let (tree, begun) = (Tree::new(db, data), Instant::now());
-    while tree.db.journal_count() > 1 && begun.elapsed() < JOURNALS_MAX {
+    while tree.db.journal_count() > 1 && begun.elapsed() < JOURNAL_REMOVAL_TIMEOUT {
         tree.db.persist(fjall::PersistMode::SyncAll)?;
         tree.flush()?;
         std::thread::sleep(Duration::from_millis(2));
@@ -369,10 +369,13 @@ fn remove_journals(folder: &Path) -> fjall::Result<()> {
 }
 
 /// Maximum length of a key in a snapshot, including the table's byte.
-pub(crate) const WHOLE_KEY_BYTES_MAX: usize = KEY_BYTES_MAX + 1;
+pub(crate) const FULL_KEY_BYTES_MAX: usize = KEY_BYTES_MAX + 1;
 
 fn check_user_key(table: Table, key: &[u8]) {
-    assert!(table != OWN, "table 0 is reserved for the storage layer");
+    assert!(
+        table != INTERNAL_TABLE,
+        "table 0 is reserved for the storage layer"
+    );
     assert!(
         key.len() <= KEY_BYTES_MAX,
         "row key too long: {} bytes",
@@ -391,15 +394,15 @@ fn row_key(table: Table, key: &[u8]) -> Bytes {
 pub(crate) fn encode_applied(applied: LogBase) -> Bytes {
     let mut out = vec![1];
     put_base(&mut out, applied);
-    seal(out)
+    append_crc(out)
 }
 
 fn decode_applied(bytes: &[u8]) -> Option<LogBase> {
-    let mut fields = Fields(unseal(bytes)?);
+    let mut fields = FieldReader(verify_and_strip_crc(bytes)?);
     (fields.0.len() == 21 && fields.u8() == 1).then(|| take_base(&mut fields))
 }
 
 /// Returns whether this is a complete key as found in snapshots, and not the key of an internal row.
 pub(crate) fn is_user_key(key: &[u8]) -> bool {
-    key.first().is_some_and(|table| *table != OWN.0) && key.len() <= WHOLE_KEY_BYTES_MAX
+    key.first().is_some_and(|table| *table != INTERNAL_TABLE.0) && key.len() <= FULL_KEY_BYTES_MAX
 }

@@ -11,19 +11,19 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
-use crate::database::{Damage, Survey};
+use crate::database::{CorruptionMessage, DatabaseScan};
 use crate::dir::Paths;
 use crate::error::StorageError;
 use crate::journal::Database;
 
 /// Interval between the starts of two passes.
-const EVERY: Duration = Duration::from_secs(24 * 3_600);
+const VERIFY_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
 /// Interval after a pass that failed or found corruption. An operator may have restored a good file.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+const VERIFY_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Interval at which the thread checks the clock. The first pass starts this long after startup.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// After each chunk, the thread pauses for this multiple of the time that the chunk took.
 const PAUSE_FACTOR: u32 = 32;
@@ -33,7 +33,7 @@ const RECHECK_AFTER: Duration = Duration::from_millis(100);
 
 /// Result of the latest verification pass.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
+pub struct VerificationReport {
     /// One message for each corrupt file of the log.
     pub log: Vec<String>,
     /// One message for each corrupt file of the state.
@@ -42,7 +42,7 @@ pub struct Verdict {
     pub verified_at: Option<SystemTime>,
 }
 
-impl Verdict {
+impl VerificationReport {
     /// The corruption messages of both databases.
     pub fn damage(&self) -> Vec<String> {
         [self.log.clone(), self.state.clone()].concat()
@@ -62,7 +62,7 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Progress {
-    verdict: Verdict,
+    verdict: VerificationReport,
     /// Set after a failed read, until a pass has ended.
     is_urgent: bool,
     is_closing: bool,
@@ -78,7 +78,7 @@ impl Verifier {
     }
 
     /// Result of the latest verification pass.
-    pub fn verdict(&self) -> Verdict {
+    pub fn verdict(&self) -> VerificationReport {
         self.progress().verdict.clone()
     }
 
@@ -89,22 +89,22 @@ impl Verifier {
 
     /// Determines whether corruption explains a failed read. Verifies everything at full speed, unless corruption is
     /// already known. Performs blocking I/O.
-    pub fn confirm(&self) -> Verdict {
+    pub fn verify_now(&self) -> VerificationReport {
         if !self.is_state_damaged() {
-            self.pass(&mut |_| ControlFlow::Continue(()));
+            self.run_pass(&mut |_| ControlFlow::Continue(()));
         }
         self.verdict()
     }
 
     /// Requests an immediate pass after a failed read, unless corruption is already known.
-    pub(crate) fn hurry(&self) {
+    pub(crate) fn request_urgent_pass(&self) {
         let mut progress = self.progress();
         progress.is_urgent |= progress.verdict.state.is_empty();
         self.0.changed.notify_all();
     }
 
     /// Starts the thread. It stops when the returned handle is dropped.
-    pub(crate) fn start(&self) -> Result<Verifying, StorageError> {
+    pub(crate) fn start(&self) -> Result<VerifierThread, StorageError> {
         let verifier = self.clone();
         let builder = std::thread::Builder::new().name("verifier".into());
         let thread = builder.spawn(move || verifier.run()).map_err(|source| {
@@ -114,7 +114,7 @@ impl Verifier {
                 source,
             )
         })?;
-        Ok(Verifying {
+        Ok(VerifierThread {
             verifier: self.clone(),
             thread: Some(thread),
         })
@@ -124,7 +124,7 @@ impl Verifier {
         // Use the wall clock, because it keeps running while a machine is suspended. If it is set back, a pass is due.
         let (mut begun, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
         while self
-            .wait(LOOK_EVERY, |progress| progress.is_closing)
+            .wait(CLOCK_POLL_INTERVAL, |progress| progress.is_closing)
             .is_continue()
         {
             let is_early = begun.elapsed().is_ok_and(|elapsed| elapsed < interval);
@@ -133,9 +133,13 @@ impl Verifier {
             }
             begun = SystemTime::now();
             let is_hurried = |progress: &Progress| progress.is_closing || progress.is_urgent;
-            let is_clean = self.pass(&mut |took| self.wait(took * PAUSE_FACTOR, is_hurried));
+            let is_clean = self.run_pass(&mut |took| self.wait(took * PAUSE_FACTOR, is_hurried));
             self.progress().is_urgent = false;
-            interval = if is_clean { EVERY } else { AGAIN_AFTER };
+            interval = if is_clean {
+                VERIFY_INTERVAL
+            } else {
+                VERIFY_RETRY_INTERVAL
+            };
         }
     }
 
@@ -152,9 +156,9 @@ impl Verifier {
     }
 
     /// Verifies both databases. Returns whether all files were read and are intact.
-    fn pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
+    fn run_pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
         let found = [Database::State, Database::Wal].map(|database| {
-            let found = self.damage_in(database, pause).inspect_err(|error| {
+            let found = self.find_corruption(database, pause).inspect_err(|error| {
                 tracing::warn!(%error, "failed to verify tables; retrying in a minute");
             });
             found.ok().map(|found| self.record(database, found))
@@ -165,12 +169,12 @@ impl Verifier {
         found == [Some(0); 2]
     }
 
-    fn damage_in(
+    fn find_corruption(
         &self,
         database: Database,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
-    ) -> Result<Vec<Damage>, StorageError> {
-        let survey = || Survey::of(&self.0.paths.of(database), database);
+    ) -> Result<Vec<CorruptionMessage>, StorageError> {
+        let survey = || DatabaseScan::of(&self.0.paths.of(database), database);
         let first = survey()?;
         let (mut suspected, mut unreadable) = (Vec::new(), None);
         for table in &first.tables {
@@ -178,7 +182,7 @@ impl Verifier {
                 return Ok(Vec::new());
             }
             // A table that cannot be read must not hide corruption in the others.
-            match table.verify_slowly(pause) {
+            match table.verify_throttled(pause) {
                 Ok(damage) => suspected.extend(damage.map(|_| table)),
                 Err(error) => unreadable = Some(error),
             }
@@ -204,7 +208,7 @@ impl Verifier {
     }
 
     /// Logs newly found corruption. Returns the number of corrupt files.
-    fn record(&self, database: Database, found: Vec<Damage>) -> usize {
+    fn record(&self, database: Database, found: Vec<CorruptionMessage>) -> usize {
         let verdict = &mut self.progress().verdict;
         let known = match database {
             Database::Wal => &mut verdict.log,
@@ -225,12 +229,12 @@ impl Verifier {
 }
 
 /// The thread of a [`Verifier`].
-pub(crate) struct Verifying {
+pub(crate) struct VerifierThread {
     verifier: Verifier,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Drop for Verifying {
+impl Drop for VerifierThread {
     fn drop(&mut self) {
         self.verifier.progress().is_closing = true;
         self.verifier.0.changed.notify_all();

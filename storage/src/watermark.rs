@@ -10,16 +10,16 @@ use std::path::{Path, PathBuf};
 
 use bytes::BufMut;
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::dir;
 use crate::error::StorageError;
 use crate::fault::Faults;
 
 const MAGIC: &[u8; 8] = b"rnacosWM";
 /// Size of the data between the magic number and the checksum.
-const BYTES: usize = 17;
+const WATERMARK_BYTES: usize = 17;
 /// Size of the data in files written before [`Watermark::ahead_ms`] was added.
-const EARLIER_BYTES: usize = 9;
+const LEGACY_WATERMARK_BYTES: usize = 9;
 
 /// Contents of the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct WatermarkFile(PathBuf);
 
 impl WatermarkFile {
     /// The watermark file in the given data directory.
-    pub fn in_folder(folder: impl AsRef<Path>) -> WatermarkFile {
+    pub fn in_directory(folder: impl AsRef<Path>) -> WatermarkFile {
         WatermarkFile(folder.as_ref().join("naming"))
     }
 
@@ -79,14 +79,20 @@ fn encode(watermark: Watermark) -> Vec<u8> {
 fn decode(bytes: &[u8]) -> Option<Watermark> {
     let (body, crc) = bytes.split_last_chunk::<4>()?;
     let rest = body.strip_prefix(MAGIC)?;
-    if crc32fast::hash(body).to_le_bytes() != *crc || ![EARLIER_BYTES, BYTES].contains(&rest.len()) {
+    if crc32fast::hash(body).to_le_bytes() != *crc
+        || ![LEGACY_WATERMARK_BYTES, WATERMARK_BYTES].contains(&rest.len())
+    {
         return None;
     }
-    let mut fields = Fields(rest);
+    let mut fields = FieldReader(rest);
     Some(Watermark {
         reserved: fields.u64(),
         in_use: fields.u8() == 1,
-        ahead_ms: if rest.len() == BYTES { fields.u64() } else { 0 },
+        ahead_ms: if rest.len() == WATERMARK_BYTES {
+            fields.u64()
+        } else {
+            0
+        },
     })
 }
 
@@ -95,9 +101,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_stored_comes_back_and_damage_is_seen() {
+    fn watermark_round_trips_and_corruption_is_detected() {
         let folder = tempfile::tempdir().unwrap();
-        let file = WatermarkFile::in_folder(folder.path());
+        let file = WatermarkFile::in_directory(folder.path());
         assert_eq!(file.load().unwrap(), None);
         let mark = Watermark {
             reserved: 1_763_802_000_123,
@@ -113,7 +119,7 @@ mod tests {
             assert_eq!(decode(&flipped), None, "byte {place}");
             assert_eq!(decode(&bytes[..place]), None, "cut at {place}");
         }
-        let mut earlier = bytes[..MAGIC.len() + EARLIER_BYTES].to_vec();
+        let mut earlier = bytes[..MAGIC.len() + LEGACY_WATERMARK_BYTES].to_vec();
         earlier.put_u32_le(crc32fast::hash(&earlier));
         let known = Watermark { ahead_ms: 0, ..mark };
         assert_eq!(decode(&earlier), Some(known), "a file of an earlier version");

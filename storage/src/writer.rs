@@ -26,8 +26,8 @@
 //! other failed write or sync, no more writes are performed or completed.
 
 mod cleaner;
+mod disk_full;
 mod fold;
-mod room;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -42,22 +42,22 @@ use raft::{
 };
 
 use self::cleaner::Cleaner;
-use self::fold::Fold;
-use crate::acknowledgements::without_repeats;
+use self::fold::CoalescedWrites;
+use crate::acknowledgements::coalesce_acknowledgements;
 use crate::ballast::Ballast;
 use crate::codec;
-use crate::dir::Lock;
+use crate::dir::DataDirLock;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
-use crate::hard_state::{BaseRecord, HardRecord};
+use crate::fault::{FailPoint, Faults};
+use crate::hard_state::{BaseRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, base_of};
 use crate::mark::{Mark, MarkFile};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
-use crate::space::{NoRoom, Room, SpaceWatch};
+use crate::space::{DiskBudget, InsufficientSpace, SpaceMonitor};
 use crate::table::Tables;
-use crate::verify::Verifying;
+use crate::verify::VerifierThread;
 
 /// Maximum size of the entries in one batch; the other queued writes wait for the next one. This limits the duration of
 /// a sync and the memory of a batch. A single larger write gets its own batch.
@@ -73,17 +73,17 @@ const MARK_LAG_BYTES: u64 = 8 << 20;
 const MARK_LAG: Duration = Duration::from_secs(1);
 
 /// Time without writes after which the mark is raised to the exact end of the log.
-const IDLE: Duration = Duration::from_millis(100);
+const MARK_IDLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
 /// and no disk can lose its entire reserve within this time.
-const MEASURE_EVERY: Duration = Duration::from_millis(10);
+const SPACE_MEASURE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Idle time after which the memtables are flushed.
-const REST_AFTER: Duration = Duration::from_secs(10);
+const IDLE_FLUSH_DELAY: Duration = Duration::from_secs(10);
 
 /// Interval at which the thread checks the disk space and the state of fjall.
-const WATCH: Duration = Duration::from_secs(2);
+const PERIODIC_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Events reported by the log writer. The callback receives them in order on the log writer's thread, and must not
 /// block.
@@ -103,7 +103,7 @@ pub enum Completion {
         /// The snapshot as the leader announced it.
         meta: SnapshotMeta,
         /// Why the snapshot was rejected.
-        reason: SnapshotRefusal,
+        reason: SnapshotRejection,
     },
     /// The level of free disk space, reported at startup and after every change.
     Space(Space),
@@ -114,24 +114,24 @@ pub enum Completion {
 
 /// Why a snapshot from another node was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SnapshotRefusal {
+pub enum SnapshotRejection {
     /// The contents do not match the announced metadata.
     #[error("the received snapshot is corrupt: {0}")]
     Damaged(&'static str),
     /// The volume has too little space for the file and the rows that it contains.
     #[error("not enough free space on the data volume for the snapshot: {0}")]
-    NoRoom(NoRoom),
+    NoRoom(InsufficientSpace),
 }
 
-impl SnapshotRefusal {
+impl SnapshotRejection {
     /// Converts an error into a rejection. Returns `Err` if the cause is a failure of this node's disk.
-    fn of(error: StorageError, chunk: &ChunkWrite) -> Result<SnapshotRefusal, StorageError> {
+    fn of(error: StorageError, chunk: &ChunkWrite) -> Result<SnapshotRejection, StorageError> {
         match error {
-            StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRefusal::Damaged(reason)),
-            StorageError::NoRoom(no_room) => Ok(SnapshotRefusal::NoRoom(no_room)),
+            StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
+            StorageError::NoRoom(no_room) => Ok(SnapshotRejection::NoRoom(no_room)),
             // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
             // without data loss.
-            error if error.is_full() => Ok(SnapshotRefusal::NoRoom(NoRoom::at_all(
+            error if error.is_full() => Ok(SnapshotRejection::NoRoom(InsufficientSpace::disk_full(
                 chunk.meta.size_bytes - chunk.offset,
             ))),
             error => Err(error),
@@ -145,7 +145,7 @@ pub struct LogWriter {
 }
 
 /// Returns whether the message acknowledges a chunk of this snapshot.
-fn answers_piece(message: &Message, meta: &SnapshotMeta) -> bool {
+fn acknowledges_chunk(message: &Message, meta: &SnapshotMeta) -> bool {
     matches!(&message.body, Body::SnapshotReply(reply) if reply.last == meta.last)
 }
 
@@ -167,10 +167,10 @@ pub(crate) struct WriterState {
     pub(crate) snapshots: Snapshots,
     /// The state tables. They must be durable up to an index before the log is compacted to it.
     pub(crate) tables: Tables,
-    pub(crate) space: SpaceWatch,
-    pub(crate) room: Arc<Room>,
+    pub(crate) space: SpaceMonitor,
+    pub(crate) room: Arc<DiskBudget>,
     pub(crate) ballast: Ballast,
-    pub(crate) lock: Arc<Lock>,
+    pub(crate) lock: Arc<DataDirLock>,
     pub(crate) members_path: std::path::PathBuf,
     pub(crate) metrics: Arc<WriterMetrics>,
     pub(crate) faults: Faults,
@@ -287,8 +287,8 @@ struct Writer<'a> {
     state: WriterState,
     complete: &'a dyn Fn(Completion),
     is_closing: Arc<AtomicBool>,
-    _verifying: Verifying,
-    receiving: Option<snapshot::Receiver>,
+    _verifying: VerifierThread,
+    receiving: Option<snapshot::SnapshotReceiver>,
     cleaner: Cleaner,
     /// Bytes written since the mark was last raised.
     unmarked_bytes: u64,
@@ -332,26 +332,30 @@ impl<'a> Writer<'a> {
     }
 
     fn run(mut self, queue: &Receiver<Persist>) -> Result<(), StorageError> {
-        if !self.say_space() {
+        if !self.report_space() {
             (self.complete)(Completion::Space(self.state.space.level()));
         }
         self.publish();
         let mut watched_at = Instant::now();
         loop {
-            let timeout = if self.is_marked() { WATCH } else { IDLE };
+            let timeout = if self.is_marked() {
+                PERIODIC_CHECK_INTERVAL
+            } else {
+                MARK_IDLE_DELAY
+            };
             match queue.recv_timeout(timeout) {
-                Ok(first) => self.turn(first, queue)?,
+                Ok(first) => self.process_queued_writes(first, queue)?,
                 Err(RecvTimeoutError::Timeout) => {
                     self.raise_mark()?;
                     if self.must_measure {
-                        self.say_space();
+                        self.report_space();
                     }
                 }
                 Err(RecvTimeoutError::Disconnected) => break,
             }
-            if watched_at.elapsed() >= WATCH {
+            if watched_at.elapsed() >= PERIODIC_CHECK_INTERVAL {
                 watched_at = Instant::now();
-                self.watch()?;
+                self.run_periodic_checks()?;
             }
         }
         self.raise_mark()?;
@@ -359,19 +363,23 @@ impl<'a> Writer<'a> {
     }
 
     /// Takes queued writes up to the limits, and commits them as one batch.
-    fn turn(&mut self, first: Persist, queue: &Receiver<Persist>) -> Result<(), StorageError> {
+    fn process_queued_writes(
+        &mut self,
+        first: Persist,
+        queue: &Receiver<Persist>,
+    ) -> Result<(), StorageError> {
         (self.busy_at, self.is_resting) = (Instant::now(), false);
         if self.is_marked() {
             // Measure the mark's lag from the first write after it was raised, not from the start of the preceding idle
             // period.
             self.marked_at = Instant::now();
         }
-        if self.measured_at.elapsed() >= MEASURE_EVERY {
-            self.say_space();
+        if self.measured_at.elapsed() >= SPACE_MEASURE_INTERVAL {
+            self.report_space();
         } else {
             self.must_measure = true;
         }
-        let mut fold = Fold::new(&self.state);
+        let mut fold = CoalescedWrites::new(&self.state);
         let mut bytes = size_bytes(&first);
         let mut answers = Vec::new();
         let mut next = Some(first);
@@ -393,7 +401,8 @@ impl<'a> Writer<'a> {
             .fetch_add(answers.len() as u64, Ordering::Relaxed);
         if let Some((token, _)) = answers.last() {
             let token = *token;
-            let then_send = without_repeats(answers.into_iter().flat_map(|(_, then_send)| then_send));
+            let then_send =
+                coalesce_acknowledgements(answers.into_iter().flat_map(|(_, then_send)| then_send));
             (self.complete)(Completion::Persisted { token, then_send });
         }
         if self.unmarked_bytes >= MARK_LAG_BYTES || self.marked_at.elapsed() >= MARK_LAG {
@@ -405,19 +414,19 @@ impl<'a> Writer<'a> {
     fn add(
         &mut self,
         persist: Persist,
-        fold: &mut Fold,
+        fold: &mut CoalescedWrites,
         answers: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
     ) -> Result<(), StorageError> {
         let mut persist = persist;
         if let Some(chunk) = &persist.chunk
             && let Err(error) = self.state.snapshots.receive(&mut self.receiving, chunk)
         {
-            let reason = SnapshotRefusal::of(error, chunk)?;
+            let reason = SnapshotRejection::of(error, chunk)?;
             self.receiving = None;
             let meta = chunk.meta.clone();
             persist
                 .then_send
-                .retain(|(_, message)| !answers_piece(message, &meta));
+                .retain(|(_, message)| !acknowledges_chunk(message, &meta));
             (self.complete)(Completion::SnapshotRefused { meta, reason });
         }
         if let Some(hard) = &persist.hard_state {
@@ -428,7 +437,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Steps 2 to 4 of an iteration.
-    fn write(&mut self, fold: Fold) -> Result<(), StorageError> {
+    fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
         if let Some(lower) = self.lower_mark(&fold)? {
             self.write_mark(lower)?;
         }
@@ -456,9 +465,9 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn commit_batch(&mut self, fold: Fold, hard: HardState) -> Result<(), StorageError> {
+    fn commit_batch(&mut self, fold: CoalescedWrites, hard: HardState) -> Result<(), StorageError> {
         let removed = fold.removed(&self.state);
-        let Fold {
+        let CoalescedWrites {
             entries,
             base,
             base_membership,
@@ -476,25 +485,25 @@ impl<'a> Writer<'a> {
         let change = WalChange {
             entries: entries.into(),
             removed,
-            hard: Some(HardRecord {
+            hard: Some(HardStateRecord {
                 hard_state: hard,
                 boot: self.state.boot,
             }),
             base: record,
         };
-        self.fault(Point::WalCommit)?;
+        self.fault(FailPoint::WalCommit)?;
         let started = Instant::now();
-        self.commit_with_room(&change, bytes as u64)?;
+        self.commit_when_space_available(&change, bytes as u64)?;
         self.state.metrics.batch(count, bytes as u64, started.elapsed());
         // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
-        self.state.room.wrote(2 * bytes as u64);
-        self.fault(Point::WalCommitted)?;
+        self.state.room.record_written(2 * bytes as u64);
+        self.fault(FailPoint::WalCommitted)?;
         self.unmarked_bytes += bytes as u64;
         self.state.hard = hard;
         self.state.base = base;
         self.state.last = last;
         if let Some(memberships) = memberships.filter(|changed| *changed != self.state.memberships) {
-            self.store_members_with_room(&memberships)?;
+            self.store_members_when_space_available(&memberships)?;
             self.state.memberships = memberships;
         }
         self.publish();
@@ -505,7 +514,7 @@ impl<'a> Writer<'a> {
     }
 
     /// The mark to be written before this batch, if the batch removes entries at or below the current mark.
-    fn lower_mark(&self, fold: &Fold) -> Result<Option<Mark>, StorageError> {
+    fn lower_mark(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
         let mark = *self.state.mark.mark();
         if let Some(snapshot) = fold.reset_to {
             return Ok(Some(Mark {
@@ -566,8 +575,8 @@ impl<'a> Writer<'a> {
 
     /// Periodic checks: free disk space, whether the data directory still exists, and whether another thread has
     /// failed.
-    fn watch(&mut self) -> Result<(), StorageError> {
-        self.say_space();
+    fn run_periodic_checks(&mut self) -> Result<(), StorageError> {
+        self.report_space();
         if !self.state.lock.is_in_place() {
             return Err(StorageError::FolderGone {
                 folder: self.folder().to_owned(),
@@ -581,16 +590,16 @@ impl<'a> Writer<'a> {
         let store = self.state.tables.store();
         store.check()?;
         if self.state.space.level() != Space::Ample {
-            store.free_room()?;
+            store.flush_to_free_space()?;
         }
-        if self.busy_at.elapsed() < REST_AFTER {
+        if self.busy_at.elapsed() < IDLE_FLUSH_DELAY {
             return Ok(());
         }
         if !std::mem::replace(&mut self.is_resting, true) {
-            store.rest();
+            store.flush_when_idle();
         }
-        if self.has_room_to_flush() {
-            self.state.wal.rest()?;
+        if self.has_space_to_flush() {
+            self.state.wal.flush_when_idle()?;
         }
         Ok(())
     }
@@ -610,7 +619,7 @@ impl<'a> Writer<'a> {
             .store(self.state.last.id.index.0, Ordering::Relaxed);
     }
 
-    fn fault(&self, point: Point) -> Result<(), StorageError> {
+    fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
         self.state
             .faults
             .at(point)

@@ -10,16 +10,16 @@ use std::sync::{Arc, Mutex};
 
 use raft::{EntryKind, HardState, Index, NodeId, Persist, Term};
 use storage::Table;
-use storage::fault::{Faults, Point};
+use storage::fault::{FailPoint, Faults};
 
 use crate::support::{
-    Node, content, copy_folder, form, form_with, members, newest_journal, open, read_sparse, temp_dir,
-    write_sparse,
+    Node, content, copy_directory, init_data_dir, init_data_dir_with, members, newest_journal, open,
+    read_sparse, temp_dir, write_sparse,
 };
 
 /// The acknowledged state, and the operations in progress.
 #[derive(Clone, Default)]
-struct Promise {
+struct AcknowledgedState {
     /// Payload of each acknowledged entry.
     entries: BTreeMap<u64, Vec<u8>>,
     /// Acknowledged term and vote.
@@ -28,24 +28,24 @@ struct Promise {
     truncating_from: Option<u64>,
 }
 
-struct Image {
-    point: Point,
+struct CrashImage {
+    point: FailPoint,
     dir: PathBuf,
-    promise: Promise,
+    promise: AcknowledgedState,
 }
 
 /// Copies the data directory at each failpoint.
-struct Camera {
+struct CrashImageRecorder {
     source: PathBuf,
     album: PathBuf,
-    promise: Arc<Mutex<Promise>>,
-    images: Arc<Mutex<Vec<Image>>>,
+    promise: Arc<Mutex<AcknowledgedState>>,
+    images: Arc<Mutex<Vec<CrashImage>>>,
 }
 
-impl Camera {
-    fn new(source: &Path, album: &Path) -> Camera {
+impl CrashImageRecorder {
+    fn new(source: &Path, album: &Path) -> CrashImageRecorder {
         let (promise, images) = Default::default();
-        Camera {
+        CrashImageRecorder {
             source: source.to_owned(),
             album: album.to_owned(),
             promise,
@@ -59,8 +59,8 @@ impl Camera {
         Faults::new(move |point| {
             let mut images = images.lock().unwrap();
             let dir = album.join(images.len().to_string());
-            copy_folder(&source, &dir);
-            images.push(Image {
+            copy_directory(&source, &dir);
+            images.push(CrashImage {
                 point,
                 dir,
                 promise: promise.lock().unwrap().clone(),
@@ -69,14 +69,14 @@ impl Camera {
         })
     }
 
-    fn promise(&self, change: impl FnOnce(&mut Promise)) {
+    fn update_acknowledged(&self, change: impl FnOnce(&mut AcknowledgedState)) {
         change(&mut self.promise.lock().unwrap());
     }
 }
 
 /// Opens an image twice (the first open repairs it, the second must find nothing to repair), and compares it with the
 /// state that was acknowledged when it was taken.
-fn check(image: &Image, name: &str) {
+fn check(image: &CrashImage, name: &str) {
     for round in ["first", "second"] {
         let name = format!("{name}, {round} open");
         let opened = open(&image.dir).unwrap_or_else(|error| panic!("{name}: {error}"));
@@ -119,16 +119,16 @@ fn check(image: &Image, name: &str) {
 }
 
 /// Runs a workload with every kind of operation: appends, votes, a truncation, applying, a compaction and a snapshot.
-fn live(node: &mut Node, camera: &Camera) {
+fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     for round in 0..3u64 {
         let payload = format!("one {round}").into_bytes();
         node.append(1, &[&payload]).unwrap();
-        camera.promise(|promise| drop(promise.entries.insert(round + 2, payload)));
+        camera.update_acknowledged(|promise| drop(promise.entries.insert(round + 2, payload)));
     }
     node.vote(2, 3).unwrap();
-    camera.promise(|promise| promise.vote = (2, Some(3)));
+    camera.update_acknowledged(|promise| promise.vote = (2, Some(3)));
     // Let the mark reach the end of the log, so that the truncation goes below it (R44).
-    camera.promise(|promise| promise.truncating_from = Some(3));
+    camera.update_acknowledged(|promise| promise.truncating_from = Some(3));
     let truncate_from = Some(node.truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);
     let hard_state = Some(HardState {
@@ -143,7 +143,7 @@ fn live(node: &mut Node, camera: &Camera) {
         ..Persist::default()
     })
     .unwrap();
-    camera.promise(|promise| {
+    camera.update_acknowledged(|promise| {
         promise.truncating_from = None;
         promise.entries.split_off(&3);
         promise.entries.insert(3, b"over".to_vec());
@@ -158,7 +158,10 @@ fn live(node: &mut Node, camera: &Camera) {
     })
     .unwrap();
     node.apply_to(4);
-    let made = node.snapshots.make(&node.tables.view(), &members(&[1])).unwrap();
+    let made = node
+        .snapshots
+        .create_from_view(&node.tables.view(), &members(&[1]))
+        .unwrap();
     assert_eq!(made.last.index, Index(4));
     node.tables.sync().unwrap();
     let compact_to = Some(node.point(3));
@@ -170,23 +173,23 @@ fn live(node: &mut Node, camera: &Camera) {
 }
 
 #[test]
-fn a_crash_at_every_point_loses_nothing() {
+fn crash_at_any_failpoint_loses_nothing() {
     let (dir, album) = (temp_dir(), temp_dir());
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     Node::open(dir.path()).close();
-    let camera = Camera::new(dir.path(), album.path());
+    let camera = CrashImageRecorder::new(dir.path(), album.path());
     let mut node = Node::open_with(dir.path(), camera.faults());
-    live(&mut node, &camera);
+    run_workload(&mut node, &camera);
     node.close();
     let images = camera.images.lock().unwrap();
     let seen = |point| images.iter().filter(|image| image.point == point).count();
     for point in [
-        Point::WalCommit,
-        Point::WalCommitted,
-        Point::MarkSync,
-        Point::StateCommit,
-        Point::StateStored,
-        Point::SnapshotRename,
+        FailPoint::WalCommit,
+        FailPoint::WalCommitted,
+        FailPoint::MarkSync,
+        FailPoint::StateCommit,
+        FailPoint::StateStored,
+        FailPoint::SnapshotRename,
     ] {
         assert!(seen(point) > 0, "the scenario never met {point:?}");
     }
@@ -196,15 +199,15 @@ fn a_crash_at_every_point_loses_nothing() {
 }
 
 #[test]
-fn a_power_cut_inside_a_batch_leaves_what_was_acknowledged() {
+fn power_cut_within_batch_keeps_acknowledged_data() {
     let (dir, album) = (temp_dir(), temp_dir());
-    form(dir.path(), &[1]);
-    let camera = Camera::new(dir.path(), album.path());
+    init_data_dir(dir.path(), &[1]);
+    let camera = CrashImageRecorder::new(dir.path(), album.path());
     let mut node = Node::open_with(dir.path(), camera.faults());
     for round in 0..3u64 {
         let payload = vec![b'a' + round as u8; 1_300];
         node.append(1, &[&payload, b"x"]).unwrap();
-        camera.promise(|promise| {
+        camera.update_acknowledged(|promise| {
             promise.entries.insert(2 * round + 2, payload);
             promise.entries.insert(2 * round + 3, b"x".to_vec());
         });
@@ -213,7 +216,7 @@ fn a_power_cut_inside_a_batch_leaves_what_was_acknowledged() {
     let images = camera.images.lock().unwrap();
     let mut variants = 0;
     for pair in images.windows(2) {
-        if (pair[0].point, pair[1].point) == (Point::WalCommit, Point::WalCommitted) {
+        if (pair[0].point, pair[1].point) == (FailPoint::WalCommit, FailPoint::WalCommitted) {
             variants += torn_variants(&pair[0], &pair[1], &album.path().join("torn"));
         }
     }
@@ -221,7 +224,7 @@ fn a_power_cut_inside_a_batch_leaves_what_was_acknowledged() {
 }
 
 /// Checks every way in which the bytes written between `before` and `after` may have reached the disk.
-fn torn_variants(before: &Image, after: &Image, scratch: &Path) -> usize {
+fn torn_variants(before: &CrashImage, after: &CrashImage, scratch: &Path) -> usize {
     let journal = newest_journal(&after.dir.join("wal"));
     let old = content(&newest_journal(&before.dir.join("wal"))).len();
     let new = content(&journal);
@@ -241,13 +244,13 @@ fn torn_variants(before: &Image, after: &Image, scratch: &Path) -> usize {
     let count = variants.len();
     for (name, bytes) in variants {
         let _ = std::fs::remove_dir_all(scratch);
-        copy_folder(&after.dir, scratch);
+        copy_directory(&after.dir, scratch);
         write_sparse(
             &scratch.join("wal").join(journal.file_name().unwrap()),
             &bytes,
             length,
         );
-        let image = Image {
+        let image = CrashImage {
             point: after.point,
             dir: scratch.to_owned(),
             promise: before.promise.clone(),
@@ -258,9 +261,9 @@ fn torn_variants(before: &Image, after: &Image, scratch: &Path) -> usize {
 }
 
 #[test]
-fn state_pages_arrive_in_any_order_and_the_log_brings_them_back() {
+fn state_with_reordered_pages_is_restored_from_log() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     for round in 0..4u64 {
         node.append(1, &[&[b'a' + round as u8; 700]]).unwrap();
@@ -273,7 +276,7 @@ fn state_pages_arrive_in_any_order_and_the_log_brings_them_back() {
     let scratch = temp_dir();
     for sector in 0..used.div_ceil(512) {
         let image = scratch.path().join(sector.to_string());
-        copy_folder(dir.path(), &image);
+        copy_directory(dir.path(), &image);
         let mut bytes = bytes.clone();
         bytes[sector * 512..((sector + 1) * 512).min(used)].fill(0);
         write_sparse(
@@ -301,16 +304,16 @@ fn state_pages_arrive_in_any_order_and_the_log_brings_them_back() {
 }
 
 #[test]
-fn a_failed_write_is_final_and_nothing_is_answered_after_it() {
+fn failed_write_is_fatal_and_stops_completions() {
     let points = [
-        Point::WalCommit,
-        Point::WalCommitted,
-        Point::MarkWrite,
-        Point::MarkSync,
+        FailPoint::WalCommit,
+        FailPoint::WalCommitted,
+        FailPoint::MarkWrite,
+        FailPoint::MarkSync,
     ];
     for point in points {
         let dir = temp_dir();
-        form(dir.path(), &[1]);
+        init_data_dir(dir.path(), &[1]);
         // Opening also passes the mark's failpoints, so the fault is armed only afterwards.
         let visits = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         let counter = visits.clone();
@@ -353,19 +356,19 @@ fn a_failed_write_is_final_and_nothing_is_answered_after_it() {
 }
 
 #[test]
-fn forming_survives_a_crash_at_every_step() {
+fn initialization_survives_crash_at_every_step() {
     let (dir, album) = (temp_dir(), temp_dir());
-    let camera = Camera::new(dir.path(), album.path());
-    form_with(dir.path(), &[1], camera.faults()).unwrap();
+    let camera = CrashImageRecorder::new(dir.path(), album.path());
+    init_data_dir_with(dir.path(), &[1], camera.faults()).unwrap();
     let images = camera.images.lock().unwrap();
     assert!(images.len() >= 8, "{} images", images.len());
     for (n, image) in images.iter().enumerate() {
-        let mut folder = storage::Folder::open(&image.dir).unwrap();
+        let mut folder = storage::DataDir::open(&image.dir).unwrap();
         let stage = folder
             .stage()
             .unwrap_or_else(|error| panic!("image {n} at {:?}: {error}", image.point));
         match stage {
-            storage::Stage::Empty => {
+            storage::InitStage::Empty => {
                 folder
                     .begin(crate::support::NODE, crate::support::INCARNATION, None)
                     .unwrap();
@@ -373,13 +376,13 @@ fn forming_survives_a_crash_at_every_step() {
                     .finish(crate::support::CLUSTER, Some(&members(&[1])))
                     .unwrap();
             }
-            storage::Stage::Begun { incarnation, .. } => {
+            storage::InitStage::Begun { incarnation, .. } => {
                 assert_eq!(incarnation, crate::support::INCARNATION);
                 folder
                     .finish(crate::support::CLUSTER, Some(&members(&[1])))
                     .unwrap();
             }
-            storage::Stage::Formed => {}
+            storage::InitStage::Formed => {}
         }
         drop(folder);
         let node = Node::open(&image.dir);
@@ -394,10 +397,10 @@ fn forming_survives_a_crash_at_every_step() {
 }
 
 #[test]
-fn entries_above_the_mark_are_written_again_before_anything_is_sent() {
+fn entries_above_mark_are_rewritten_before_sending() {
     let (dir, album) = (temp_dir(), temp_dir());
-    form(dir.path(), &[1]);
-    let camera = Camera::new(dir.path(), album.path());
+    init_data_dir(dir.path(), &[1]);
+    let camera = CrashImageRecorder::new(dir.path(), album.path());
     let mut node = Node::open_with(dir.path(), camera.faults());
     node.append(1, &[b"above the mark"]).unwrap();
     node.close();
@@ -405,7 +408,7 @@ fn entries_above_the_mark_are_written_again_before_anything_is_sent() {
     let images = camera.images.lock().unwrap();
     let image = images
         .iter()
-        .find(|image| image.point == Point::WalCommitted)
+        .find(|image| image.point == FailPoint::WalCommitted)
         .unwrap();
     let before = content(&newest_journal(&image.dir.join("wal"))).len();
     let opened = open(&image.dir).unwrap();
@@ -422,9 +425,9 @@ fn entries_above_the_mark_are_written_again_before_anything_is_sent() {
 /// Data that a failed sync left in the page cache must not become a hole before data that is synced later. The other
 /// tests in this file verify that the rewrite leaves the bytes unchanged.
 #[test]
-fn the_newest_journal_is_written_again_before_anything_is_appended() {
+fn newest_journal_is_rewritten_before_appending() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"kept"]).unwrap();
     node.close();
@@ -435,8 +438,11 @@ fn the_newest_journal_is_written_again_before_anything_is_appended() {
         Ok(())
     });
     Node::open_with(dir.path(), faults).close();
-    assert_eq!(order.lock().unwrap().first(), Some(&Point::JournalWrittenAgain));
-    let failing = Faults::fail_nth(Point::JournalWrittenAgain, 0);
+    assert_eq!(
+        order.lock().unwrap().first(),
+        Some(&FailPoint::JournalWrittenAgain)
+    );
+    let failing = Faults::fail_nth(FailPoint::JournalWrittenAgain, 0);
     assert!(crate::support::open_with(dir.path(), failing).is_err());
     let node = Node::open(dir.path());
     assert_eq!(
@@ -446,13 +452,13 @@ fn the_newest_journal_is_written_again_before_anything_is_appended() {
 }
 
 #[test]
-fn a_vote_is_in_log_and_mark_before_it_is_given() {
+fn vote_is_in_log_and_mark_before_sending() {
     let (dir, album) = (temp_dir(), temp_dir());
-    form(dir.path(), &[1, 2, 3]);
-    let camera = Camera::new(dir.path(), album.path());
+    init_data_dir(dir.path(), &[1, 2, 3]);
+    let camera = CrashImageRecorder::new(dir.path(), album.path());
     let mut node = Node::open_with(dir.path(), camera.faults());
     node.vote(7, 2).unwrap();
-    copy_folder(dir.path(), &album.path().join("answered"));
+    copy_directory(dir.path(), &album.path().join("answered"));
     node.close();
     let answered = album.path().join("answered");
     let Ok(storage::mark::Slots::Read { mark, .. }) = storage::mark::Slots::read(&answered.join("mark"))
@@ -466,7 +472,7 @@ fn a_vote_is_in_log_and_mark_before_it_is_given() {
         .lock()
         .unwrap()
         .iter()
-        .filter(|image| image.point == Point::MarkWrite)
+        .filter(|image| image.point == FailPoint::MarkWrite)
     {
         let Ok(opened) = open(&image.dir) else {
             panic!("does not open")

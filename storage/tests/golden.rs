@@ -11,9 +11,9 @@ use bytes::Bytes;
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, LogBase, NodeId, Persist, Term};
 use storage::codec::{CodecError, HEADER_BYTES, decode, decode_slice, encode};
 use storage::mark::{Mark, decode_slot, encode_slot};
-use storage::{ClusterId, Stage, Table};
+use storage::{ClusterId, InitStage, Table};
 
-use crate::support::{Node, form, members, read_sparse, temp_dir, write_sparse};
+use crate::support::{Node, init_data_dir, members, read_sparse, temp_dir, write_sparse};
 
 fn entry(payload: &'static [u8]) -> Entry {
     let id = EntryId {
@@ -36,7 +36,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_log_record_has_these_bytes() {
+fn log_record_matches_golden_bytes() {
     let mut bytes = Vec::new();
     encode(&entry(b"hello"), &mut bytes);
     let checksum = hex(&entry(b"hello").checksum.0.to_le_bytes());
@@ -55,7 +55,7 @@ fn a_log_record_has_these_bytes() {
 }
 
 #[test]
-fn every_flipped_bit_and_every_cut_of_a_record_is_found() {
+fn every_record_bit_flip_and_truncation_is_detected() {
     let mut bytes = Vec::new();
     encode(&entry(b"some payload, longer than a word"), &mut bytes);
     for bit in 0..bytes.len() * 8 {
@@ -77,7 +77,7 @@ fn every_flipped_bit_and_every_cut_of_a_record_is_found() {
 }
 
 #[test]
-fn a_mark_slot_has_these_bytes() {
+fn mark_slot_matches_golden_bytes() {
     let mark = Mark {
         cluster_id: Some(ClusterId(0x11)),
         node_id: NodeId(2),
@@ -123,14 +123,16 @@ fn a_mark_slot_has_these_bytes() {
 }
 
 /// Writes the contents of the fixture with the current version.
-fn write_folder(dir: &Path) {
-    form(dir, &[1]);
+fn write_fixture_directory(dir: &Path) {
+    init_data_dir(dir, &[1]);
     let mut node = Node::open(dir);
     node.append(1, &[b"two", b"three", b"four"]).unwrap();
     node.vote(2, 1).unwrap();
     // Data directories of the first versions also have state rows in fjall's journal.
     node.apply_journaled_to(4);
-    node.snapshots.make(&node.tables.view(), &members(&[1])).unwrap();
+    node.snapshots
+        .create_from_view(&node.tables.view(), &members(&[1]))
+        .unwrap();
     node.tables.sync().unwrap();
     let compact_to = Some(node.point(2));
     node.persist(Persist {
@@ -149,10 +151,10 @@ fn write_folder(dir: &Path) {
     node.close();
 }
 
-fn check_folder(dir: &Path, version: &str) {
+fn check_fixture_directory(dir: &Path, version: &str) {
     assert_eq!(
-        storage::Folder::open(dir).unwrap().stage().unwrap(),
-        Stage::Formed
+        storage::DataDir::open(dir).unwrap().stage().unwrap(),
+        InitStage::Formed
     );
     let node = Node::open(dir);
     assert_eq!(node.findings, vec![], "{version}");
@@ -213,16 +215,16 @@ fn fixture(version: &str) -> PathBuf {
 }
 
 #[test]
-fn folders_of_every_version_open() {
+fn directories_of_every_version_open() {
     if std::env::var_os("REWRITE_FIXTURES").is_some() {
         let dir = temp_dir();
-        write_folder(dir.path());
+        write_fixture_directory(dir.path());
         std::fs::create_dir_all(fixture("v1").parent().unwrap()).unwrap();
         std::fs::write(fixture("v1"), pack(dir.path())).unwrap();
     }
     let dir = temp_dir();
     unpack(&std::fs::read(fixture("v1")).unwrap(), dir.path());
-    check_folder(dir.path(), "v1");
+    check_fixture_directory(dir.path(), "v1");
 }
 
 /// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A
@@ -278,14 +280,14 @@ fn unpack(mut archive: &[u8], dir: &Path) {
 
 /// The scanner parses fjall's journal format. This test fails when fjall changes that format.
 #[test]
-fn the_scanner_understands_the_journals_that_fjall_writes() {
+fn scanner_parses_fjall_journals() {
     let dir = temp_dir();
-    write_folder(dir.path());
+    write_fixture_directory(dir.path());
     for (name, database) in [
         ("wal", storage::journal::Database::Wal),
         ("state", storage::journal::Database::State),
     ] {
-        let scan = storage::journal::scan_folder(&dir.path().join(name), database).unwrap();
+        let scan = storage::journal::scan_journals(&dir.path().join(name), database).unwrap();
         assert!(
             !scan.is_damaged() && scan.torn.is_empty(),
             "{name}: {}",

@@ -1,15 +1,15 @@
 //! Tests of the storage guarantees, one file per kind of guarantee.
 
+mod buffered_writes;
+mod corruption;
 mod crash;
-mod damage;
-mod formation;
-mod gathered;
 mod golden;
+mod initialization;
 mod outcomes;
 mod recovery;
 mod snapshot;
 mod space;
-mod starts;
+mod startup;
 mod support;
 
 use watchdog as _;

@@ -6,12 +6,12 @@ use std::path::Path;
 use raft::{Checksum, Index, LogBase};
 use storage::{Finding, Table};
 
-use crate::support::{Node, form, newest_journal, open, read_sparse, temp_dir};
+use crate::support::{Node, init_data_dir, newest_journal, open, read_sparse, temp_dir};
 
 /// A member with entries 2 to 6 in separate batches, applied one by one and closed cleanly.
 fn member() -> tempfile::TempDir {
     let dir = temp_dir();
-    form(dir.path(), &[1, 2, 3]);
+    init_data_dir(dir.path(), &[1, 2, 3]);
     let mut node = Node::open(dir.path());
     for n in 2..=6u64 {
         node.append(1, &[format!("entry {n}").as_bytes()]).unwrap();
@@ -54,7 +54,7 @@ fn rows(node: &Node) -> usize {
 }
 
 #[test]
-fn a_rotated_journal_is_read_like_one() {
+fn rotated_journals_are_read_as_one() {
     let dir = member();
     rotate(&dir.path().join("wal"));
     rotate(&dir.path().join("state"));
@@ -68,7 +68,7 @@ fn a_rotated_journal_is_read_like_one() {
 }
 
 #[test]
-fn a_bad_older_journal_of_the_log_is_suspect_and_its_hole_is_not_bridged() {
+fn corrupt_older_log_journal_raises_suspicion_and_ends_log() {
     let dir = member();
     flip_in_the_middle(&rotate(&dir.path().join("wal")));
     let mut node = Node::open(dir.path());
@@ -87,7 +87,7 @@ fn a_bad_older_journal_of_the_log_is_suspect_and_its_hole_is_not_bridged() {
 }
 
 #[test]
-fn a_bad_older_journal_of_the_rows_moves_them_aside_and_the_log_brings_them_back() {
+fn state_with_corrupt_older_journal_is_quarantined_and_rebuilt() {
     let dir = member();
     flip_in_the_middle(&rotate(&dir.path().join("state")));
     let node = Node::open(dir.path());
@@ -106,7 +106,7 @@ fn a_bad_older_journal_of_the_rows_moves_them_aside_and_the_log_brings_them_back
 }
 
 #[test]
-fn an_applied_point_of_another_history_moves_the_rows_aside_and_is_suspect() {
+fn state_of_other_history_is_quarantined_and_raises_suspicion() {
     let dir = member();
     let mut node = Node::open(dir.path());
     node.append(1, &[b"entry 7"]).unwrap();
@@ -131,7 +131,7 @@ fn an_applied_point_of_another_history_moves_the_rows_aside_and_is_suspect() {
 }
 
 #[test]
-fn a_damaged_applied_point_moves_the_rows_aside_and_the_log_brings_them_back() {
+fn state_with_corrupt_applied_position_is_quarantined_and_rebuilt() {
     let dir = member();
     {
         let database = fjall::Database::builder(dir.path().join("state"))
@@ -154,14 +154,14 @@ fn a_damaged_applied_point_moves_the_rows_aside_and_the_log_brings_them_back() {
 /// Sequence numbers determine that a row in a table file is newer than its version in the journal. A sequence number
 /// that corruption has increased must not reverse that order, or an old applied position would shadow newer rows.
 #[test]
-fn a_rotten_sequence_number_brings_back_no_older_applied_point() {
+fn corrupt_sequence_number_does_not_revive_old_applied_position() {
     // Corrupt the first batch and one in the middle, raising each sequence number as far as the order between journals
     // allows.
     for batch in [0, 2] {
         let dir = member();
         let journal = newest_journal(&dir.path().join("state"));
         let (mut bytes, length) = read_sparse(&journal).unwrap();
-        let start = starts(&bytes)[batch];
+        let start = batch_offsets(&bytes)[batch];
         bytes[start + 5 + 3] ^= 0x40;
         crate::support::write_sparse(&journal, &bytes, length);
         for _ in 0..2 {
@@ -182,7 +182,7 @@ fn a_rotten_sequence_number_brings_back_no_older_applied_point() {
 
 /// fjall trusts its manifests, and some corrupt ones abort the process in a way that cannot be caught.
 #[test]
-fn a_rotten_manifest_is_found_before_fjall_reads_it() {
+fn corrupt_manifest_is_detected_before_fjall_reads_it() {
     let dir = member();
     for (database, is_suspect) in [("wal", true), ("state", false)] {
         for keyspace in ["0", "1"] {
@@ -193,7 +193,7 @@ fn a_rotten_manifest_is_found_before_fjall_reads_it() {
                 let length = std::fs::read(dir.path().join(&folder).join(file)).unwrap().len();
                 for byte in (0..length).step_by(7) {
                     let copy = temp_dir();
-                    crate::support::copy_folder(dir.path(), copy.path());
+                    crate::support::copy_directory(dir.path(), copy.path());
                     let path = copy.path().join(&folder).join(file);
                     let mut bytes = std::fs::read(&path).unwrap();
                     bytes[byte] ^= 1 << (byte % 8);
@@ -212,7 +212,7 @@ fn a_rotten_manifest_is_found_before_fjall_reads_it() {
 }
 
 /// Start offsets of the batches in a journal.
-fn starts(bytes: &[u8]) -> Vec<usize> {
+fn batch_offsets(bytes: &[u8]) -> Vec<usize> {
     let whole = storage::journal::scan(bytes).batches;
     let is_boundary = |at: &usize| {
         let (before, behind) = bytes.split_at(*at);

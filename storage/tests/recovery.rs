@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::support::{Node, form, members, temp_dir};
+use crate::support::{Node, init_data_dir, members, temp_dir};
 use raft::{Index, LogBase, NodeId, Persist, Space, Term};
 use storage::{Completion, ReadError, Table, Volume};
 
 #[test]
-fn what_was_completed_is_there_after_a_restart() {
+fn completed_writes_survive_restart() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     assert_eq!(node.identity.boot.0, 1);
     assert_eq!(node.recovered.configurations, vec![(Index(1), members(&[1]))]);
@@ -45,9 +45,9 @@ fn what_was_completed_is_there_after_a_restart() {
 }
 
 #[test]
-fn truncated_entries_stay_away_and_new_ones_take_their_place() {
+fn truncated_entries_are_permanently_replaced() {
     let dir = temp_dir();
-    form(dir.path(), &[1, 2, 3]);
+    init_data_dir(dir.path(), &[1, 2, 3]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"a", b"b", b"c", b"d"]).unwrap();
     let truncate_from = Some(node.truncation(3));
@@ -71,9 +71,9 @@ fn truncated_entries_stay_away_and_new_ones_take_their_place() {
 }
 
 #[test]
-fn readers_get_ranges_by_bytes_and_gone_for_what_is_compacted() {
+fn reader_limits_bytes_and_reports_compacted_entries() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     node.append(1, &[&[1; 100], &[2; 100], &[3; 100], &[4; 100]])
         .unwrap();
@@ -121,14 +121,14 @@ fn readers_get_ranges_by_bytes_and_gone_for_what_is_compacted() {
 }
 
 #[test]
-fn persists_that_wait_together_share_a_sync_and_complete_in_order() {
+fn queued_persists_share_sync_and_complete_in_order() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     // The first commit waits until everything else is queued.
     let (open_gate, gate) = std::sync::mpsc::channel::<()>();
     let gate = std::sync::Mutex::new(gate);
     let faults = storage::fault::Faults::new(move |point| {
-        if point == storage::fault::Point::WalCommit {
+        if point == storage::fault::FailPoint::WalCommit {
             let _ = gate.lock().unwrap().recv();
         }
         Ok(())
@@ -173,9 +173,9 @@ fn persists_that_wait_together_share_a_sync_and_complete_in_order() {
 }
 
 #[test]
-fn a_log_is_never_cut_above_the_rows() {
+fn log_is_never_compacted_beyond_durable_rows() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"a", b"b"]).unwrap();
     node.apply_to(2);
@@ -190,10 +190,10 @@ fn a_log_is_never_cut_above_the_rows() {
 }
 
 #[test]
-fn space_is_said_at_the_start_and_at_every_change() {
+fn space_is_reported_at_startup_and_on_change() {
     use std::sync::atomic::{AtomicU64, Ordering};
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let free = std::sync::Arc::new(AtomicU64::new(400));
     let probe = free.clone();
     let options = storage::Options {
@@ -206,9 +206,18 @@ fn space_is_said_at_the_start_and_at_every_change() {
         })),
         ..storage::Options::default()
     };
-    let mut node = Node::start(storage::Folder::open(dir.path()).unwrap().start(options).unwrap());
+    let mut node = Node::start(
+        storage::DataDir::open(dir.path())
+            .unwrap()
+            .start(options)
+            .unwrap(),
+    );
     let space = |node: &Node| loop {
-        if let Completion::Space(space) = node.completions.recv_timeout(crate::support::PATIENCE).unwrap() {
+        if let Completion::Space(space) = node
+            .completions
+            .recv_timeout(crate::support::WAIT_TIMEOUT)
+            .unwrap()
+        {
             break space;
         }
     };
@@ -226,9 +235,9 @@ fn space_is_said_at_the_start_and_at_every_change() {
 }
 
 #[test]
-fn a_batch_of_rows_is_one_and_the_last_operation_wins() {
+fn row_batch_is_atomic_and_last_operation_wins() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let node = Node::open(dir.path());
     let mut batch = node.tables.batch();
     batch.put(Table(3), b"k", "first");
@@ -256,9 +265,9 @@ fn a_batch_of_rows_is_one_and_the_last_operation_wins() {
 
 /// Writes 300 MiB of entries to a log that retains 16 MiB. The disk usage must stay bounded.
 #[test]
-fn a_compacted_log_gives_its_disk_back() {
+fn log_compaction_frees_disk_space() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     let payload = vec![7u8; 64 << 10];
     let payloads: Vec<&[u8]> = vec![&payload; 64];

@@ -9,18 +9,18 @@ use raft::{
     Body, Boot, ChunkWrite, HardState, Heartbeat, Incarnation, Index, Message, NodeId, Persist, Sender,
     SnapshotMeta, SnapshotReply, Space, Term,
 };
-use storage::fault::{Faults, Point};
+use storage::fault::{FailPoint, Faults};
 use storage::snapshot::SnapshotStream;
 use storage::{Completion, SnapshotFile, StorageError, Table};
 
-use crate::support::{Node, copy_folder, form, members, open, temp_dir};
+use crate::support::{Node, copy_directory, init_data_dir, members, open, temp_dir};
 
 const ROWS: u64 = 20;
 
 /// A node with 20 applied entries and a snapshot of them.
 fn source() -> (tempfile::TempDir, Node, SnapshotMeta) {
     let dir = temp_dir();
-    form(dir.path(), &[1, 2]);
+    init_data_dir(dir.path(), &[1, 2]);
     let mut node = Node::open(dir.path());
     for n in 2..=ROWS {
         node.append(1, &[format!("row {n}").as_bytes()]).unwrap();
@@ -28,13 +28,13 @@ fn source() -> (tempfile::TempDir, Node, SnapshotMeta) {
     node.apply_to(ROWS);
     let meta = node
         .snapshots
-        .make(&node.tables.view(), &members(&[1, 2]))
+        .create_from_view(&node.tables.view(), &members(&[1, 2]))
         .unwrap();
     assert_eq!(meta.last.index, Index(ROWS));
     (dir, node, meta)
 }
 
-fn pieces(node: &Node, meta: &SnapshotMeta, len: usize) -> Vec<ChunkWrite> {
+fn read_chunks(node: &Node, meta: &SnapshotMeta, len: usize) -> Vec<ChunkWrite> {
     let mut pieces = Vec::new();
     let mut offset = 0;
     while offset < meta.size_bytes {
@@ -61,7 +61,7 @@ fn rows(node: &Node) -> Vec<Bytes> {
 /// A follower with a different history: some applied entries, more unapplied ones (up to `last`), and rows that are not
 /// in the snapshot.
 fn follower(dir: &Path, last: u64) {
-    form(dir, &[1, 2]);
+    init_data_dir(dir, &[1, 2]);
     let mut node = Node::open(dir);
     node.append(1, &[b"row 2", b"row 3"]).unwrap();
     for _ in 4..=last {
@@ -105,12 +105,12 @@ fn reset(node: &mut Node, meta: &SnapshotMeta) -> Result<(), String> {
 }
 
 #[test]
-fn a_snapshot_travels_in_pieces_and_replaces_log_and_rows() {
+fn snapshot_is_transferred_in_chunks_and_replaces_log_and_rows() {
     let (_dir, source, meta) = source();
     let dir = temp_dir();
     follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
-    let mut pieces = pieces(&source, &meta, 100);
+    let mut pieces = read_chunks(&source, &meta, 100);
     // Duplicate chunks have no effect.
     pieces.insert(2, pieces[1].clone());
     receive(&mut node, &pieces).unwrap();
@@ -134,19 +134,19 @@ fn a_snapshot_travels_in_pieces_and_replaces_log_and_rows() {
 }
 
 #[test]
-fn a_crash_at_every_step_of_an_install_is_finished_or_begun_anew() {
+fn install_is_finished_or_restarted_after_crash_at_any_step() {
     install_with_crashes(5);
 }
 
 /// The first versions replaced rows in many steps. An installation that they left unfinished is completed from the
 /// snapshot file.
 #[test]
-fn an_install_that_an_earlier_version_began_is_finished() {
+fn install_started_by_earlier_version_is_finished() {
     let (_dir, source, meta) = source();
     let dir = temp_dir();
     follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
-    receive(&mut node, &pieces(&source, &meta, 300)).unwrap();
+    receive(&mut node, &read_chunks(&source, &meta, 300)).unwrap();
     reset(&mut node, &meta).unwrap();
     let point = node.snapshots.file(&meta).unwrap().point();
     node.tables.begin_install_journaled(point).unwrap();
@@ -162,7 +162,7 @@ fn an_install_that_an_earlier_version_began_is_finished() {
 
 /// The mark is beyond the snapshot, so it must be lowered to the snapshot first.
 #[test]
-fn an_install_that_discards_entries_up_to_the_mark_makes_nobody_suspect() {
+fn install_discarding_entries_up_to_mark_raises_no_suspicion() {
     install_with_crashes(ROWS + 10);
 }
 
@@ -171,17 +171,17 @@ fn install_with_crashes(last: u64) {
     let (dir, album) = (temp_dir(), temp_dir());
     follower(dir.path(), last);
     let (from, to) = (dir.path().to_owned(), album.path().to_owned());
-    let images: Arc<Mutex<Vec<(Point, bool)>>> = Arc::default();
+    let images: Arc<Mutex<Vec<(FailPoint, bool)>>> = Arc::default();
     let reset_acknowledged = Arc::new(Mutex::new(false));
     let (taken, acknowledged) = (images.clone(), reset_acknowledged.clone());
     let faults = Faults::new(move |point| {
         let mut images = taken.lock().unwrap();
-        copy_folder(&from, &to.join(images.len().to_string()));
+        copy_directory(&from, &to.join(images.len().to_string()));
         images.push((point, *acknowledged.lock().unwrap()));
         Ok(())
     });
     let mut node = Node::open_with(dir.path(), faults);
-    receive(&mut node, &pieces(&source, &meta, 300)).unwrap();
+    receive(&mut node, &read_chunks(&source, &meta, 300)).unwrap();
     reset(&mut node, &meta).unwrap();
     *reset_acknowledged.lock().unwrap() = true;
     let file = node.snapshots.file(&meta).unwrap();
@@ -189,10 +189,10 @@ fn install_with_crashes(last: u64) {
     node.close();
     let images = images.lock().unwrap();
     for point in [
-        Point::SnapshotRename,
-        Point::SnapshotRenamed,
-        Point::InstallBegun,
-        Point::InstallPart,
+        FailPoint::SnapshotRename,
+        FailPoint::SnapshotRenamed,
+        FailPoint::InstallBegun,
+        FailPoint::InstallPart,
     ] {
         assert!(
             images.iter().any(|(seen, _)| *seen == point),
@@ -224,7 +224,7 @@ fn install_with_crashes(last: u64) {
 }
 
 #[test]
-fn without_its_snapshot_a_state_behind_the_log_is_suspect() {
+fn state_behind_log_without_snapshot_raises_suspicion() {
     let (dir, node, meta) = source();
     node.tables.sync().unwrap();
     node.close();
@@ -256,7 +256,7 @@ fn without_its_snapshot_a_state_behind_the_log_is_suspect() {
 }
 
 #[test]
-fn every_flipped_bit_of_a_snapshot_is_found() {
+fn every_snapshot_bit_flip_is_detected() {
     let (_dir, node, meta) = source();
     let bytes = node
         .snapshots
@@ -285,7 +285,7 @@ fn every_flipped_bit_of_a_snapshot_is_found() {
 }
 
 #[test]
-fn what_rotted_here_never_travels_and_a_torn_piece_is_no_snapshot() {
+fn corrupt_snapshot_is_not_sent_and_torn_chunk_is_not_installed() {
     let (dir, node, meta) = source();
     let folder = dir.path().join("snapshots");
     let path = std::fs::read_dir(&folder)
@@ -306,7 +306,7 @@ fn what_rotted_here_never_travels_and_a_torn_piece_is_no_snapshot() {
     // A new snapshot replaces the corrupt one.
     let again = node
         .snapshots
-        .make(&node.tables.view(), &members(&[1, 2]))
+        .create_from_view(&node.tables.view(), &members(&[1, 2]))
         .unwrap();
     assert_eq!(again, meta);
     assert!(node.snapshots.read_chunk(&meta, 0, 100).unwrap().is_some());
@@ -322,12 +322,12 @@ fn what_rotted_here_never_travels_and_a_torn_piece_is_no_snapshot() {
 /// Corrupt data from another node is not a failure of the local disk. The snapshot is reported as rejected, and is
 /// neither finalized nor acknowledged. The same snapshot is accepted when it is resent.
 #[test]
-fn a_snapshot_that_arrives_damaged_is_refused_and_taken_when_it_comes_again() {
+fn corrupt_incoming_snapshot_is_rejected_and_retry_succeeds() {
     let (_dir, source, meta) = source();
     let dir = temp_dir();
     follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
-    let pieces = pieces(&source, &meta, 100);
+    let pieces = read_chunks(&source, &meta, 100);
     let mut damaged = pieces.clone();
     let mut data = damaged[1].data.to_vec();
     data[50] ^= 1;
@@ -383,14 +383,14 @@ fn a_snapshot_that_arrives_damaged_is_refused_and_taken_when_it_comes_again() {
 }
 
 #[test]
-fn a_newer_snapshot_replaces_the_older_one_and_its_file_is_closed() {
+fn newer_snapshot_replaces_and_closes_older_one() {
     let (dir, mut node, old) = source();
     node.snapshots.read_chunk(&old, 0, 50).unwrap().unwrap();
     node.append(1, &[b"one more"]).unwrap();
     node.apply_to(ROWS + 1);
     let new = node
         .snapshots
-        .make(&node.tables.view(), &members(&[1, 2]))
+        .create_from_view(&node.tables.view(), &members(&[1, 2]))
         .unwrap();
     assert_eq!(node.snapshots.latest().as_ref(), Some(&new));
     assert_eq!(
@@ -412,7 +412,7 @@ fn a_newer_snapshot_replaces_the_older_one_and_its_file_is_closed() {
 }
 
 #[test]
-fn an_older_snapshot_left_by_a_crash_is_removed_at_the_next_start() {
+fn older_snapshot_left_by_crash_is_removed_at_startup() {
     let (dir, mut node, old) = source();
     let folder = dir.path().join("snapshots");
     let old_path = std::fs::read_dir(&folder)
@@ -426,7 +426,7 @@ fn an_older_snapshot_left_by_a_crash_is_removed_at_the_next_start() {
     node.apply_to(ROWS + 1);
     let new = node
         .snapshots
-        .make(&node.tables.view(), &members(&[1, 2]))
+        .create_from_view(&node.tables.view(), &members(&[1, 2]))
         .unwrap();
     assert_ne!(new, old);
     node.close();

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use raft::{ChunkWrite, HardState, NodeId, Persist, Space, Term};
-use storage::fault::{Faults, Point};
-use storage::{Completion, Folder, Options, SnapshotRefusal, StorageError, Table, Volume};
+use storage::fault::{FailPoint, Faults};
+use storage::{Completion, DataDir, Options, SnapshotRejection, StorageError, Table, Volume};
 
-use crate::support::{Node, allocated, form, members, noise, temp_dir, wait_until};
+use crate::support::{Node, allocated, incompressible_bytes, init_data_dir, members, temp_dir, wait_until};
 
 const MIB: u64 = 1 << 20;
 
@@ -40,7 +40,7 @@ fn volume(folder: &Path, total_bytes: u64) -> Options {
 
 fn start(folder: &Path, total_bytes: u64) -> Node {
     let options = volume(folder, total_bytes);
-    Node::start(Folder::open(folder).unwrap().start(options).unwrap())
+    Node::start(DataDir::open(folder).unwrap().start(options).unwrap())
 }
 
 /// Applies a change to a row as a command in the log.
@@ -71,7 +71,7 @@ fn unfinished(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Votes must be written regardless of the free space, or no leader could be elected.
-fn votes(node: &mut Node) {
+fn assert_vote_is_written(node: &mut Node) {
     for term in 2..200 {
         let hard_state = HardState {
             term: Term(term),
@@ -89,13 +89,13 @@ fn votes(node: &mut Node) {
 /// Repeatedly fills the volume with rows until space is low, and deletes them. Each time, writes are accepted again,
 /// and the volume never becomes full.
 fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
-    form(folder, &[1]);
+    init_data_dir(folder, &[1]);
     for _ in 0..rounds {
         let mut node = start(folder, total_bytes);
         next_space(&node);
-        wait_for_room(&node);
+        wait_for_free_space(&node);
         let mut rows = 0;
-        while node.is_ample() {
+        while node.has_enough_space() {
             apply(&mut node, rows, Some(vec![rows as u8; ROW_BYTES].into()));
             rows += 1;
         }
@@ -103,29 +103,29 @@ fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
         for row in 0..rows {
             apply(&mut node, row, None);
         }
-        wait_for_room(&node);
+        wait_for_free_space(&node);
         node.close();
     }
 }
 
 /// An idle node checks the volume every two seconds and reports changes.
-fn wait_for_room(node: &Node) {
-    while !node.is_ample() {
+fn wait_for_free_space(node: &Node) {
+    while !node.has_enough_space() {
         next_space(node);
     }
 }
 
 #[test]
-fn removed_rows_give_a_small_volume_its_room_back() {
+fn deleted_rows_free_space_on_small_volume() {
     let dir = temp_dir();
     fill_and_empty(&dir.path().join("node"), 300 * MIB, 2);
 }
 
 #[test]
-fn runs_of_a_large_row_do_not_pile_up() {
+fn runs_of_large_row_do_not_accumulate() {
     const RUNS: u64 = 24;
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = start(dir.path(), 10_000 * MIB);
     let state = dir.path().join("state");
     for run in 0..RUNS {
@@ -140,12 +140,12 @@ fn runs_of_a_large_row_do_not_pile_up() {
 }
 
 #[test]
-fn removed_rows_give_their_space_back_on_a_large_volume() {
+fn deleted_rows_free_space_on_large_volume() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let mut node = start(dir.path(), 10_000 * MIB);
     let state = dir.path().join("state");
-    (0..400).for_each(|row| apply(&mut node, row, Some(noise(row, ROW_BYTES))));
+    (0..400).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
     node.tables.sync().unwrap();
     assert!(allocated(&state) > 38 * MIB);
     (1..400).for_each(|row| apply(&mut node, row, None));
@@ -155,24 +155,24 @@ fn removed_rows_give_their_space_back_on_a_large_volume() {
 }
 
 #[test]
-fn a_run_that_fills_the_volume_leaves_no_file_and_is_written_later() {
+fn run_that_fills_volume_is_removed_and_retried() {
     let dir = temp_dir();
-    form(dir.path(), &[1]);
+    init_data_dir(dir.path(), &[1]);
     let is_full = Arc::new(AtomicBool::new(true));
     let faults = Faults::new({
         let is_full = is_full.clone();
-        move |point| match point == Point::StateWritten && is_full.load(Ordering::SeqCst) {
+        move |point| match point == FailPoint::StateWritten && is_full.load(Ordering::SeqCst) {
             true => Err(ErrorKind::StorageFull.into()),
             false => Ok(()),
         }
     });
     let mut node = Node::open_with(dir.path(), faults);
-    (0..20).for_each(|row| apply(&mut node, row, Some(noise(row, ROW_BYTES))));
+    (0..20).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
     assert!(matches!(node.tables.sync(), Err(StorageError::NoRoom(_))));
     wait_until("the unfinished table is gone", || {
         allocated(&dir.path().join("state")) < MIB
     });
-    apply(&mut node, 20, Some(noise(20, 10)));
+    apply(&mut node, 20, Some(incompressible_bytes(20, 10)));
     assert_eq!(node.tables.scan(Table(6), &[]).count(), 21);
     is_full.store(false, Ordering::SeqCst);
     wait_until("the rows are stored", || node.tables.sync().is_ok());
@@ -181,17 +181,17 @@ fn a_run_that_fills_the_volume_leaves_no_file_and_is_written_later() {
 }
 
 #[test]
-fn a_snapshot_that_does_not_fit_is_neither_made_nor_received() {
+fn snapshot_without_space_is_neither_created_nor_received() {
     let (dir, other) = (temp_dir(), temp_dir());
-    form(dir.path(), &[1, 2]);
-    form(other.path(), &[1, 2]);
+    init_data_dir(dir.path(), &[1, 2]);
+    init_data_dir(other.path(), &[1, 2]);
     let mut source = start(dir.path(), 10_000 * MIB);
     for row in 0..300 {
         apply(&mut source, row, Some(vec![row as u8; ROW_BYTES].into()));
     }
     let meta = source
         .snapshots
-        .make(&source.tables.view(), &members(&[1, 2]))
+        .create_from_view(&source.tables.view(), &members(&[1, 2]))
         .unwrap();
     source.close();
     let used = allocated(dir.path());
@@ -217,34 +217,36 @@ fn a_snapshot_that_does_not_fit_is_neither_made_nor_received() {
             _ => None,
         });
         assert_eq!(
-            matches!(refused, SnapshotRefusal::NoRoom(_)),
+            matches!(refused, SnapshotRejection::NoRoom(_)),
             offset == 0,
             "{refused}"
         );
     }
     assert_eq!(unfinished(other.path()), Vec::<PathBuf>::new());
-    votes(&mut small);
-    let made = node.snapshots.make(&node.tables.view(), &members(&[1, 2]));
+    assert_vote_is_written(&mut small);
+    let made = node
+        .snapshots
+        .create_from_view(&node.tables.view(), &members(&[1, 2]));
     assert!(matches!(made, Err(StorageError::NoRoom(_))), "{made:?}");
     assert_eq!(unfinished(dir.path()), Vec::<PathBuf>::new());
-    votes(&mut node);
+    assert_vote_is_written(&mut node);
 }
 
 /// The data directory is removed and recreated while it is in use. The node must soon stop acknowledging writes that
 /// would be lost.
 #[test]
-fn a_folder_that_is_taken_away_is_noticed() {
+fn removed_data_directory_is_detected() {
     for replaced in [false, true] {
         let dir = temp_dir();
         let folder = dir.path().join("node");
-        form(&folder, &[1]);
+        init_data_dir(&folder, &[1]);
         let node = Node::open(&folder);
         // The node keeps writing, so this may take several attempts.
         while std::fs::remove_dir_all(&folder)
             .is_err_and(|error| error.kind() == ErrorKind::DirectoryNotEmpty)
         {}
         if replaced {
-            form(&folder, &[1]);
+            init_data_dir(&folder, &[1]);
         }
         let error = node.completed(|completion| match completion {
             Completion::Failed(error) => Some(error),
@@ -255,8 +257,8 @@ fn a_folder_that_is_taken_away_is_noticed() {
 }
 
 /// Stores rows on a volume that other programs then fill. Returns the node and the free bytes that the volume reports.
-fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
-    form(folder, &[1]);
+fn rows_without_space_for_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
+    init_data_dir(folder, &[1]);
     let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
     let reported = Arc::clone(&free_bytes);
     let options = Options {
@@ -268,14 +270,14 @@ fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU
         })),
         ..Options::default()
     };
-    let mut node = Node::start(Folder::open(folder).unwrap().start(options).unwrap());
+    let mut node = Node::start(DataDir::open(folder).unwrap().start(options).unwrap());
     for row in 0..rows {
         apply(&mut node, row, Some(vec![row as u8; ROW_BYTES].into()));
     }
     node.tables.sync().unwrap();
     // The reserve is 10 MiB. A run must leave a quarter of it, and a merge half of it.
     free_bytes.store(8 * MIB, Ordering::SeqCst);
-    while node.is_ample() {
+    while node.has_enough_space() {
         next_space(&node);
     }
     (node, free_bytes)
@@ -283,7 +285,7 @@ fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU
 
 /// Stores each deletion as a run until that is rejected, and returns the number of runs. fjall's manifest stores that
 /// number in one byte.
-fn delete_until_refused(node: &mut Node) -> u64 {
+fn delete_until_rejected(node: &mut Node) -> u64 {
     for row in 0..255 {
         apply(node, row, None);
         if let Err(refused) = node.tables.sync() {
@@ -307,8 +309,8 @@ fn assert_stored(node: Node, folder: &Path, rows: u64) {
 #[test]
 fn runs_that_cannot_be_merged_wait_for_added_space() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 400);
-    let deleted = delete_until_refused(&mut node);
+    let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 400);
+    let deleted = delete_until_rejected(&mut node);
     free_bytes.store(10_000 * MIB, Ordering::SeqCst);
     assert_stored(node, dir.path(), 400 - deleted);
 }
@@ -316,8 +318,8 @@ fn runs_that_cannot_be_merged_wait_for_added_space() {
 #[test]
 fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
     let dir = temp_dir();
-    let (mut node, _) = rows_without_room_for_a_merge(dir.path(), 400);
-    for row in delete_until_refused(&mut node)..390 {
+    let (mut node, _) = rows_without_space_for_merge(dir.path(), 400);
+    for row in delete_until_rejected(&mut node)..390 {
         apply(&mut node, row, None);
     }
     let state = dir.path().join("state");
@@ -326,9 +328,9 @@ fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
 }
 
 #[test]
-fn slow_deletions_are_stored_when_they_make_a_merge_fit() {
+fn slow_deletions_are_stored_once_merge_fits() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 100);
+    let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated(&state);
     // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.

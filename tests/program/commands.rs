@@ -5,11 +5,11 @@ mod ai_files;
 mod copies;
 #[cfg(feature = "mysql")]
 mod database;
-mod folder;
+mod directory;
 mod limits;
-mod moving;
+mod migration;
 mod nacos;
-mod nacos_habits;
+mod nacos_quirks;
 mod pipes;
 mod results;
 mod rules;
@@ -24,7 +24,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use client::{Address, Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
+use client::{Address, Attributes, Client, Condition, Credentials, NewConfig, TlsFiles, Transport};
 use engine::backup::Backup;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -35,7 +35,7 @@ use support::process::{Node, output, wait_for_port};
 use support::wait::until_blocking;
 
 /// A backup from an earlier version. It has two configs, a namespace and a persistent instance.
-const KEPT: &str = concat!(
+const EARLIER_BACKUP: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
@@ -68,7 +68,7 @@ fn publish(node: &Node, number: usize) {
 }
 
 #[test]
-fn a_backup_taken_during_writes_is_the_state_at_one_moment() {
+fn backup_during_writes_is_consistent() {
     let (folder, node) = started();
     let folder = folder.path();
     for number in 0..50 {
@@ -128,10 +128,10 @@ fn a_backup_taken_during_writes_is_the_state_at_one_moment() {
 }
 
 #[test]
-fn damage_is_found_wherever_it_is() {
+fn backup_corruption_is_detected_at_any_offset() {
     let folder = TempDir::new().expect("a folder");
     let path = folder.path().join("damaged.backup");
-    let whole = fs::read(KEPT).expect("a backup");
+    let whole = fs::read(EARLIER_BACKUP).expect("a backup");
     let is_whole = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("a file");
         Backup::open(&path).and_then(|backup| backup.verify()).is_ok()
@@ -147,14 +147,14 @@ fn damage_is_found_wherever_it_is() {
 }
 
 #[test]
-fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
+fn old_backup_is_restored_without_overwriting_data() {
     let (folder, node) = started();
     let folder = folder.path();
     assert_eq!(run(folder, &["health"]), "healthy\n");
     node.stop();
     assert!(refused(folder, &["health"]).contains("no server answers"));
     for more in [&["--dry-run"][..], &[]] {
-        let told = refused(folder, &[&["restore", KEPT], more].concat());
+        let told = refused(folder, &[&["restore", EARLIER_BACKUP], more].concat());
         assert!(told.contains("already contains node data"), "{told}");
     }
     fs::remove_dir_all(folder.join("db")).expect("it is there");
@@ -165,7 +165,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     fs::create_dir(folder.join("db/wal")).expect("a folder");
     let told = refused(folder, &[]);
     assert!(told.contains("run `rnacos restore` again"), "{told}");
-    run(folder, &["restore", KEPT]);
+    run(folder, &["restore", EARLIER_BACKUP]);
 
     let node = Node::start(folder, "env", free_port(folder));
     node.wait_until_ready();
@@ -176,7 +176,15 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     assert!(run(folder, &["service", "get", "shop", "--url", &url]).contains("10.0.0.1:8080"));
 
     // Individual configs are restored as ordinary writes, here into another namespace.
-    let put_back = ["restore", KEPT, "--configs-of", "public", "--as", "dev", "--yes"];
+    let put_back = [
+        "restore",
+        EARLIER_BACKUP,
+        "--configs-of",
+        "public",
+        "--as",
+        "dev",
+        "--yes",
+    ];
     assert!(run(folder, &put_back).contains("1 new"));
     assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 unchanged"));
     assert_eq!(
@@ -187,7 +195,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
 }
 
 #[test]
-fn of_two_people_who_edit_a_config_none_loses_anything() {
+fn concurrent_edits_lose_no_changes() {
     let (folder, node) = started();
     let folder = folder.path();
     let text = |a: u32, b: u32| format!("a: {a}\nx: 0\ny: 0\nz: 0\nb: {b}\n");
@@ -240,7 +248,7 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
 }
 
 #[test]
-fn a_folder_is_published_where_it_differs() {
+fn push_publishes_only_changed_configs() {
     let (folder, node) = started();
     let folder = folder.path();
     let file = |number: u32| folder.join(format!("tree/app/c{number}.yaml"));
@@ -269,7 +277,7 @@ fn a_folder_is_published_where_it_differs() {
 }
 
 #[test]
-fn a_release_is_promoted_and_a_machine_taken_out() {
+fn release_is_promoted_and_machine_taken_offline() {
     let (folder, node) = started();
     let folder = folder.path();
     // Auditing starts once the new cluster has raised its feature level.
@@ -336,7 +344,7 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
 }
 
 #[test]
-fn versions_are_what_was_published_with_their_message() {
+fn history_lists_published_versions_with_messages() {
     let (folder, node) = started();
     let folder = folder.path();
     for size in 1..=3 {
@@ -379,7 +387,7 @@ fn versions_are_what_was_published_with_their_message() {
 
 /// Scripts that start a container wait for `health`, and then log in immediately.
 #[test]
-fn a_node_that_is_well_knows_its_first_administrator() {
+fn healthy_node_accepts_first_administrator_login() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
     let (node, _) = with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
@@ -392,7 +400,7 @@ fn a_node_that_is_well_knows_its_first_administrator() {
 
 /// A command without credentials gets a token from the local node. The token expires when the node's process exits.
 #[test]
-fn a_watch_goes_on_after_a_restart() {
+fn watch_continues_after_restart() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
     fs::write(folder.join("text"), "a: 0").expect("a file");
@@ -424,7 +432,7 @@ fn a_watch_goes_on_after_a_restart() {
 }
 
 #[test]
-fn a_publish_waits_for_those_who_listen() {
+fn publish_waits_for_listeners() {
     let (folder, node) = started();
     let folder = folder.path();
     fs::write(folder.join("a"), "a: 1").expect("a file");
@@ -463,7 +471,7 @@ fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(u
 }
 
 #[test]
-fn changes_are_shown_as_they_happen() {
+fn watch_prints_changes() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
     let (node, _) = with_grpc(folder, "");
@@ -484,10 +492,10 @@ fn changes_are_shown_as_they_happen() {
 }
 
 #[tokio::test]
-async fn servers_that_know_v1_only_are_asked_with_it() {
+async fn cli_falls_back_to_api_v1() {
     let (_folder, node) = started();
     let url = format!("http://{}", node.http());
-    let transport = || Transport::new(&url, Login::None, &TlsFiles::default()).expect("a URL");
+    let transport = || Transport::new(&url, Credentials::None, &TlsFiles::default()).expect("a URL");
     let mut client = Client::of_v1(transport());
     client
         .add_namespace("dev", "Development", "")
@@ -582,7 +590,7 @@ fn with_administrator(folder: &Path, node: Node) -> Node {
 }
 
 /// Runs the examples of a manual page in one shell, as a user would.
-fn follow(page: &str) {
+fn run_manual_page(page: &str) {
     let (folder, mut node) = started();
     let folder = folder.path();
     for namespace in ["", "dev"] {
@@ -638,7 +646,7 @@ fn http_port_of<'a>(settings: &[(&str, &'a str)]) -> &'a str {
 }
 
 #[test]
-fn the_examples_of_the_manual_run() {
+fn manual_examples_run() {
     for page in [
         "../README.md",
         "command-line.md",
@@ -646,6 +654,6 @@ fn the_examples_of_the_manual_run() {
         "operations.md",
         "api.md",
     ] {
-        follow(page);
+        run_manual_page(page);
     }
 }

@@ -88,7 +88,7 @@ fn observe(program: &Path) -> String {
 }
 
 #[test]
-fn commands_keep_the_contract_of_version_0_4() {
+fn commands_keep_contract_of_version_0_4() {
     if let Some(released) = std::env::var_os("RECORD_WITH") {
         std::fs::write(RECORDED, observe(Path::new(&released))).expect("the file is writable");
     }
@@ -124,7 +124,7 @@ fn commands_keep_the_contract_of_version_0_4() {
 }
 
 #[test]
-fn every_command_has_a_case_and_accepts_json() {
+fn every_command_has_case_and_accepts_json() {
     for (command, help) in help_of_all_commands(&program()) {
         if help.contains("\nCommands:") && command != "backup" {
             continue;

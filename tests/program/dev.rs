@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use support::process::{output, output_of, program};
-use support::wait::PATIENCE;
+use support::wait::TEST_TIMEOUT;
 
 /// A working directory with configs. The command creates its temporary directories in the `tmp` subdirectory.
 struct Project(TempDir);
@@ -47,7 +47,7 @@ impl Project {
 
     /// Waits for the server to exit while its stdin stays open, and checks that it deleted only its own directory.
     #[track_caller]
-    fn ended(&self, mut server: Child) -> Output {
+    fn wait_for_exit(&self, mut server: Child) -> Output {
         let _open = server.stdin.take();
         let done = output_of(server);
         assert_eq!(names_in(&self.0.path().join("tmp")), ["rnacos-dev-other"]);
@@ -70,7 +70,7 @@ fn spawn(command: &mut Command) -> Child {
 fn address_of(server: &mut Child) -> SocketAddr {
     let (printed, (sender, receiver)) = (server.stdout.take().expect("a pipe"), mpsc::channel());
     std::thread::spawn(move || sender.send(BufReader::new(printed).lines().next()));
-    let Ok(Some(Ok(line))) = receiver.recv_timeout(PATIENCE) else {
+    let Ok(Some(Ok(line))) = receiver.recv_timeout(TEST_TIMEOUT) else {
         server.kill().expect("a process");
         panic!("{:?}", server.stderr.take().map(std::io::read_to_string));
     };
@@ -94,7 +94,7 @@ fn hosts_of(server: &Child) -> Vec<String> {
 }
 
 #[test]
-fn it_serves_its_folders_on_loopback_until_its_input_ends() {
+fn serves_directories_on_loopback_until_stdin_closes() {
     let project = Project::new();
     project.write("a=b/shop/db.properties", "user=shop");
     project.write(".env", "RNACOS_DATA_DIR=kept\nthis line is a mistake\n");
@@ -130,13 +130,13 @@ fn it_serves_its_folders_on_loopback_until_its_input_ends() {
     assert_eq!(names_in(&project.0.path().join("tmp")).len(), 2);
 
     drop(server.stdin.take());
-    let done = project.ended(server);
+    let done = project.wait_for_exit(server);
     assert!(done.status.success() && done.stderr.is_empty(), "{done:?}");
     assert!(!project.0.path().join("kept").exists());
 }
 
 #[test]
-fn flags_can_require_logins_and_a_signal_ends_it() {
+fn flags_enable_auth_and_signal_stops_server() {
     let project = Project::new();
     let logins = "--enable-open-api-auth true --init-admin-password only-for-tests";
     let mut server = spawn(&mut project.rnacos(&format!("dev --load configs --free-ports --json {logins}")));
@@ -147,12 +147,12 @@ fn flags_can_require_logins_and_a_signal_ends_it() {
     );
     assert!(!output(&mut project.rnacos(&get)).status.success());
     kill_process(Pid::from_child(&server), Signal::INT).expect("it runs");
-    let done = project.ended(server);
+    let done = project.wait_for_exit(server);
     assert!(done.status.success(), "{done:?}");
 }
 
 #[test]
-fn a_failed_start_prints_no_address_and_leaves_nothing() {
+fn failed_start_prints_no_address_and_cleans_up() {
     let project = Project::new();
     project.write("flat/app.yaml", "port: 80\n");
     project.write("linked/G/app.yaml", "port: 80\n");
@@ -174,7 +174,7 @@ fn a_failed_start_prints_no_address_and_leaves_nothing() {
         ("--free-ports --http-port 1", 2, "together"),
         ("-e configs/DEFAULT_GROUP/app.yaml", 2, "flags"),
     ] {
-        let done = project.ended(spawn(&mut project.rnacos(&format!("dev --json {flags}"))));
+        let done = project.wait_for_exit(spawn(&mut project.rnacos(&format!("dev --json {flags}"))));
         assert_eq!(done.status.code(), Some(code), "{flags}: {done:?}");
         assert!(
             String::from_utf8_lossy(&done.stderr).contains(reason),

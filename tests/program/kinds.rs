@@ -10,14 +10,16 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use domain::kinds::{Copier, Copying, Covered, InBackups, Place, Secret, StoredKind, Writer};
+use domain::kinds::{
+    ApprovalScope, BackupInclusion, Copier, CopyPolicy, SecretPart, StorageLocation, StoredKind, WriteAccess,
+};
 use domain::model::ConfigKey;
 use serde_json::json;
-use support::accounts::{is_reviewed, user};
+use support::accounts::{assert_matches_fixture, user};
 use support::wait::until;
 
 use samples::{Probe, sample};
-use site::{Answered, FIRST, Site, Thing};
+use site::{FIRST, RequestResult, SampleObject, Site};
 
 const SOURCE: &str = "source";
 
@@ -39,7 +41,13 @@ impl Table {
     }
 
     /// Adds a response that must be a success or, if `refusal` is given, a rejection that contains that word.
-    fn answer(&mut self, kind: StoredKind, way: &'static str, answered: &Answered, refusal: Option<&str>) {
+    fn answer(
+        &mut self,
+        kind: StoredKind,
+        way: &'static str,
+        answered: &RequestResult,
+        refusal: Option<&str>,
+    ) {
         match (answered, refusal) {
             (Ok(_), _) => self.add(kind, way, "done", refusal.is_none()),
             (Err(text), Some(word)) if text.contains(word) => self.add(kind, way, "refused", true),
@@ -59,25 +67,25 @@ impl Table {
         for (kind, way, cell) in &self.cells {
             writeln!(text, "{:<26}{way:<34}{cell}", kind.name()).expect("a text");
         }
-        is_reviewed(file, &text);
+        assert_matches_fixture(file, &text);
     }
 }
 
-fn things(version: &str) -> impl Iterator<Item = Thing<'_>> {
-    StoredKind::ALL.iter().map(move |&kind| Thing {
+fn sample_objects(version: &str) -> impl Iterator<Item = SampleObject<'_>> {
+    StoredKind::ALL.iter().map(move |&kind| SampleObject {
         kind,
         namespace: SOURCE,
         version,
     })
 }
 
-async fn filled() -> Site {
+async fn filled_site() -> Site {
     let site = Site::open().await;
     site.fill(SOURCE).await;
-    for thing in things(FIRST) {
+    for thing in sample_objects(FIRST) {
         let has_probe = !matches!(sample(thing.kind).probe, Probe::None);
         assert_eq!(site.has(thing).await, has_probe, "{}", thing.name());
-        if thing.kind.is_in_namespace() {
+        if thing.kind.is_namespaced() {
             assert!(site.count(thing.kind, SOURCE).await > 0, "{}", thing.name());
             assert_eq!(site.count(thing.kind, "public").await, 0, "{}", thing.name());
         }
@@ -99,11 +107,11 @@ async fn audit(site: &Site) -> Vec<(u64, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_kind_is_written_only_with_its_permission_and_audited() {
-    let (site, mut table) = (filled().await, Table::default());
+async fn each_kind_requires_permission_and_is_audited() {
+    let (site, mut table) = (filled_site().await, Table::default());
     let stranger = user(&site.door, &site.admin, "stranger", "other:*:*", "rw").await;
     let member = user(&site.door, &site.admin, "member", "source:*:*", "rw").await;
-    for thing in things("second") {
+    for thing in sample_objects("second") {
         let (kind, Some(write)) = (thing.kind, sample(thing.kind).write) else {
             continue;
         };
@@ -120,7 +128,7 @@ async fn each_kind_is_written_only_with_its_permission_and_audited() {
         }
         let newest = audit(&site).await[0].0;
         let by_member = site.ask(&member, write, thing).await;
-        let is_for_administrators = kind.writer() == Writer::Administrator;
+        let is_for_administrators = kind.write_access() == WriteAccess::Administrator;
         table.answer(
             kind,
             "write with it for the namespace",
@@ -150,7 +158,7 @@ async fn each_kind_is_written_only_with_its_permission_and_audited() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rules_hold_for_the_kinds_that_they_cover() {
+async fn approval_rules_apply_to_covered_kinds() {
     let mut table = Table::default();
     for (is_named, [on_write, on_removal]) in [
         (
@@ -159,16 +167,16 @@ async fn rules_hold_for_the_kinds_that_they_cover() {
         ),
         (true, ["write under a rule for it", "remove under a rule for it"]),
     ] {
-        let site = filled().await;
+        let site = filled_site().await;
         let mut groups = vec![String::new(), format!("of-approvalrule-{FIRST}")];
         for kind in StoredKind::ALL
             .iter()
-            .filter(|kind| is_named && kind.covered() == Covered::IfNamed)
+            .filter(|kind| is_named && kind.approval_scope() == ApprovalScope::IfNamed)
         {
-            match kind.place() {
-                Place::Groups(names) => groups.extend(names.iter().map(|name| (*name).to_owned())),
-                Place::Prefix(_, name) => groups.push(name.to_owned()),
-                Place::Tables(_) => panic!("no rule can name {kind:?}"),
+            match kind.storage_location() {
+                StorageLocation::Groups(names) => groups.extend(names.iter().map(|name| (*name).to_owned())),
+                StorageLocation::Prefix(_, name) => groups.push(name.to_owned()),
+                StorageLocation::Tables(_) => panic!("no rule can name {kind:?}"),
             }
         }
         let rules: Vec<_> = groups
@@ -180,10 +188,12 @@ async fn rules_hold_for_the_kinds_that_they_cover() {
             rules.join(",")
         );
         site.http(&site.admin, &set, "").await.expect("rules");
-        for thing in things("second").filter(|thing| !is_named || thing.kind.covered() == Covered::IfNamed) {
+        for thing in sample_objects("second")
+            .filter(|thing| !is_named || thing.kind.approval_scope() == ApprovalScope::IfNamed)
+        {
             let (kind, sample) = (thing.kind, sample(thing.kind));
-            let is_covered =
-                kind.covered() == Covered::Yes || (kind.covered() == Covered::IfNamed && is_named);
+            let is_covered = kind.approval_scope() == ApprovalScope::Yes
+                || (kind.approval_scope() == ApprovalScope::IfNamed && is_named);
             let refusal = is_covered.then_some("must approve");
             if let Some(write) = sample.write {
                 // A namespace can be renamed.
@@ -196,7 +206,7 @@ async fn rules_hold_for_the_kinds_that_they_cover() {
                 );
             }
             if let Some(remove) = sample.remove {
-                let first = Thing {
+                let first = SampleObject {
                     version: FIRST,
                     ..thing
                 };
@@ -218,8 +228,8 @@ async fn rules_hold_for_the_kinds_that_they_cover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_refuses_writes_and_accepts_removals() {
-    let (site, mut table) = (filled().await, Table::default());
+async fn full_disk_rejects_writes_and_accepts_deletions() {
+    let (site, mut table) = (filled_site().await, Table::default());
     site.add_namespace("spare").await;
     let folder = Arc::clone(&site.folder);
     site.door.close().await;
@@ -236,7 +246,7 @@ async fn a_full_disk_refuses_writes_and_accepts_removals() {
         answered.is_err_and(|text| text.contains("disk"))
     })
     .await;
-    for thing in things("second") {
+    for thing in sample_objects("second") {
         if let Some(write) = sample(thing.kind).write {
             table.answer(
                 thing.kind,
@@ -246,7 +256,7 @@ async fn a_full_disk_refuses_writes_and_accepts_removals() {
             );
         }
     }
-    for thing in things(FIRST) {
+    for thing in sample_objects(FIRST) {
         let Some(remove) = sample(thing.kind).remove else {
             continue;
         };
@@ -256,7 +266,7 @@ async fn a_full_disk_refuses_writes_and_accepts_removals() {
         } else {
             SOURCE
         };
-        let thing = Thing { namespace, ..thing };
+        let thing = SampleObject { namespace, ..thing };
         let answered = site.ask(&site.admin, remove, thing).await;
         assert!(
             answered.is_err() || !site.has(thing).await,
@@ -271,8 +281,8 @@ async fn a_full_disk_refuses_writes_and_accepts_removals() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_have_the_kinds_that_the_list_names() {
-    let (site, mut table) = (filled().await, Table::default());
+async fn backups_contain_declared_kinds() {
+    let (site, mut table) = (filled_site().await, Table::default());
     let folder = tempfile::tempdir().expect("a folder");
     for (way, flag, has_users, has_secrets) in [
         ("backup", "", true, true),
@@ -298,9 +308,9 @@ async fn backups_have_the_kinds_that_the_list_names() {
             .iter()
             .filter(|kind| ![StoredKind::Lock, StoredKind::Follow].contains(kind))
         {
-            let is_included = kind.in_backups() == InBackups::All
-                || (kind.in_backups() == InBackups::WithUsers && has_users);
-            let is_expected = is_included && (has_secrets || kind.secret() != Secret::Whole);
+            let is_included = kind.backup_inclusion() == BackupInclusion::All
+                || (kind.backup_inclusion() == BackupInclusion::WithUsers && has_users);
+            let is_expected = is_included && (has_secrets || kind.secret_part() != SecretPart::Whole);
             let cell = if found.contains(&kind) {
                 "included"
             } else {
@@ -321,7 +331,7 @@ async fn backups_have_the_kinds_that_the_list_names() {
 }
 
 /// Records what a copy command did with each kind. `report` is the command's complete output.
-async fn copied(
+async fn record_copy_results(
     table: &mut Table,
     copier: Copier,
     way: &'static str,
@@ -336,7 +346,8 @@ async fn copied(
             .lines()
             .any(|line| (!line.starts_with('+') || line.contains(": without ")) && line.contains(words))
     };
-    for thing in things(FIRST).filter(|thing| thing.kind.copying(copier) != Copying::Internal) {
+    for thing in sample_objects(FIRST).filter(|thing| thing.kind.copy_policy(copier) != CopyPolicy::Internal)
+    {
         let kind = thing.kind;
         let other_words = match kind {
             StoredKind::History => "config history",
@@ -344,10 +355,15 @@ async fn copied(
             StoredKind::Namespace => "namespace source: without",
             _ => kind.name(),
         };
-        if stays_in_namespace && (kind == StoredKind::Namespace || !kind.is_in_namespace()) {
+        if stays_in_namespace && (kind == StoredKind::Namespace || !kind.is_namespaced()) {
             table.add(kind, way, "no content of a namespace", true);
-        } else if target.has(Thing { namespace, ..thing }).await {
-            table.add(kind, way, "copied", kind.copying(copier) == Copying::Copied);
+        } else if target.has(SampleObject { namespace, ..thing }).await {
+            table.add(
+                kind,
+                way,
+                "copied",
+                kind.copy_policy(copier) == CopyPolicy::Copied,
+            );
         } else if says(kind.name()) || says(other_words) || says(&thing.name()) {
             table.add(kind, way, "named", true);
         } else {
@@ -358,8 +374,8 @@ async fn copied(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copiers_copy_each_kind_or_name_it() {
-    let (source, mut table) = (filled().await, Table::default());
+async fn copy_commands_copy_or_report_each_kind() {
+    let (source, mut table) = (filled_site().await, Table::default());
     let folder = tempfile::tempdir().expect("a folder");
     let (zip, data) = (folder.path().join("a.zip"), folder.path().join("a.data"));
     let (zip, data) = (zip.display(), data.display());
@@ -397,7 +413,7 @@ async fn copiers_copy_each_kind_or_name_it() {
         };
         let exported = (!export.is_empty()).then(|| run(&source, &export.replace("TARGET", &target.url())));
         let imported = (!import.is_empty()).then(|| run(&target, &import));
-        copied(
+        record_copy_results(
             &mut table,
             copier,
             way,
@@ -412,7 +428,9 @@ async fn copiers_copy_each_kind_or_name_it() {
     let target = Site::open().await;
     let follow = format!("follow rnacos {} --namespaces {SOURCE}", source.url());
     let mut report = target.program(&target.admin, &follow, "").expect("it follows");
-    for thing in things(FIRST).filter(|thing| thing.kind.copying(Copier::Follow) == Copying::Copied) {
+    for thing in
+        sample_objects(FIRST).filter(|thing| thing.kind.copy_policy(Copier::Follow) == CopyPolicy::Copied)
+    {
         until(&thing.name(), async || target.has(thing).await).await;
     }
     report += &until("the status names what is left out", async || {
@@ -426,7 +444,7 @@ async fn copiers_copy_each_kind_or_name_it() {
         }
     })
     .await;
-    copied(
+    record_copy_results(
         &mut table,
         Copier::Follow,
         "follow rnacos",
@@ -444,7 +462,7 @@ async fn copiers_copy_each_kind_or_name_it() {
             "",
         )
         .expect("promoted");
-    copied(
+    record_copy_results(
         &mut table,
         Copier::Promote,
         "promote",
@@ -474,7 +492,7 @@ async fn copiers_copy_each_kind_or_name_it() {
         )
         .await
         .expect("cloned");
-    copied(&mut table, Copier::Clone, "clone", &source, "cloned", &report).await;
+    record_copy_results(&mut table, Copier::Clone, "clone", &source, "cloned", &report).await;
 
     table.check("kinds_copiers.txt");
     source.door.close().await;

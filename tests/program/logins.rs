@@ -18,13 +18,13 @@ const ADMINISTRATOR: &str = "username=nacos&password=Str0ng-and-long-1";
 const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 
 /// A backup without the token signing secret, created at feature level 2.
-const EARLIER: &str = concat!(
+const BACKUP_WITHOUT_SECRET: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
 
 /// Writes the settings of a server that requires authentication. Returns its HTTP port.
-fn settle(folder: &Path) -> u16 {
+fn write_settings(folder: &Path) -> u16 {
     let [http, grpc] = [ports::free(), ports::free()];
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
@@ -74,7 +74,7 @@ fn application(node: &Node, admin: &str) -> String {
 }
 
 /// Whether the token is accepted. A valid token gets 404, because the config does not exist.
-fn is_served(node: &Node, token: &str) -> bool {
+fn is_token_accepted(node: &Node, token: &str) -> bool {
     until_blocking("the login is checked", || {
         let answer = node.ask_as(token, "GET", CONFIG);
         match answer.status {
@@ -115,10 +115,10 @@ fn run(folder: &Path, arguments: &[&str], input: &str) -> String {
 }
 
 #[test]
-fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
+fn password_change_revokes_logins_unless_kept() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
-    let http = settle(folder);
+    let http = write_settings(folder);
     let node = start(folder, http);
     let admin = login(&node, ADMINISTRATOR).expect("a login");
     let shop = application(&node, &admin);
@@ -131,7 +131,7 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
         "PUT",
         &format!("{others}?username=shop&newPassword=Long-enough-2&keepTokens=true"),
     );
-    assert!(is_served(&node, &shop));
+    assert!(is_token_accepted(&node, &shop));
     assert_eq!(login(&node, "username=shop&password=Long-enough-1"), None);
     change(
         &node,
@@ -139,7 +139,7 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
         "PUT",
         &format!("{own}?username=shop&newPassword=Long-enough-3&keepTokens=true"),
     );
-    assert!(is_served(&node, &shop));
+    assert!(is_token_accepted(&node, &shop));
     let command = [
         "user",
         "reset-password",
@@ -152,9 +152,9 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
     let url = format!("http://shop:Long-enough-4@127.0.0.1:{http}");
     let told = run(folder, &["config", "ls", "--url", &url], "");
     assert!(!told.contains("Long-enough"), "{told}");
-    assert!(is_served(&node, &shop));
+    assert!(is_token_accepted(&node, &shop));
     let newest = login(&node, "username=shop&password=Long-enough-4").expect("a login");
-    assert!(is_served(&node, &newest));
+    assert!(is_token_accepted(&node, &newest));
 
     change(
         &node,
@@ -162,7 +162,7 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
         "PUT",
         &format!("{others}?username=shop&newPassword=Long-enough-5"),
     );
-    assert!(!is_served(&node, &shop) && !is_served(&node, &newest));
+    assert!(!is_token_accepted(&node, &shop) && !is_token_accepted(&node, &newest));
 
     let audit = node.ask_as(
         &admin,
@@ -178,10 +178,10 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
 }
 
 #[test]
-fn running_applications_stay_logged_in_after_a_restore() {
+fn running_applications_stay_logged_in_after_restore() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
-    let http = settle(folder);
+    let http = write_settings(folder);
     let node = start(folder, http);
     let admin = login(&node, ADMINISTRATOR).expect("a login");
     let shop = application(&node, &admin);
@@ -193,7 +193,7 @@ fn running_applications_stay_logged_in_after_a_restore() {
     let told = run(folder, &["restore", "all.backup"], "");
     assert!(!told.contains("log in"), "{told}");
     let node = start(folder, http);
-    assert!(is_served(&node, &shop));
+    assert!(is_token_accepted(&node, &shop));
     let url = format!("http://{}", node.http());
     run(
         folder,
@@ -217,7 +217,7 @@ fn running_applications_stay_logged_in_after_a_restore() {
         "PUT",
         "/v1/auth/users?username=shop&newPassword=Long-enough-2",
     );
-    assert!(!is_served(&node, &shop));
+    assert!(!is_token_accepted(&node, &shop));
     node.stop();
 
     fs::remove_dir_all(folder.join("db")).expect("it is there");
@@ -225,7 +225,7 @@ fn running_applications_stay_logged_in_after_a_restore() {
     assert!(told.contains("rnacos user reset-password NAME"), "{told}");
     let node = Node::start(folder, "env", http);
     node.wait_until_ready();
-    assert!(!is_served(&node, &shop));
+    assert!(!is_token_accepted(&node, &shop));
     assert_eq!(login(&node, ADMINISTRATOR), None);
     run(
         folder,
@@ -237,11 +237,11 @@ fn running_applications_stay_logged_in_after_a_restore() {
 }
 
 #[test]
-fn a_restore_without_the_secret_tells_how_applications_go_on() {
+fn restore_without_secret_explains_next_steps_for_applications() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
-    settle(folder);
-    let told = run(folder, &["restore", EARLIER], "");
+    write_settings(folder);
+    let told = run(folder, &["restore", BACKUP_WITHOUT_SECRET], "");
     assert!(
         told.contains("Restart running applications that use authentication"),
         "{told}"

@@ -1,11 +1,12 @@
 //! Tests of the `rnacos` binary as operators use it: the server process, its commands, upgrades and data directories.
 
+mod bootstrap;
 mod commands;
 mod contract;
 mod dev;
-mod gathering;
 mod kinds;
 mod logins;
+mod mcp_atomicity;
 mod process;
 mod proposals;
 mod released;
@@ -13,6 +14,5 @@ mod releases;
 mod repairs;
 mod secrets;
 mod upgrades;
-mod whole_servers;
 
 use watchdog as _;

@@ -6,8 +6,8 @@ use std::process::{Child, Command};
 
 use tempfile::NamedTempFile;
 
-use support::certificates::{Files, Order};
-use support::wait::{PATIENCE, until_blocking};
+use support::certificates::{CertificateFiles, CertificateSpec};
+use support::wait::{TEST_TIMEOUT, until_blocking};
 
 /// A running server, which is killed when this is dropped.
 struct Node {
@@ -38,7 +38,7 @@ impl Node {
             http: SocketAddr::from(([127, 0, 0, 1], 0)),
             _folder: folder,
         };
-        let line = node.logged("serving http=");
+        let line = node.wait_for_log("serving http=");
         let address = line.split("http=").nth(1).and_then(|rest| rest.split(' ').next());
         node.http = address
             .and_then(|address| address.parse().ok())
@@ -47,7 +47,7 @@ impl Node {
     }
 
     /// Waits for the next log line with this text.
-    fn logged(&mut self, part: &str) -> String {
+    fn wait_for_log(&mut self, part: &str) -> String {
         until_blocking(part, || {
             let has_ended = self.process.try_wait().expect("a status").is_some();
             let log = std::fs::read(self.log.path()).expect("a log");
@@ -65,7 +65,7 @@ impl Node {
 
     fn connect(&self) -> TcpStream {
         let socket = TcpStream::connect(self.http).expect("a connection");
-        socket.set_read_timeout(Some(PATIENCE)).expect("a time limit");
+        socket.set_read_timeout(Some(TEST_TIMEOUT)).expect("a time limit");
         socket
     }
 
@@ -94,10 +94,10 @@ impl Drop for Node {
 }
 
 #[test]
-fn the_address_of_the_console_is_one_that_a_browser_can_open() {
+fn logged_console_url_is_browsable() {
     let folder = tempfile::tempdir().expect("a folder");
-    let files = Files::in_folder(folder.path(), "node");
-    files.renew("node", Order::default());
+    let files = CertificateFiles::in_directory(folder.path(), "node");
+    files.renew("node", CertificateSpec::default());
     let mut secured = files.settings().to_vec();
     secured.push(("RNACOS_HTTP_TLS_REQUIRED", "true".to_owned()));
     for (settings, scheme) in [(Vec::new(), "http"), (secured, "https")] {
@@ -105,13 +105,13 @@ fn the_address_of_the_console_is_one_that_a_browser_can_open() {
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
             .collect();
-        let told = Node::start(&settings).logged(" and enter the code ");
+        let told = Node::start(&settings).wait_for_log(" and enter the code ");
         assert!(told.contains(&format!("Open {scheme}://127.0.0.1:")), "{told}");
     }
 }
 
 #[test]
-fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
+fn first_start_has_no_warnings_and_rejected_connections_are_logged() {
     let mut node = Node::start(&[
         ("RNACOS_HTTP_CONNECTIONS_MAX", "4"),
         ("RNACOS_PARAM_CHECK", "false"),
@@ -135,7 +135,7 @@ fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
     assert!(list.contains("组@@订单 a") && list.contains("10.0.0.1"), "{list}");
 
     let _held: Vec<_> = (0..5).map(|_| node.connect()).collect();
-    let told = node.logged("rejected HTTP connection");
+    let told = node.wait_for_log("rejected HTTP connection");
     assert!(
         told.contains("WARN") && told.contains("RNACOS_HTTP_CONNECTIONS_MAX"),
         "{told}"

@@ -3,16 +3,16 @@
 use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
-use support::accounts::{guarded, post, token, user};
-use support::door::Door;
+use support::accounts::{post, server_with_auth, token, user};
 use support::process::{output, output_of};
+use support::test_server::TestServer;
 
 const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
 const CONFIGS: &str = "/nacos/v1/cs/configs";
 
 /// A server with the config `a`. rita may read it; will and wanda may write it.
 struct Site {
-    door: Door,
+    door: TestServer,
     rita: String,
     will: String,
     wanda: String,
@@ -20,7 +20,7 @@ struct Site {
 
 impl Site {
     async fn open() -> Site {
-        let door = guarded().await;
+        let door = server_with_auth().await;
         let admin = token(&door, "nacos").await;
         let rita = user(&door, &admin, "rita", "public:*:*", "r").await;
         let will = user(&door, &admin, "will", "public:*:*", "rw").await;
@@ -81,13 +81,13 @@ impl Site {
         String::from_utf8(output.stdout).expect("text")
     }
 
-    fn live(&self) -> String {
+    fn published_content(&self) -> String {
         self.run(&self.will, "get a")
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_script_does_not_publish_a_text_that_was_replaced() {
+async fn script_does_not_publish_replaced_content() {
     let site = Site::open().await;
     let id = site.save(&site.rita, None, json!({"content": "seen"})).await;
     site.save(&site.rita, Some(id), json!({"content": "unseen"}))
@@ -97,22 +97,22 @@ async fn a_script_does_not_publish_a_text_that_was_replaced() {
             !site.try_run(&site.will, &arguments).status.success(),
             "{arguments}"
         );
-        assert_eq!(site.live(), "first");
+        assert_eq!(site.published_content(), "first");
     }
     site.run(
         &site.will,
         &format!("publish {id} --revision {}", site.revision(id)),
     );
-    assert_eq!(site.live(), "unseen");
+    assert_eq!(site.published_content(), "unseen");
     site.door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_script_publishes_what_is_unchanged_or_its_own_or_approved() {
+async fn script_publishes_unchanged_own_or_approved_proposal() {
     let site = Site::open().await;
     let id = site.save(&site.rita, None, json!({"content": "unchanged"})).await;
     site.run(&site.will, &format!("publish {id}"));
-    assert_eq!(site.live(), "unchanged");
+    assert_eq!(site.published_content(), "unchanged");
 
     let id = site.save(&site.rita, None, json!({"content": "x"})).await;
     site.save(&site.will, Some(id), json!({"content": "own"})).await;
@@ -123,7 +123,7 @@ async fn a_script_publishes_what_is_unchanged_or_its_own_or_approved() {
             .success()
     );
     site.run(&site.will, &format!("publish {id}"));
-    assert_eq!(site.live(), "own");
+    assert_eq!(site.published_content(), "own");
 
     let id = site.save(&site.rita, None, json!({"content": "x"})).await;
     site.save(&site.rita, Some(id), json!({"content": "approved"}))
@@ -133,14 +133,14 @@ async fn a_script_publishes_what_is_unchanged_or_its_own_or_approved() {
         &format!("approve {id} --revision {}", site.revision(id)),
     );
     site.run(&site.will, &format!("publish {id}"));
-    assert_eq!(site.live(), "approved");
+    assert_eq!(site.published_content(), "approved");
     site.door.close().await;
 }
 
 /// `script` of util-linux gives the command a terminal.
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
-async fn a_terminal_shows_the_proposal_and_asks() {
+async fn terminal_shows_proposal_and_prompts() {
     use std::io::Write as _;
 
     let site = Site::open().await;
@@ -161,13 +161,13 @@ async fn a_terminal_shows_the_proposal_and_asks() {
         let shown = output_of(child).stdout;
         let shown = String::from_utf8_lossy(&shown);
         assert!(shown.contains("+second"), "{shown}");
-        assert_eq!(site.live(), live);
+        assert_eq!(site.published_content(), live);
     }
     site.door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_effects_of_a_proposal_are_shown() {
+async fn all_proposal_effects_are_shown() {
     let site = Site::open().await;
     let attributes = json!({"content": "first", "type": "yaml", "encryptedDataKey": "k", "schema": "s"});
     let variant = json!({"content": "x", "grayName": "b", "grayType": "beta", "grayRuleExp": "10.0.0.7"});

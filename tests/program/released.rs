@@ -5,7 +5,7 @@
 //! and the responses that these servers gave. The tests start the current binary in the same way as operators started
 //! that version.
 
-pub(crate) mod answers;
+pub(crate) mod responses;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,7 +15,7 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::upgrades::{has_all, program, start};
+use crate::upgrades::{assert_data_intact, program, start};
 use support::process::{FIXTURES, Node, output, unpack, wait_for_port};
 use support::wait::until_blocking;
 
@@ -24,7 +24,7 @@ const RELEASES: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
 
 /// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
 /// nodes.
-fn opens_whole(folder: &Path, nodes: &[(&str, u16)]) {
+fn assert_opens_intact(folder: &Path, nodes: &[(&str, u16)]) {
     for (_, http) in nodes {
         wait_for_port(*http);
         wait_for_port(*http + 1_000);
@@ -37,7 +37,7 @@ fn opens_whole(folder: &Path, nodes: &[(&str, u16)]) {
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
     for node in &started {
         node.wait_until_ready();
-        let different = answers::different(node, stored.as_object().expect("an object"));
+        let different = responses::mismatched_responses(node, stored.as_object().expect("an object"));
         assert!(different.is_empty(), "of {}: {different:#?}", node.http());
     }
     for node in started {
@@ -46,28 +46,28 @@ fn opens_whole(folder: &Path, nodes: &[(&str, u16)]) {
 }
 
 #[test]
-fn a_stopped_node_of_each_release_opens_whole() {
+fn stopped_node_of_each_release_opens_intact() {
     for release in RELEASES {
-        opens_whole(&unpack(release).path().join("one"), &[("env1", 18_700)]);
+        assert_opens_intact(&unpack(release).path().join("one"), &[("env1", 18_700)]);
     }
 }
 
 #[test]
-fn three_killed_nodes_of_each_release_open_whole() {
+fn killed_cluster_of_each_release_opens_intact() {
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
     for release in RELEASES {
-        opens_whole(&unpack(release).path().join("three"), &nodes);
+        assert_opens_intact(&unpack(release).path().join("three"), &nodes);
     }
 }
 
 /// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
-fn the_backups_of_levels_3_and_4_are_restored_whole() {
-    restores_whole("c6013ff", "level-3.backup");
-    restores_whole("f9e5643", "level-4.backup");
+fn backups_of_levels_3_and_4_restore_intact() {
+    assert_restores_intact("c6013ff", "level-3.backup");
+    assert_restores_intact("f9e5643", "level-4.backup");
 }
 
-fn restores_whole(release: &str, backup: &str) {
+fn assert_restores_intact(release: &str, backup: &str) {
     let unpacked = unpack(release);
     let folder = unpacked.path().join("one");
     fs::remove_dir_all(folder.join("db1")).expect("the folder of the node");
@@ -94,7 +94,7 @@ fn restores_whole(release: &str, backup: &str) {
     }
     fs::write(&file, stored.to_string()).expect("a file");
     let node = start(&folder, &[]);
-    has_all(&node, &folder);
+    assert_data_intact(&node, &folder);
     node.stop();
 }
 
@@ -111,7 +111,7 @@ fn words(value: &Value) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn every_setting_and_flag_of_each_release_is_there() {
+fn released_settings_and_flags_still_exist() {
     let help = |arguments: &[&str]| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         output(program.args(arguments).arg("--help"))
@@ -149,7 +149,7 @@ fn every_setting_and_flag_of_each_release_is_there() {
 }
 
 #[test]
-fn every_metric_of_each_release_is_there() {
+fn released_metrics_still_exist() {
     let families = engine::metrics::names::FAMILIES;
     let there: BTreeSet<_> = families.iter().map(|family| family.name).collect();
     for surface in surfaces() {
@@ -164,7 +164,7 @@ fn every_metric_of_each_release_is_there() {
 const CORRECTED: [(&str, &str, u64); 0] = [];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
-fn answers_as(surface: &Value) {
+fn assert_route_statuses(surface: &Value) {
     let folder = TempDir::new().expect("a folder");
     let node = Node::fresh(folder.path());
     node.wait_until_ready();
@@ -193,8 +193,8 @@ fn answers_as(surface: &Value) {
 }
 
 #[test]
-fn every_route_of_each_release_answers_with_its_status() {
+fn released_routes_keep_their_status() {
     for surface in surfaces() {
-        answers_as(&surface);
+        assert_route_statuses(&surface);
     }
 }

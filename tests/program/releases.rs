@@ -4,12 +4,12 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use support::accounts::{guarded, post, token};
-use support::door::Door;
+use support::accounts::{post, server_with_auth, token};
+use support::test_server::TestServer;
 
 /// The administrator, who also has the emergency role, working in a directory with files.
 struct Operator<'a> {
-    door: &'a Door,
+    door: &'a TestServer,
     token: &'a str,
     folder: &'a Path,
 }
@@ -35,14 +35,14 @@ impl Operator<'_> {
         serde_json::from_str(&self.run(&format!("{arguments} --json"))).expect("JSON")
     }
 
-    fn live(&self) -> String {
+    fn published_content(&self) -> String {
         String::from_utf8(self.try_run("config get a -n prod").stdout).expect("text")
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_command_has_every_route() {
-    let (door, folder) = (guarded().await, tempfile::tempdir().expect("a folder"));
+async fn every_command_supports_every_publish_route() {
+    let (door, folder) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
     let token = token(&door, "nacos").await;
     post(
         &door,
@@ -103,16 +103,16 @@ async fn every_command_has_every_route() {
             let number = me.json(&format!("{command} {later}"))["proposal"].take();
             me.run(&format!("config withdraw {number}"));
         }
-        assert_eq!(me.live(), "new", "{command}");
+        assert_eq!(me.published_content(), "new", "{command}");
         me.run(&format!("{command} --emergency fire"));
-        assert_eq!(me.live(), after, "{command}");
+        assert_eq!(me.published_content(), after, "{command}");
     }
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_promotion_is_one_release_with_its_prompts() {
-    let (door, folder) = (guarded().await, tempfile::tempdir().expect("a folder"));
+async fn promotion_is_one_release_including_prompts() {
+    let (door, folder) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
     let token = token(&door, "nacos").await;
     let me = Operator {
         door: &door,
@@ -132,6 +132,6 @@ async fn a_promotion_is_one_release_with_its_prompts() {
     for prompt in ["greet", "part"] {
         assert_eq!(me.run(&format!("prompt get {prompt} -n prod")).trim(), "old");
     }
-    assert_eq!(me.live(), "old");
+    assert_eq!(me.published_content(), "old");
     door.close().await;
 }

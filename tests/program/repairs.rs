@@ -48,7 +48,7 @@ fn backups(directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn a_node_without_its_log_and_members_keeps_its_state() {
+fn node_without_log_and_membership_keeps_state() {
     let directory = tempfile::tempdir().unwrap();
     let (directory, port) = (directory.path(), with_config(directory.path()));
     fs::remove_dir_all(directory.join("db/wal")).unwrap();
@@ -59,7 +59,7 @@ fn a_node_without_its_log_and_members_keeps_its_state() {
 }
 
 #[test]
-fn recover_fails_if_the_node_would_be_empty() {
+fn recover_fails_if_node_would_be_empty() {
     for (repair, reason) in [("accept-loss", "EMPTY"), ("force-single", "nothing was changed")] {
         let directory = tempfile::tempdir().unwrap();
         with_config(directory.path());
@@ -76,7 +76,7 @@ fn recover_fails_if_the_node_would_be_empty() {
 }
 
 #[test]
-fn a_new_cluster_keeps_the_backups_of_the_lost_one() {
+fn new_cluster_keeps_backups_of_lost_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let (directory, port) = (directory.path(), with_config(directory.path()));
     let mut settings = OpenOptions::new()

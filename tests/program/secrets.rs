@@ -54,7 +54,7 @@ fn text(file: &Path) -> String {
 }
 
 #[test]
-fn a_second_site_gives_away_no_secret() {
+fn second_site_leaks_no_secret() {
     let ((_main_folder, main), (folder, second)) = (start(), start());
     let folder = folder.path();
     let published = main.ask(
@@ -115,7 +115,7 @@ fn a_second_site_gives_away_no_secret() {
 }
 
 #[test]
-fn errors_and_help_do_not_repeat_a_login() {
+fn errors_and_help_do_not_echo_credentials() {
     let (folder, _node) = start();
     let nobody = format!("127.0.0.1:{}", ports::free());
     for url in [

@@ -1,7 +1,7 @@
 //! Replacing only the binary of commit 3f045f5 keeps the server working, even where the meaning of a setting has
 //! changed. Each test starts from a data directory of that commit.
 
-use crate::released::answers;
+use crate::released::responses;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -37,16 +37,16 @@ pub(crate) fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
 }
 
 /// Starts a server that must fail to start. Returns the error message.
-fn refused(folder: &Path, environment: &[(&str, &str)]) -> String {
+fn start_error(folder: &Path, environment: &[(&str, &str)]) -> String {
     let output = output(&mut program(folder, environment).0);
     assert!(!output.status.success(), "it must not start");
     String::from_utf8(output.stderr).expect("text")
 }
 
-pub(crate) fn has_all(node: &Node, folder: &Path) {
+pub(crate) fn assert_data_intact(node: &Node, folder: &Path) {
     let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
-    let different = answers::different(node, stored.as_object().expect("an object"));
+    let different = responses::mismatched_responses(node, stored.as_object().expect("an object"));
     assert!(different.is_empty(), "{different:#?}");
 }
 
@@ -55,13 +55,13 @@ fn log(folder: &Path) -> String {
 }
 
 #[test]
-fn a_folder_with_quotes_in_its_name_stays_in_use() {
+fn directory_with_quotes_in_name_stays_in_use() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     fs::rename(folder.join("db1"), folder.join("\"db1\"")).expect("a name");
     let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
     let node = start(&folder, &quoted);
-    has_all(&node, &folder);
+    assert_data_intact(&node, &folder);
     node.stop();
     assert!(!folder.join("db1").exists());
 
@@ -73,21 +73,21 @@ fn a_folder_with_quotes_in_its_name_stays_in_use() {
     let moved = shell.args(["-ec", commands]).current_dir(&folder).status();
     assert!(moved.expect("a shell").success(), "{commands}");
     let node = start(&folder, &quoted);
-    has_all(&node, &folder);
+    assert_data_intact(&node, &folder);
     node.stop();
     assert!(folder.join("db1").join("FORMAT").exists());
     assert!(!folder.join("\"db1\"").exists());
 }
 
 #[test]
-fn data_beside_a_folder_with_quotes_in_its_name_stay_in_use() {
+fn data_next_to_quoted_directory_stays_in_use() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     let other = folder.join("\"db1\"");
     fs::create_dir(&other).expect("a folder");
     fs::copy(folder.join("db1/FORMAT"), other.join("FORMAT")).expect("a file");
     let node = start(&folder, &[("RNACOS_DATA_DIR", "\"db1\"")]);
-    has_all(&node, &folder);
+    assert_data_intact(&node, &folder);
     node.stop();
     assert!(log(&folder).contains("That data is not used"));
 }
@@ -95,7 +95,7 @@ fn data_beside_a_folder_with_quotes_in_its_name_stay_in_use() {
 /// The first node gets its token from the environment, with quotes. The others treat the quotes as part of the token,
 /// as the release did.
 #[test]
-fn nodes_with_quotes_around_the_cluster_token_understand_each_other() {
+fn nodes_with_quoted_cluster_token_interoperate() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("three");
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
@@ -117,13 +117,13 @@ fn nodes_with_quotes_around_the_cluster_token_understand_each_other() {
     });
     for node in &started {
         node.wait_until_ready();
-        has_all(node, &folder);
+        assert_data_intact(node, &folder);
     }
     started.into_iter().for_each(Node::stop);
 }
 
 #[test]
-fn secrets_that_need_their_quotes_keep_them() {
+fn secrets_keep_quotes_if_invalid_without() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
@@ -133,10 +133,10 @@ fn secrets_that_need_their_quotes_keep_them() {
         ("RNACOS_SERVER_IDENTITY_VALUE", "\"security\""),
     ];
     let node = start(&folder, &environment);
-    has_all(&node, &folder);
+    assert_data_intact(&node, &folder);
     node.stop();
     let empty = [("RNACOS_DATA_DIR", "new")];
-    let reason = refused(&folder, &[&environment[..], &empty[..]].concat());
+    let reason = start_error(&folder, &[&environment[..], &empty[..]].concat());
     assert!(
         reason.contains("RNACOS_CLUSTER_TOKEN") && reason.contains("RNACOS_SERVER_IDENTITY_VALUE"),
         "{reason}"
@@ -144,7 +144,7 @@ fn secrets_that_need_their_quotes_keep_them() {
 }
 
 #[test]
-fn a_password_that_was_stored_with_quotes_keeps_them() {
+fn password_stored_with_quotes_keeps_quotes() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     let node = start(&folder, &[]);
@@ -177,7 +177,7 @@ fn a_password_that_was_stored_with_quotes_keeps_them() {
 }
 
 #[test]
-fn variables_of_nacos_that_ask_for_logins_stop_only_new_clusters() {
+fn nacos_auth_variables_stop_only_new_clusters() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
@@ -186,7 +186,7 @@ fn variables_of_nacos_that_ask_for_logins_stop_only_new_clusters() {
     let text = fs::read_to_string(&file).expect("settings");
     fs::write(&file, text.replace("RNACOS_ENABLE_OPEN_API_AUTH=true\n", "")).expect("settings");
     let environment = [("NACOS_AUTH_ENABLE", "\"true\"")];
-    let reason = refused(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_error(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     let sentence = "NACOS_AUTH_ENABLE=true has no effect: set RNACOS_ENABLE_OPEN_API_AUTH=true";
     assert!(reason.contains(sentence), "{reason}");
 
@@ -215,7 +215,7 @@ fn variables_of_nacos_that_ask_for_logins_stop_only_new_clusters() {
 }
 
 #[test]
-fn the_namespace_of_v1_counts_where_v3_names_none() {
+fn v1_namespace_parameter_is_fallback_in_v3() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     let node = start(&folder, &[]);
@@ -232,15 +232,15 @@ fn the_namespace_of_v1_counts_where_v3_names_none() {
 }
 
 #[test]
-fn a_password_that_was_never_usable_closes_nothing() {
+fn never_usable_password_does_not_block_access() {
     let unpacked = unpack(RELEASE);
     let folder = unpacked.path().join("one");
     let long = "x".repeat(73);
     let environment = [("RNACOS_INIT_ADMIN_PASSWORD", long.as_str())];
     let node = start(&folder, &environment);
-    has_all(&node, &folder);
+    assert_data_intact(&node, &folder);
     node.stop();
     assert!(log(&folder).contains("RNACOS_INIT_ADMIN_PASSWORD has no effect"));
-    let reason = refused(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_error(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     assert!(reason.contains("longer than 72 bytes"), "{reason}");
 }

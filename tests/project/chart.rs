@@ -11,13 +11,13 @@ use crate::docs::pages::{checksum, read, root, text_files, write};
 const CHART: &str = "packaging/helm";
 const MANIFEST: &str = "packaging/kubernetes/rnacos.yaml";
 
-const HEAD: &str = "\
+const MANIFEST_HEADER: &str = "\
 # A cluster of three nodes. docs/install.md, \"Without Helm\", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
 # Checksum of the chart and of the text below: ";
 
 #[test]
-fn the_plain_manifest_is_the_output_of_the_chart() {
+fn plain_manifest_matches_chart_output() {
     let manifest = read(MANIFEST);
     let advice = format!(
         "{MANIFEST} is not the output of {CHART}. Change only the chart. Then, with `helm` on the PATH, run: \
@@ -26,16 +26,16 @@ fn the_plain_manifest_is_the_output_of_the_chart() {
     let Some(objects) = rendered() else {
         eprintln!("SKIPPED: there is no helm, so only the checksum is compared");
         let objects = manifest.find("---\n").map_or("", |start| &manifest[start..]);
-        return assert!(manifest == with_head(objects), "{advice}");
+        return assert!(manifest == with_header(objects), "{advice}");
     };
     if std::env::var_os("REWRITE").is_some() {
-        return write(MANIFEST, &with_head(&objects));
+        return write(MANIFEST, &with_header(&objects));
     }
-    assert!(manifest == with_head(&objects), "{advice}");
+    assert!(manifest == with_header(&objects), "{advice}");
 }
 
 #[test]
-fn the_chart_has_the_version_of_the_server() {
+fn chart_version_matches_server() {
     let chart = read(format!("{CHART}/Chart.yaml"));
     for field in ["version", "appVersion"] {
         let line = format!("{field}: {}", env!("CARGO_PKG_VERSION"));
@@ -65,10 +65,10 @@ fn rendered() -> Option<String> {
     Some(lines.map(|line| format!("{line}\n")).collect())
 }
 
-fn with_head(objects: &str) -> String {
+fn with_header(objects: &str) -> String {
     let chart = text_files()
         .into_iter()
         .filter(|(path, _)| path.starts_with(CHART));
     let all: String = chart.map(|(_, text)| text).chain([objects.to_owned()]).collect();
-    format!("{HEAD}{}\n{objects}", checksum(&all))
+    format!("{MANIFEST_HEADER}{}\n{objects}", checksum(&all))
 }

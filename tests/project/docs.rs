@@ -18,7 +18,7 @@ fn tables() -> [(&'static str, &'static str, String); 8] {
         (
             "docs/settings.md",
             "not-taken",
-            engine::settings::not_taken_markdown(),
+            engine::settings::unsupported_markdown(),
         ),
         ("docs/settings.md", "nacos", engine::settings::nacos_markdown()),
         ("docs/api.md", "routes", rnacos::http::table::markdown()),
@@ -36,7 +36,7 @@ fn tables() -> [(&'static str, &'static str, String); 8] {
 #[test]
 fn generated_tables_are_up_to_date() {
     let limits = limits::TABLES.iter();
-    let limits = limits.map(|(page, mark, template)| (*page, *mark, constants::filled(template)));
+    let limits = limits.map(|(page, mark, template)| (*page, *mark, constants::fill_template(template)));
     for (page, mark, table) in tables().into_iter().chain(limits) {
         let text = pages::read(page);
         let (begin, end) = (format!("<!-- {mark}:begin -->\n"), format!("<!-- {mark}:end -->"));
@@ -59,7 +59,7 @@ fn generated_tables_are_up_to_date() {
 }
 
 #[test]
-fn alarms_ask_for_metrics_that_there_are() {
+fn alerts_use_existing_metrics() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operations.md");
     let text = fs::read_to_string(path).expect("docs/operations.md");
     let (_, alarms) = text.split_once("\n## Alarms\n").expect("a section on alarms");
@@ -81,7 +81,7 @@ fn alarms_ask_for_metrics_that_there_are() {
 }
 
 /// Strips code backticks from Markdown, and replaces links with their text.
-fn without_marks(text: &str) -> String {
+fn strip_markdown(text: &str) -> String {
     let mut text = text.replace('`', "");
     while let Some((before, link)) = text.split_once("](") {
         let (_, after) = link.split_once(')').expect("an end of the link");
@@ -108,7 +108,7 @@ fn rules() -> String {
         };
         let expression = expression.trim_matches('`');
         let time = time.replace(" min", "m").replace(' ', "");
-        let plain = |text: &str| serde_json::to_string(&without_marks(text)).expect("a text");
+        let plain = |text: &str| serde_json::to_string(&strip_markdown(text)).expect("a text");
         let time = if time.is_empty() {
             String::new()
         } else {
@@ -126,7 +126,7 @@ fn rules() -> String {
 }
 
 #[test]
-fn the_rules_for_prometheus_are_the_alarms_of_the_manual() {
+fn prometheus_rules_match_documented_alerts() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/prometheus/rules.yaml");
     if std::env::var_os("REWRITE").is_some() {
         fs::write(&path, rules()).expect("it can be written");
@@ -138,7 +138,7 @@ fn the_rules_for_prometheus_are_the_alarms_of_the_manual() {
 }
 
 #[test]
-fn the_dashboard_asks_for_metrics_that_there_are() {
+fn dashboard_uses_existing_metrics() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/grafana/dashboard.json");
     let text = fs::read_to_string(path).expect("the dashboard");
     let dashboard: serde_json::Value = serde_json::from_str(&text).expect("JSON");

@@ -70,7 +70,7 @@ fn exchanges() -> Vec<Exchange> {
     all
 }
 
-fn is_at(route: &Route, exchange: &Exchange) -> bool {
+fn matches_route(route: &Route, exchange: &Exchange) -> bool {
     let path = exchange.path.split('?').next().unwrap_or_default();
     let (mut wanted, mut found) = (route.path.split('/'), path.split('/'));
     let agree = |(wanted, found): (&str, &str)| wanted == found || wanted.starts_with('{');
@@ -131,7 +131,7 @@ fn schema(values: &[&Value]) -> Value {
 fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
     let seen: Vec<_> = exchanges
         .iter()
-        .filter(|exchange| is_at(route, exchange))
+        .filter(|exchange| matches_route(route, exchange))
         .collect();
     let names: BTreeSet<_> = seen.iter().flat_map(|exchange| &exchange.names).collect();
     let has_form = matches!(route.verb, Verb::Post | Verb::Put | Verb::Patch);
@@ -225,7 +225,7 @@ fn document() -> String {
 }
 
 #[test]
-fn the_description_of_the_api_is_up_to_date() {
+fn openapi_document_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/openapi.json");
     let wanted = document();
     let read: Value = serde_json::from_str(&wanted).expect("JSON");

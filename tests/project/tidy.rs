@@ -1,7 +1,7 @@
 //! Project rules that the compiler does not check: dependencies between modules, forbidden calls, function length, a
 //! doc comment at the top of each file, and allowed packages.
 
-mod loops;
+mod cycles;
 mod sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use std::process::Command;
 const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 
 /// Crates that are treated as a single module, and their directories.
-const WHOLE: &[(&str, &str)] = &[
+const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("cli", "crates/cli/src"),
     ("client", "crates/client/src"),
     ("identity", "crates/identity/src"),
@@ -22,7 +22,7 @@ const WHOLE: &[(&str, &str)] = &[
 
 /// The server modules that each module may depend on. The order is that of docs/architecture.md: a module may only use
 /// modules below it. All may use `platform`.
-const ARROWS: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("main", &["cli", "server", "settings", "telemetry", "error"]),
     (
         "cli",
@@ -441,12 +441,12 @@ const LONG_FUNCTIONS: &[&str] = &[
 const FUNCTION_LINES_MAX: usize = 70;
 
 #[test]
-fn modules_use_only_what_lies_below_them() {
+fn modules_depend_only_on_lower_layers() {
     let mut wrong = Vec::new();
-    let table: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
+    let table: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     for file in SERVER
         .iter()
-        .chain(WHOLE.iter().map(|(_, dir)| dir))
+        .chain(SINGLE_MODULE_CRATES.iter().map(|(_, dir)| dir))
         .flat_map(|dir| rust_files(dir))
         .filter(|file| !is_test(file))
     {
@@ -483,7 +483,7 @@ fn modules_use_only_what_lies_below_them() {
 }
 
 #[test]
-fn every_test_file_is_part_of_a_program() {
+fn every_test_file_belongs_to_test_binary() {
     let mut lost = Vec::new();
     for file in rust_files("tests") {
         let folder = file.parent().expect("a folder");
@@ -508,7 +508,7 @@ fn every_test_file_is_part_of_a_program() {
 }
 
 #[test]
-fn modules_lie_where_their_names_say() {
+fn module_paths_match_module_names() {
     let mut files = all_rust_files();
     files.retain(|file| read(file).contains("#[path"));
     assert!(
@@ -518,7 +518,7 @@ fn modules_lie_where_their_names_say() {
 }
 
 #[test]
-fn nothing_banned_is_written() {
+fn banned_patterns_are_absent() {
     let mut wrong = Vec::new();
     for file in all_rust_files() {
         let name = file.display().to_string();
@@ -543,7 +543,7 @@ fn nothing_banned_is_written() {
 }
 
 /// Strings that indicate OS-specific code.
-const OF_ONE_SYSTEM: &[&str] = &[
+const OS_SPECIFIC_PATTERNS: &[&str] = &[
     "os::unix",
     "os::fd",
     "os::linux",
@@ -565,7 +565,7 @@ const OF_ONE_SYSTEM: &[&str] = &[
 
 /// Windows and macOS builds are too slow to run for each change. This test catches most changes that would break them.
 #[test]
-fn only_platform_knows_the_operating_system() {
+fn os_specific_code_is_confined_to_platform() {
     let platforms = ["storage/src/platform", "crates/engine/src/platform"];
     let mut wrong = Vec::new();
     for file in ["src", "crates", "raft/src", "storage/src", "proto/src"]
@@ -580,7 +580,7 @@ fn only_platform_knows_the_operating_system() {
         for (number, line) in lines.take_while(|(_, line)| !line.starts_with("#[cfg(all(test")) {
             // Only the binary can choose its allocator.
             let is_excused = line.trim_start().starts_with("//") || line.contains("\"jemalloc\"");
-            if !is_excused && OF_ONE_SYSTEM.iter().any(|word| line.contains(word)) {
+            if !is_excused && OS_SPECIFIC_PATTERNS.iter().any(|word| line.contains(word)) {
                 wrong.push(format!("{name}:{number}: {}", line.trim()));
             }
         }
@@ -593,7 +593,7 @@ fn only_platform_knows_the_operating_system() {
 }
 
 #[test]
-fn every_file_says_what_it_is_for() {
+fn every_file_has_module_doc() {
     let silent: Vec<String> = all_rust_files()
         .into_iter()
         .filter(|file| !file.to_string_lossy().contains("generated"))
@@ -607,7 +607,7 @@ fn every_file_says_what_it_is_for() {
 }
 
 #[test]
-fn functions_do_not_cross_the_limit() {
+fn functions_stay_within_line_limit() {
     let mut long = BTreeSet::new();
     for file in [
         "src",
@@ -647,7 +647,7 @@ fn functions_do_not_cross_the_limit() {
 }
 
 #[test]
-fn nothing_points_outside_the_project() {
+fn no_references_outside_project() {
     let mut wrong = Vec::new();
     for file in tracked_files() {
         let Ok(text) = fs::read_to_string(&file) else {
@@ -683,7 +683,7 @@ const LICENCES: &[&str] = &[
 ];
 
 /// Packages that are allowed in two versions, with the dependents that cause this.
-const TWICE: &[&str] = &[
+const ALLOWED_DUPLICATES: &[&str] = &[
     // tonic uses an older version.
     "base64",
     // mysql_async uses older versions.
@@ -706,7 +706,7 @@ const TWICE: &[&str] = &[
 ];
 
 #[test]
-fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
+fn packages_are_from_registry_unique_and_acceptably_licensed() {
     let metadata = metadata();
     let mut wrong = Vec::new();
     let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -733,7 +733,7 @@ fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
             .insert(package["version"].as_str().unwrap_or_default().to_owned());
     }
     for (name, versions) in versions {
-        if versions.len() > 1 && !TWICE.contains(&name.as_str()) {
+        if versions.len() > 1 && !ALLOWED_DUPLICATES.contains(&name.as_str()) {
             wrong.push(format!(
                 "{name} comes in {} versions: {versions:?}",
                 versions.len()
@@ -744,17 +744,17 @@ fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
 }
 
 /// Packages whose private file formats `storage` reads, pinned to the tested versions.
-const EXACT: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.1.10")];
+const PINNED_VERSIONS: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.1.10")];
 
 #[test]
-fn packages_whose_files_we_read_ourselves_do_not_move() {
+fn packages_with_parsed_file_formats_are_pinned() {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("packages");
     let storage = packages.iter().find(|package| package["name"] == "storage");
     let wanted = storage.expect("storage is a package")["dependencies"]
         .as_array()
         .expect("it depends on some");
-    for (name, version) in EXACT {
+    for (name, version) in PINNED_VERSIONS {
         let requirement = wanted.iter().find(|dependency| dependency["name"] == *name);
         let requirement = requirement.map(|dependency| &dependency["req"]);
         assert_eq!(
@@ -770,14 +770,18 @@ fn packages_whose_files_we_read_ourselves_do_not_move() {
 }
 
 /// Crates whose tests cannot hang on a wait, because they have no threads, sockets or processes.
-const NEVER_WAITING: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
+const CRATES_WITHOUT_WATCHDOG: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
 
 #[test]
-fn every_test_program_has_a_time_limit() {
+fn every_test_binary_has_timeout() {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("packages").iter();
     let ours = packages.filter(|package| package["source"].is_null());
-    let waiting = ours.filter(|package| !NEVER_WAITING.iter().any(|name| package["name"] == *name));
+    let waiting = ours.filter(|package| {
+        !CRATES_WITHOUT_WATCHDOG
+            .iter()
+            .any(|name| package["name"] == *name)
+    });
     let targets = waiting.flat_map(|package| package["targets"].as_array().expect("targets"));
     let mut unlimited = Vec::new();
     for target in targets.filter(|target| target["test"] == true) {
@@ -872,13 +876,13 @@ fn tracked_files() -> Vec<PathBuf> {
 }
 
 /// Returns the name of the file's crate, if that crate is treated as a single module.
-fn whole(file: &Path) -> Option<&'static str> {
-    let found = WHOLE.iter().find(|(_, dir)| file.starts_with(dir));
+fn single_module_crate(file: &Path) -> Option<&'static str> {
+    let found = SINGLE_MODULE_CRATES.iter().find(|(_, dir)| file.starts_with(dir));
     found.map(|(name, _)| *name)
 }
 
 fn top_module(file: &Path) -> String {
-    if let Some(name) = whole(file) {
+    if let Some(name) = single_module_crate(file) {
         return name.to_owned();
     }
     let inside = SERVER.iter().find_map(|dir| file.strip_prefix(dir).ok());
@@ -906,7 +910,7 @@ fn production_lines(file: &Path) -> Vec<(usize, String)> {
 /// Names of the modules of the server that a line of code uses.
 fn used_modules(file: &Path, line: &str) -> Vec<String> {
     let code = line.split("//").next().unwrap_or_default();
-    let crates = WHOLE.iter().map(|(name, _)| name);
+    let crates = SINGLE_MODULE_CRATES.iter().map(|(name, _)| name);
     let used = crates.filter(|name| {
         let path = format!("{name}::");
         let mut places = code.match_indices(&path);
@@ -917,7 +921,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     if !used.is_empty() {
         return used;
     }
-    let crates: &[&str] = if whole(file).is_some() {
+    let crates: &[&str] = if single_module_crate(file).is_some() {
         &["engine::", "domain::"]
     } else {
         &["crate::", "engine::", "domain::"]

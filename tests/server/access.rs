@@ -1,6 +1,6 @@
 //! Users, roles and permissions over HTTP.
 
-mod beginning;
+mod initial_setup;
 mod renewal;
 
 use std::fmt::Write as _;
@@ -12,14 +12,15 @@ use rnacos::server::Server;
 use serde_json::Value;
 
 use support::accounts::{
-    PASSWORD, administrator, guarded, guarded_in, is_reviewed, login, post, token, user,
+    PASSWORD, administrator, assert_matches_fixture, login, post, server_with_auth, server_with_auth_in,
+    token, user,
 };
-use support::door::Door;
+use support::test_server::TestServer;
 use support::wait::until;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_decide_what_a_user_may_do() {
-    let door = guarded().await;
+async fn permissions_control_access() {
+    let door = server_with_auth().await;
     let configs = "/nacos/v1/cs/configs";
     let config = "dataId=a&group=g&tenant=dev";
     let nobody = door.get(&format!("{configs}?{config}")).await;
@@ -109,8 +110,8 @@ async fn rights_decide_what_a_user_may_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_passwords_are_limited_and_right_ones_pass() {
-    let door = guarded().await;
+async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
+    let door = server_with_auth().await;
     let wrong = "username=nacos&password=wrong";
     let mut statuses = Vec::new();
     for _ in 0..7 {
@@ -140,8 +141,8 @@ async fn wrong_passwords_are_limited_and_right_ones_pass() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_an_administrator_applications_and_their_logins_go_on() {
-    let door = Door::open(&[]).await;
+async fn applications_and_logins_work_without_administrator() {
+    let door = TestServer::open(&[]).await;
     let configs = "/nacos/v1/cs/configs";
     assert_eq!(
         door.post(configs, "dataId=a&group=g&content=1").await.body,
@@ -171,8 +172,8 @@ async fn without_an_administrator_applications_and_their_logins_go_on() {
 
 /// None of these headers bypasses authentication. Several of them did in some Nacos versions.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_header_takes_the_place_of_a_login() {
-    let door = guarded().await;
+async fn no_header_bypasses_authentication() {
+    let door = server_with_auth().await;
     for header in [
         "User-Agent: Nacos-Server",
         "X-Forwarded-For: 127.0.0.1",
@@ -197,8 +198,8 @@ async fn no_header_takes_the_place_of_a_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn before_logins_are_needed_it_is_told_who_has_none() {
-    let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+async fn anonymous_clients_are_reported_before_auth_is_required() {
+    let door = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
     let admin = administrator(&door).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
     assert_eq!(door.get(config).await.status, 404, "served without a login");
@@ -224,8 +225,8 @@ async fn before_logins_are_needed_it_is_told_who_has_none() {
 
 /// After enabling authentication, operators need to find the applications that still have no credentials.
 #[tokio::test(flavor = "multi_thread")]
-async fn refused_applications_are_named() {
-    let door = guarded().await;
+async fn rejected_applications_are_reported() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
     let unknown =
@@ -279,8 +280,8 @@ async fn refused_applications_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_show_what_may_be_read() {
-    let door = guarded().await;
+async fn lists_show_only_readable_items() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     for (group, name) in [("SHOP", "a"), ("SHOP", "b"), ("BANK", "c")] {
         let config = format!("dataId={name}&group={group}&tenant=dev&content=1");
@@ -345,8 +346,8 @@ async fn lists_show_what_may_be_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn scripts_have_tokens_of_their_own() {
-    let door = guarded().await;
+async fn scripts_authenticate_with_api_tokens() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let tokens = "/nacos/v3/console/rnacos/access/tokens";
     user(&door, &admin, "reader", "dev:*:*", "r").await;
@@ -411,8 +412,8 @@ async fn scripts_have_tokens_of_their_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_administrator_turns_logins_on_for_all_nodes() {
-    let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+async fn administrator_enables_auth_on_all_nodes() {
+    let door = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
     let admin = administrator(&door).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
     assert_eq!(door.get(config).await.status, 404);
@@ -436,8 +437,8 @@ async fn an_administrator_turns_logins_on_for_all_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_is_told_what_a_user_may_do_and_who_has_logged_in() {
-    let door = guarded().await;
+async fn user_permissions_and_logins_are_reported() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     user(&door, &admin, "reader", "dev:*:*", "r").await;
     let ask = async |query: &str| {
@@ -475,8 +476,8 @@ async fn it_is_told_what_a_user_may_do_and_who_has_logged_in() {
 
 /// A new member receives all data, including secrets. So once there are users, joining requires the cluster token.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_users_lets_nobody_join_without_a_token() {
-    let door = guarded().await;
+async fn cluster_with_users_requires_token_to_join() {
+    let door = server_with_auth().await;
     let address = door.grpc_address().to_string();
     let folder = tempfile::tempdir().expect("a folder");
     let dir = folder.path().join("deep").join("db");
@@ -503,8 +504,8 @@ async fn who_has_users_lets_nobody_join_without_a_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_is_told_who_changed_what() {
-    let door = guarded().await;
+async fn audit_log_records_who_changed_what() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=dev&namespaceDesc=";
     let made = post(&door, "/nacos/v1/console/namespaces", namespace, &admin).await;
@@ -567,14 +568,14 @@ async fn it_is_told_who_changed_what() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_are_managed_on_the_machine_of_a_node() {
+async fn users_are_managed_by_local_commands() {
     use domain::access::PasswordHash;
-    use engine::local_command::{LocalAnswer as Came, LocalCommand};
+    use engine::local_command::{LocalCommand, LocalResponse as Came};
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let door = guarded_in(Arc::clone(&folder)).await;
+    let door = server_with_auth_in(Arc::clone(&folder)).await;
     let before = token(&door, "nacos").await;
     let ask = async |errand: LocalCommand| {
-        errand.leave(folder.path()).expect("the errand is written");
+        errand.submit(folder.path()).expect("the errand is written");
         until("an answer", async || {
             Came::take(folder.path()).expect("the answer is read")
         })
@@ -626,8 +627,8 @@ async fn users_are_managed_on_the_machine_of_a_node() {
 /// Lists which user may use which route. The table is stored in a file, so that changes show up in review.
 /// `REWRITE=1 cargo test --test server access` updates the file.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
-    let door = guarded().await;
+async fn permission_matrix_matches_fixture() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let who = [
         ("nobody", String::new()),
@@ -656,6 +657,6 @@ async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
         }
         writeln!(table, "{}", line.trim_end()).expect("a text");
     }
-    is_reviewed("rights.txt", &table);
+    assert_matches_fixture("rights.txt", &table);
     door.close().await;
 }

@@ -2,16 +2,16 @@
 //! keep the path prefix of a reverse proxy.
 
 use serde_json::Value;
-use support::door::Door;
+use support::test_server::TestServer;
 
-const LONG: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
+const IPV6_LONG_FORM: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
 
 /// Routes with an `ip` parameter that does not identify an instance. They query listeners, or the node of a client.
-const OF_OTHERS: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/core/"];
+const NON_INSTANCE_ROUTES: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/core/"];
 
 #[tokio::test]
-async fn routes_find_an_instance_by_any_spelling_of_its_address() {
-    let door = Door::open(&[]).await;
+async fn routes_find_instance_by_any_address_notation() {
+    let door = TestServer::open(&[]).await;
     let api: Value = serde_json::from_str(&door.get("/openapi.json").await.body).expect("JSON");
     let ask = async |verb: &str, target: &str| {
         let request = format!(
@@ -28,13 +28,13 @@ async fn routes_find_an_instance_by_any_spelling_of_its_address() {
                 .expect("a list")
                 .iter()
                 .any(|it| it["name"] == "ip");
-            if !takes_ip || OF_OTHERS.iter().any(|part| path.contains(part)) {
+            if !takes_ip || NON_INSTANCE_ROUTES.iter().any(|part| path.contains(part)) {
                 continue;
             }
             for ephemeral in [true, false] {
                 count += 1;
                 let instance = format!("serviceName=s{count}&port=80&ephemeral={ephemeral}");
-                ask("POST", &format!("/v1/ns/instance?{instance}&ip={LONG}")).await;
+                ask("POST", &format!("/v1/ns/instance?{instance}&ip={IPV6_LONG_FORM}")).await;
                 let answer = ask(verb, &format!("{path}?{instance}&ip=fd00::a")).await;
                 assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
                 let left = door.get(&format!("/v1/ns/instance/list?{instance}")).await.body;
@@ -47,8 +47,8 @@ async fn routes_find_an_instance_by_any_spelling_of_its_address() {
 }
 
 #[tokio::test]
-async fn a_beta_variant_reaches_its_client_in_any_spelling() {
-    let door = Door::open(&[]).await;
+async fn beta_version_matches_client_in_any_address_notation() {
+    let door = TestServer::open(&[]).await;
     let config = "/v1/cs/configs?dataId=a&group=g";
     door.post(config, "content=formal").await;
     for ips in ["fd00:0:0:0:0:0:0:a", "[FD00::A]"] {
@@ -65,8 +65,8 @@ async fn a_beta_variant_reaches_its_client_in_any_spelling() {
 }
 
 #[tokio::test]
-async fn the_console_stays_below_its_prefix() {
-    let door = Door::open(&[]).await;
+async fn console_urls_keep_proxy_prefix() {
+    let door = TestServer::open(&[]).await;
     let answer = door.get("/nacos?a=1").await;
     assert_eq!(
         (answer.status, answer.header("location")),

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{guarded, token, user};
-use support::door::{Answer, Door};
+use support::accounts::{server_with_auth, token, user};
 use support::grpc_node::Client;
+use support::test_server::{HttpResponse, TestServer};
 use support::wait::until;
 
 const MCP: &str = "/nacos/v3/admin/ai/mcp";
@@ -22,19 +22,19 @@ fn form(fields: &[(&str, &str)]) -> String {
 }
 
 /// Returns the `data` field of a successful response.
-fn data(answer: &Answer) -> Value {
+fn data(answer: &HttpResponse) -> Value {
     assert_eq!(answer.status, 200, "{answer:?}");
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
     assert_eq!(body["code"], 0, "{body}");
     body["data"].take()
 }
 
-async fn get(door: &Door, path: &str, fields: &[(&str, &str)]) -> Value {
+async fn get(door: &TestServer, path: &str, fields: &[(&str, &str)]) -> Value {
     data(&door.get(&format!("{path}?{}", form(fields))).await)
 }
 
 /// Sends a request with a query.
-async fn send(door: &Door, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+async fn send(door: &TestServer, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
     let query = form(fields);
     let request = format!("{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     door.raw(request).await
@@ -79,8 +79,8 @@ async fn query_mcp(client: &mut Client) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_with_200_tools_is_one_entry_and_its_addresses_end_with_their_connection() {
-    let door = Door::open(&[]).await;
+async fn mcp_server_with_200_tools_is_one_entry_and_endpoints_end_with_connection() {
+    let door = TestServer::open(&[]).await;
     let mut client = Client::at(door.grpc_address()).await;
     let before = door.applied();
     let released = release(&mut client, "1.0.0", &tools(200)).await;
@@ -113,8 +113,8 @@ async fn a_server_with_200_tools_is_one_entry_and_its_addresses_end_with_their_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operators_release_read_list_and_delete_servers_over_http() {
-    let door = Door::open(&[]).await;
+async fn operators_manage_mcp_servers_over_http() {
+    let door = TestServer::open(&[]).await;
     let specification = server("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
     let (tools, fields) = (tools(2).to_string(), "serverSpecification");
@@ -174,8 +174,8 @@ async fn operators_release_read_list_and_delete_servers_over_http() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agents_are_found_with_both_forms_of_a_card() {
-    let door = Door::open(&[]).await;
+async fn agents_are_found_with_both_card_formats() {
+    let door = TestServer::open(&[]).await;
     let mut client = Client::at(door.grpc_address()).await;
     let old = json!({
         "name": "Travel agent", "version": "1.0.0", "description": "Books trips", "protocolVersion": "0.3.0",
@@ -211,8 +211,8 @@ async fn agents_are_found_with_both_forms_of_a_card() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn prompts_are_published_and_read_once_until_they_change() {
-    let door = Door::open(&[]).await;
+async fn published_prompt_is_resent_only_after_change() {
+    let door = TestServer::open(&[]).await;
     let key = ("promptKey", "greeting");
     let draft = form(&[key, ("template", "Hello {{name}}"), ("commitMsg", "first")]);
     let version = data(&door.post(&format!("{PROMPTS}/draft"), &draft).await);
@@ -250,11 +250,11 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     writer.finish().expect("a zip file").into_inner()
 }
 
-async fn upload(door: &Door, file: &[u8]) -> Answer {
+async fn upload(door: &TestServer, file: &[u8]) -> HttpResponse {
     send_file(door, &format!("{SKILLS}/upload"), file).await
 }
 
-async fn send_file(door: &Door, path: &str, file: &[u8]) -> Answer {
+async fn send_file(door: &TestServer, path: &str, file: &[u8]) -> HttpResponse {
     let mut body =
         b"--b\r\ncontent-disposition: form-data; name=\"file\"; filename=\"s.zip\"\r\n\r\n".to_vec();
     body.extend_from_slice(file);
@@ -273,7 +273,7 @@ const SKILL: &[u8] = b"---\nname: tidy-up\ndescription: Tidies a folder\n---\nMo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skills_are_uploaded_published_and_installed() {
-    let door = Door::open(&[]).await;
+    let door = TestServer::open(&[]).await;
     let file = zip(&[("tidy-up/SKILL.md", SKILL), ("tidy-up/scripts/run.sh", b"ls\n")]);
     assert_eq!(data(&upload(&door, &file).await), "tidy-up");
     let name = ("skillName", "tidy-up");
@@ -302,8 +302,8 @@ async fn skills_are_uploaded_published_and_installed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_skill_has_the_description_of_the_version_that_clients_get() {
-    let door = Door::open(&[]).await;
+async fn skill_description_comes_from_served_version() {
+    let door = TestServer::open(&[]).await;
     let add = async |description: &str, query: &str| {
         let main = format!("---\nname: a\ndescription: {description}\n---\n");
         let file = zip(&[("a/SKILL.md", main.as_bytes()), ("README.md", b"x")]);
@@ -343,8 +343,8 @@ async fn a_skill_has_the_description_of_the_version_that_clients_get() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_uploads_are_refused_quickly() {
-    let door = Door::open(&[]).await;
+async fn malicious_uploads_are_rejected_quickly() {
+    let door = TestServer::open(&[]).await;
     let main = ("a/SKILL.md", SKILL);
     let names: Vec<String> = (0..100_000).map(|number| format!("a/{number}")).collect();
     let mut many = vec![main];
@@ -371,8 +371,8 @@ async fn hostile_uploads_are_refused_quickly() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_see_and_change_what_they_may() {
-    let door = guarded().await;
+async fn ai_registry_enforces_permissions() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let reader = user(&door, &admin, "reader", "public:*:ai/weather", "r").await;
     let specification = server("1.0.0").to_string();
@@ -390,7 +390,7 @@ async fn users_see_and_change_what_they_may() {
     assert_eq!(get(&door, MCP, &mine).await["name"], "weather");
     let stranger = door.get(&format!("{MCP}?mcpName=weather")).await;
     assert_eq!(stranger.status, 403, "{stranger:?}");
-    let shown = |answer: &Answer| {
+    let shown = |answer: &HttpResponse| {
         serde_json::from_str::<Value>(&answer.body).expect("JSON")["metadata"]["count"].clone()
     };
     assert_eq!(door.get("/v0.1/servers").await.status, 403);
@@ -402,16 +402,16 @@ async fn users_see_and_change_what_they_may() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_is_there_after_a_restart() {
+async fn ai_registry_survives_restart() {
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let door = Door::open_in(Arc::clone(&folder), &[]).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &[]).await;
     until("the level for the registry", async || {
         let made = form(&[("promptKey", "p"), ("version", "1.0.0"), ("template", "t")]);
         door.post(PROMPTS, &made).await.status == 200
     })
     .await;
     door.close().await;
-    let door = Door::open_in(folder, &[]).await;
+    let door = TestServer::open_in(folder, &[]).await;
     until("the prompt is there", async || {
         let found = door.get("/nacos/v3/client/ai/prompt?promptKey=p").await;
         found.status == 200 && data(&found)["template"] == "t"
@@ -472,8 +472,8 @@ fn nacos_export() -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_in_an_export_of_nacos_are_found_by_name() {
-    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+async fn mcp_servers_from_nacos_export_are_found_by_name() {
+    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let import = "/nacos/v3/console/cs/config/import?namespaceId=public&policy=ABORT";
     let imported = send_file(&door, import, &nacos_export()).await;
     assert_eq!(data(&imported)["succCount"], 3, "{imported:?}");
@@ -492,8 +492,8 @@ async fn servers_in_an_export_of_nacos_are_found_by_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_draft_is_seen_by_operators_until_it_is_submitted() {
-    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+async fn draft_is_visible_only_to_operators_until_submitted() {
+    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let name = ("mcpName", "weather");
     let client = "/nacos/v3/client/ai/mcp?mcpName=weather";
     let specification = json!({"protocol": "stdio", "description": "Weather"}).to_string();
@@ -528,7 +528,12 @@ async fn a_draft_is_seen_by_operators_until_it_is_submitted() {
 }
 
 /// Sends a request as an application without a gRPC connection.
-async fn as_program(door: &Door, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+async fn send_as_http_client(
+    door: &TestServer,
+    verb: &str,
+    path: &str,
+    fields: &[(&str, &str)],
+) -> HttpResponse {
     let query = form(fields);
     let request = format!(
         "{verb} /nacos/v3/client/ai/mcp/endpoints{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\
@@ -538,11 +543,11 @@ async fn as_program(door: &Door, verb: &str, path: &str, fields: &[(&str, &str)]
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_without_a_connection_keeps_its_addresses_by_heartbeats() {
-    let door = Door::open(&[]).await;
+async fn http_client_keeps_endpoints_alive_with_heartbeats() {
+    let door = TestServer::open(&[]).await;
     let mut client = Client::at(door.grpc_address()).await;
     release(&mut client, "1.0.0", &tools(1)).await;
-    let unknown = as_program(&door, "PUT", "/heartbeat", &[]).await;
+    let unknown = send_as_http_client(&door, "PUT", "/heartbeat", &[]).await;
     assert_eq!(unknown.status, 404);
     assert!(unknown.body.contains("50404"), "it registers again: {unknown:?}");
     let address = [
@@ -551,22 +556,25 @@ async fn a_program_without_a_connection_keeps_its_addresses_by_heartbeats() {
         ("port", "8080"),
         ("version", "1.0.0"),
     ];
-    let times = data(&as_program(&door, "POST", "", &address).await);
+    let times = data(&send_as_http_client(&door, "POST", "", &address).await);
     assert_eq!(times["heartbeatIntervalMillis"], 5_000, "{times}");
     assert_eq!(
         query_mcp(&mut client).await["backendEndpoints"][0]["address"],
         "10.0.0.7"
     );
-    assert_eq!(data(&as_program(&door, "PUT", "/heartbeat", &[]).await), times);
+    assert_eq!(
+        data(&send_as_http_client(&door, "PUT", "/heartbeat", &[]).await),
+        times
+    );
     // The application specifies no version when it deregisters.
-    data(&as_program(&door, "DELETE", "", &address[..3]).await);
+    data(&send_as_http_client(&door, "DELETE", "", &address[..3]).await);
     assert_eq!(query_mcp(&mut client).await["backendEndpoints"], json!([]));
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_can_leave_when_another_version_is_the_latest() {
-    let door = Door::open(&[]).await;
+async fn endpoint_can_deregister_after_latest_version_changes() {
+    let door = TestServer::open(&[]).await;
     let mut client = Client::at(door.grpc_address()).await;
     let released = async |client: &mut Client, version: &str| {
         let mut server = server(version);
@@ -593,8 +601,8 @@ async fn an_address_can_leave_when_another_version_is_the_latest() {
 
 /// A router reads an MCP server, changes its tools and sends everything back.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_sent_back_as_it_was_read_stays_the_same() {
-    let door = Door::open(&[]).await;
+async fn mcp_server_round_trips_unchanged() {
+    let door = TestServer::open(&[]).await;
     let mut client = Client::at(door.grpc_address()).await;
     release(&mut client, "1.0.0", &tools(2)).await;
     let read = get(&door, MCP, &[("mcpName", "weather")]).await;
@@ -616,8 +624,8 @@ async fn a_server_that_is_sent_back_as_it_was_read_stays_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn credentials_of_tools_are_not_found_by_a_search() {
-    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+async fn search_does_not_match_tool_credentials() {
+    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let mut client = Client::at(door.grpc_address()).await;
     let mut tools = tools(1);
     tools["securitySchemes"] = json!([{"id": "key", "type": "apiKey", "defaultCredential": "sesame-7"}]);
@@ -636,8 +644,8 @@ async fn credentials_of_tools_are_not_found_by_a_search() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn skills_are_found_by_words() {
-    let door = Door::open(&[]).await;
+async fn skills_are_found_by_keywords() {
+    let door = TestServer::open(&[]).await;
     data(&upload(&door, &zip(&[("tidy-up/SKILL.md", SKILL)])).await);
     data(
         &door
@@ -658,8 +666,8 @@ async fn skills_are_found_by_words() {
 
 /// VS Code puts the cursor into the URL unescaped, and sends the search text only with the first page.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_registry_client_reads_one_page_after_the_other() {
-    let door = Door::open(&[]).await;
+async fn mcp_registry_client_paginates() {
+    let door = TestServer::open(&[]).await;
     for name in ["a & b", "a/c", "a#d", "other"] {
         let server =
             json!({"name": name, "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}).to_string();

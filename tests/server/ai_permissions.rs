@@ -5,9 +5,9 @@ use proto::nacos::ai::{
     AgentEndpointRequest, McpServerEndpointRequest, QueryMcpServerRequest, ReleaseMcpServerRequest,
 };
 use serde_json::{Value, json};
-use support::accounts::{guarded, post, token, user};
-use support::door::{Answer, Door};
+use support::accounts::{post, server_with_auth, token, user};
 use support::grpc_node::Client;
+use support::test_server::{HttpResponse, TestServer};
 
 const ADMIN_MCP: &str = "/nacos/v3/admin/ai/mcp";
 const CLIENT_MCP: &str = "/nacos/v3/client/ai/mcp";
@@ -18,14 +18,14 @@ const PAYMENT: &str = "10.0.0.1";
 
 /// A server with the service `payment`, an administrator, and the user dana, who has only the given permission.
 struct Site {
-    door: Door,
+    door: TestServer,
     admin: String,
     dana: String,
 }
 
 impl Site {
     async fn open(permission: &str) -> Site {
-        let door = guarded().await;
+        let door = server_with_auth().await;
         let admin = token(&door, "nacos").await;
         let dana = user(&door, &admin, "dana", permission, "rw").await;
         let instance = format!(
@@ -35,7 +35,7 @@ impl Site {
         Site { door, admin, dana }
     }
 
-    async fn send(&self, token: &str, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+    async fn send(&self, token: &str, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
         let query = Serializer::new(String::new()).extend_pairs(fields).finish();
         let request = format!(
             "{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\
@@ -44,7 +44,7 @@ impl Site {
         self.door.raw(request).await
     }
 
-    async fn release(&self, token: &str, server: &Value, endpoint: Option<&Value>) -> Answer {
+    async fn release(&self, token: &str, server: &Value, endpoint: Option<&Value>) -> HttpResponse {
         let (server, endpoint) = (
             server.to_string(),
             endpoint.map(Value::to_string).unwrap_or_default(),
@@ -56,7 +56,7 @@ impl Site {
         self.send(token, "POST", CLIENT_MCP, &fields).await
     }
 
-    async fn register(&self, token: &str, verb: &str, name: &str) -> Answer {
+    async fn register(&self, token: &str, verb: &str, name: &str) -> HttpResponse {
         let fields = [("mcpName", name), ("address", "10.6.6.6"), ("port", "80")];
         self.send(token, verb, ENDPOINTS, &fields).await
     }
@@ -71,7 +71,7 @@ impl Site {
 }
 
 #[track_caller]
-fn ok(answer: &Answer) -> String {
+fn ok(answer: &HttpResponse) -> String {
     assert_eq!(answer.status, 200, "{answer:?}");
     answer.body.clone()
 }
@@ -89,7 +89,7 @@ fn direct(address: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_needs_the_permission_for_each_service_that_it_refers_to() {
+async fn release_requires_permission_for_each_referenced_service() {
     let site = Site::open("public:*:ai/*").await;
     let (plain, reference) = (server("mine", "1"), json!({"type": "REF", "data": payment()}));
     let [mut back, mut front] = [plain.clone(), plain.clone()];
@@ -142,7 +142,7 @@ async fn a_release_needs_the_permission_for_each_service_that_it_refers_to() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stored_reference_is_not_followed_without_the_permission() {
+async fn stored_reference_is_not_followed_without_permission() {
     let site = Site::open("public:*:ai/*").await;
     let id: Value =
         serde_json::from_str(&ok(&site.release(&site.dana, &server("mine", "1"), None).await)).expect("JSON");
@@ -196,7 +196,7 @@ async fn a_stored_reference_is_not_followed_without_the_permission() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_name_and_no_version_spells_the_service_of_another_server() {
+async fn name_and_version_cannot_collide_with_service_of_another_mcp_server() {
     let site = Site::open("public:*:ai/*mine").await;
     let theirs = "mcp-endpoints@@mine::x::1";
     ok(&site
@@ -224,7 +224,7 @@ async fn no_name_and_no_version_spells_the_service_of_another_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_version_spells_the_card_or_the_service_of_another_agent() {
+async fn version_cannot_collide_with_card_or_service_of_another_agent() {
     let site = Site::open("public:*:ai/trip").await;
     let put = async |token: &str, verb: &str, name: &str, version: &str| {
         let card = json!({"name": name, "version": version, "url": "http://agent.example/",

@@ -2,22 +2,22 @@
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{PASSWORD, administrator, guarded, token, user};
-use support::door::{Answer, Door};
+use support::accounts::{PASSWORD, administrator, server_with_auth, token, user};
+use support::test_server::{HttpResponse, TestServer};
 use support::wait::until;
 
 const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
 
 /// A client of a server that requires authentication.
 #[derive(Clone, Copy)]
-struct Asker<'a> {
-    door: &'a Door,
+struct AiClient<'a> {
+    door: &'a TestServer,
     token: &'a str,
 }
 
-impl Asker<'_> {
+impl AiClient<'_> {
     /// Sends a request. `path` is relative to `/nacos/v3/admin/ai`, unless it starts with a slash.
-    async fn send(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+    async fn send(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
         let base = if path.starts_with('/') {
             ""
         } else {
@@ -46,7 +46,7 @@ impl Asker<'_> {
         version: &str,
         address: &str,
         more: &[(&str, &str)],
-    ) -> Answer {
+    ) -> HttpResponse {
         let server = json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": version, "is_latest": true}});
         let endpoint = json!({"type": "DIRECT", "data": {"address": address, "port": 80}});
         let (server, endpoint) = (server.to_string(), endpoint.to_string());
@@ -71,7 +71,7 @@ impl Asker<'_> {
     }
 
     /// Publishes the proposal that a request has opened.
-    async fn publish(self, proposed: &Answer) {
+    async fn publish(self, proposed: &HttpResponse) {
         let answer: Value = serde_json::from_str(&proposed.body).expect("JSON");
         let id = answer["data"]["proposal"]
             .as_u64()
@@ -85,15 +85,15 @@ impl Asker<'_> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_direct_address_changes_only_with_a_commit() {
-    let door = guarded().await;
+async fn direct_endpoint_changes_only_on_commit() {
+    let door = server_with_auth().await;
     let token = token(&door, "nacos").await;
-    let admin = Asker {
+    let admin = AiClient {
         door: &door,
         token: &token,
     };
     let dana = user(&door, &token, "dana", "public:*:ai/pay", "r").await;
-    let reader = Asker {
+    let reader = AiClient {
         door: &door,
         token: &dana,
     };
@@ -153,15 +153,15 @@ async fn a_direct_address_changes_only_with_a_commit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_proposes_a_prompt_and_an_agent() {
-    let door = guarded().await;
+async fn reader_can_propose_prompt_and_agent() {
+    let door = server_with_auth().await;
     let token = token(&door, "nacos").await;
-    let admin = Asker {
+    let admin = AiClient {
         door: &door,
         token: &token,
     };
     let dana = user(&door, &token, "dana", "public:*:ai/*", "r").await;
-    let reader = Asker {
+    let reader = AiClient {
         door: &door,
         token: &dana,
     };
@@ -192,9 +192,9 @@ async fn a_reader_proposes_a_prompt_and_an_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_an_operator_switches_a_server_on() {
-    let door = Door::open(&[]).await;
-    let anybody = Asker {
+async fn only_operator_can_enable_mcp_server() {
+    let door = TestServer::open(&[]).await;
+    let anybody = AiClient {
         door: &door,
         token: "",
     };
@@ -232,9 +232,9 @@ async fn only_an_operator_switches_a_server_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_was_copied_as_it_was_has_its_own_programs() {
-    let door = Door::open(&[]).await;
-    let anybody = Asker {
+async fn verbatim_copy_of_mcp_server_has_own_endpoints() {
+    let door = TestServer::open(&[]).await;
+    let anybody = AiClient {
         door: &door,
         token: "",
     };
@@ -260,15 +260,15 @@ async fn a_server_that_was_copied_as_it_was_has_its_own_programs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_private_name_looks_like_a_missing_one() {
+async fn private_entry_is_indistinguishable_from_missing() {
     let settings = [
         ("RNACOS_AI_PUBLIC", "true"),
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
     ];
-    let door = Door::open(&settings).await;
+    let door = TestServer::open(&settings).await;
     let token = administrator(&door).await;
-    let admin = Asker {
+    let admin = AiClient {
         door: &door,
         token: &token,
     };
@@ -312,7 +312,7 @@ async fn a_private_name_looks_like_a_missing_one() {
                     .map(|it| (it, name))
                     .to_vec();
                 fields.extend([("basedOnVersion", "0.0.1"), ("keep", "1")]);
-                let answer = Asker { door: &door, token }
+                let answer = AiClient { door: &door, token }
                     .send(verb, &path.replace("NAME", name), &fields)
                     .await;
                 answers.push((answer.status, answer.body.replace(name, "NAME")));
@@ -327,10 +327,10 @@ async fn a_private_name_looks_like_a_missing_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_route_leaves_a_server_with_a_part_of_its_versions() {
-    let door = guarded().await;
+async fn no_route_leaves_mcp_server_with_partial_versions() {
+    let door = server_with_auth().await;
     let token = token(&door, "nacos").await;
-    let admin = Asker {
+    let admin = AiClient {
         door: &door,
         token: &token,
     };
@@ -386,14 +386,14 @@ async fn no_route_leaves_a_server_with_a_part_of_its_versions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_area_takes_no_proposals_and_an_older_cluster_offers_no_routes() {
+async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_routes() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "3"),
     ];
-    let door = Door::open(&settings).await;
+    let door = TestServer::open(&settings).await;
     administrator(&door).await;
-    let stranger = Asker {
+    let stranger = AiClient {
         door: &door,
         token: "",
     };

@@ -17,19 +17,19 @@ mod v3;
 
 use std::collections::BTreeSet;
 
-use rnacos::http::table::{ROUTES, WHATEVER_METHOD};
+use rnacos::http::table::{ANY_METHOD_PATHS, ROUTES};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use self::cases::{CONTENT_MAX, Row, rows};
-use support::door::{Answer, Door, read_answer};
+use support::test_server::{HttpResponse, TestServer, read_response};
 use support::wait::within;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
 /// Error formats, by API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Shape {
+enum ErrorFormat {
     /// Text, usually `caused: …;`.
     Text,
     /// `{"code","message","data"}`.
@@ -38,17 +38,17 @@ enum Shape {
     Plain,
 }
 
-fn shape(path: &str) -> Shape {
+fn error_format(path: &str) -> ErrorFormat {
     match path {
-        "/v1/raft/metrics" => Shape::Plain,
-        path if path.starts_with("/v1/") || path.starts_with("/v2/core/loader/") => Shape::Text,
-        path if path.starts_with("/v2/") || path.starts_with("/v3/") => Shape::Coded,
-        _ => Shape::Plain,
+        "/v1/raft/metrics" => ErrorFormat::Plain,
+        path if path.starts_with("/v1/") || path.starts_with("/v2/core/loader/") => ErrorFormat::Text,
+        path if path.starts_with("/v2/") || path.starts_with("/v3/") => ErrorFormat::Coded,
+        _ => ErrorFormat::Plain,
     }
 }
 
 /// Returns everything that clients can see of the stored state.
-async fn state(door: &Door) -> Vec<String> {
+async fn state(door: &TestServer) -> Vec<String> {
     let kept = "dataId=kept&group=g";
     let configs = "/nacos/v1/cs/configs";
     let mut seen = Vec::new();
@@ -72,9 +72,9 @@ async fn state(door: &Door) -> Vec<String> {
     seen
 }
 
-async fn furnished() -> (Door, Vec<String>) {
+async fn populated_server() -> (TestServer, Vec<String>) {
     let max = CONTENT_MAX.to_string();
-    let door = Door::open(&[
+    let door = TestServer::open(&[
         ("RNACOS_CONFIG_MAX_CONTENT", &max),
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ])
@@ -102,11 +102,11 @@ async fn furnished() -> (Door, Vec<String>) {
 }
 
 /// Sends one request on a new connection. Afterwards the connection must be usable, or be closed properly.
-async fn send(door: &Door, request: &[u8]) -> Answer {
+async fn send(door: &TestServer, request: &[u8]) -> HttpResponse {
     let mut socket = TcpStream::connect(door.address()).await.expect("a connection");
     // The server may respond and close the connection before it has received the entire request.
     drop(socket.write_all(request).await);
-    let answer = read_answer(&mut socket).await;
+    let answer = read_response(&mut socket).await;
     if answer.header("connection") == Some("close") {
         let mut rest = Vec::new();
         // A reset is acceptable: it happens if the client was still sending data that the server no longer reads.
@@ -118,7 +118,7 @@ async fn send(door: &Door, request: &[u8]) -> Answer {
             .write_all(next.as_bytes())
             .await
             .expect("an open connection");
-        let next = read_answer(&mut socket).await;
+        let next = read_response(&mut socket).await;
         assert_eq!((next.status, next.body.as_str()), (200, "OK"), "after {answer:?}");
     }
     answer
@@ -142,7 +142,7 @@ fn in_body(verb: &str, path: &str, kind: &str, body: &[u8]) -> Vec<u8> {
 }
 
 /// Builds a request for each way to send parameters: in the query and, if the method has a body, as a form.
-fn both_ways(verb: &str, path: &str, input: &[u8]) -> Vec<Vec<u8>> {
+fn query_and_form_requests(verb: &str, path: &str, input: &[u8]) -> Vec<Vec<u8>> {
     let mut requests = Vec::new();
     // Longer request lines exceed a limit that another test covers.
     if input.len() < 40_000 {
@@ -154,7 +154,7 @@ fn both_ways(verb: &str, path: &str, input: &[u8]) -> Vec<Vec<u8>> {
     requests
 }
 
-fn check(row: &Row, input: &str, answer: &Answer, status: u16, text: &str) {
+fn check(row: &Row, input: &str, answer: &HttpResponse, status: u16, text: &str) {
     let Row { verb, path, .. } = row;
     let shown = input.get(..120).unwrap_or(input);
     assert!(
@@ -164,7 +164,7 @@ fn check(row: &Row, input: &str, answer: &Answer, status: u16, text: &str) {
 }
 
 #[test]
-fn every_route_has_its_bad_input() {
+fn every_route_has_bad_input_cases() {
     let routes: BTreeSet<_> = ROUTES
         .iter()
         .map(|route| (route.verb.as_str(), route.path))
@@ -187,18 +187,18 @@ fn every_route_has_its_bad_input() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_parameters_are_told_and_change_nothing() {
-    let (door, before) = furnished().await;
+async fn invalid_parameters_are_reported_and_change_nothing() {
+    let (door, before) = populated_server().await;
     for row in rows() {
         for case in &row.cases {
-            for request in both_ways(row.verb, row.path, case.input.as_bytes()) {
+            for request in query_and_form_requests(row.verb, row.path, case.input.as_bytes()) {
                 let answer = send(&door, &request).await;
                 // Some errors from Nacos filters are plain text; in API v3, only those of one route.
                 let is_v3 = row.path.starts_with("/v3/");
                 let text = if is_v3 { case.text.trim_end() } else { &case.text };
                 check(&row, &case.input, &answer, case.status, text);
                 let is_text = !is_v3 && (case.text.ends_with("\r\n") || case.text.contains("exceed"));
-                if shape(row.path) == Shape::Coded
+                if error_format(row.path) == ErrorFormat::Coded
                     && !is_text
                     && !case.text.starts_with("caused: ")
                     && case.status >= 400
@@ -223,8 +223,8 @@ async fn wrong_parameters_are_told_and_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_read_is_told_and_changes_nothing() {
-    let (door, before) = furnished().await;
+async fn malformed_requests_are_reported_and_change_nothing() {
+    let (door, before) = populated_server().await;
     let many = "a&".repeat(10_001);
     let broken: [(&[u8], &str); 8] = [
         (b"dataId=%", "two hexadecimal digits"),
@@ -238,7 +238,7 @@ async fn what_cannot_be_read_is_told_and_changes_nothing() {
     ];
     for row in rows() {
         for (input, text) in &broken {
-            for request in both_ways(row.verb, row.path, input) {
+            for request in query_and_form_requests(row.verb, row.path, input) {
                 let answer = send(&door, &request).await;
                 let shown = String::from_utf8_lossy(input);
                 let is_in_line = request
@@ -251,7 +251,7 @@ async fn what_cannot_be_read_is_told_and_changes_nothing() {
                     check(&row, &shown, &answer, 400, text);
                     let coded = serde_json::from_str::<serde_json::Value>(&answer.body)
                         .is_ok_and(|body| body["code"] == 20_002);
-                    assert_eq!(coded, shape(row.path) == Shape::Coded, "{answer:?}");
+                    assert_eq!(coded, error_format(row.path) == ErrorFormat::Coded, "{answer:?}");
                 }
             }
         }
@@ -268,8 +268,8 @@ async fn what_cannot_be_read_is_told_and_changes_nothing() {
 
 /// A body with another content type is not parsed as a form, so the first required parameter is missing.
 #[tokio::test(flavor = "multi_thread")]
-async fn bodies_of_another_type_are_no_forms() {
-    let (door, before) = furnished().await;
+async fn other_content_types_are_not_parsed_as_forms() {
+    let (door, before) = populated_server().await;
     let all = r#"{"dataId":"kept","group":"g","content":"changed","namespaceId":"new","namespaceName":"n"}"#;
     let form = "dataId=kept&group=g&content=changed&namespaceId=new&namespaceName=n&customNamespaceId=new";
     for row in rows()
@@ -308,8 +308,8 @@ async fn bodies_of_another_type_are_no_forms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn other_methods_are_told_by_every_path() {
-    let (door, before) = furnished().await;
+async fn every_path_rejects_unsupported_methods() {
+    let (door, before) = populated_server().await;
     let paths: BTreeSet<_> = ROUTES.iter().map(|route| route.path).collect();
     for path in paths {
         let known: Vec<_> = ROUTES
@@ -320,7 +320,7 @@ async fn other_methods_are_told_by_every_path() {
         for method in [
             "GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "PROPFIND",
         ] {
-            let known = match WHATEVER_METHOD.contains(&path) {
+            let known = match ANY_METHOD_PATHS.contains(&path) {
                 true => &["GET", "POST", "PUT", "DELETE", "PATCH"][..],
                 false => &known,
             };
@@ -357,10 +357,12 @@ async fn other_methods_are_told_by_every_path() {
                 continue;
             }
             let text = format!("caused: Request method &#39;{method}&#39; not supported;");
-            match shape(path) {
-                Shape::Plain => assert_eq!(answer.status, 405, "{method} {path}: {answer:?}"),
-                Shape::Text => assert_eq!((answer.status, &answer.body), (500, &text), "{method} {path}"),
-                Shape::Coded => {
+            match error_format(path) {
+                ErrorFormat::Plain => assert_eq!(answer.status, 405, "{method} {path}: {answer:?}"),
+                ErrorFormat::Text => {
+                    assert_eq!((answer.status, &answer.body), (500, &text), "{method} {path}")
+                }
+                ErrorFormat::Coded => {
                     let body = format!(r#"{{"code":500,"message":"{text}","data":null}}"#);
                     assert_eq!((answer.status, answer.body), (500, body), "{method} {path}");
                 }
@@ -372,8 +374,8 @@ async fn other_methods_are_told_by_every_path() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_too_large_is_told_by_every_route() {
-    let (door, before) = furnished().await;
+async fn every_route_rejects_oversized_requests() {
+    let (door, before) = populated_server().await;
     for row in rows() {
         let Row { verb, path, .. } = row;
         let announced =
@@ -403,8 +405,8 @@ async fn what_is_too_large_is_told_by_every_route() {
 
 /// Error messages stay short, even if they quote a long parameter.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_answer_repeats_all_that_was_sent() {
-    let (door, before) = furnished().await;
+async fn errors_truncate_echoed_input() {
+    let (door, before) = populated_server().await;
     let large = "x".repeat(5_000);
     let names = [
         "serviceName",
@@ -457,8 +459,8 @@ async fn no_answer_repeats_all_that_was_sent() {
 
 /// Invalid values in headers that the server reads.
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_headers_are_told() {
-    let (door, before) = furnished().await;
+async fn invalid_headers_are_reported() {
+    let (door, before) = populated_server().await;
     let listener = "/v1/cs/configs/listener";
     let body = "Listening-Configs=a%02g%02%01";
     let with = |path: &str, header: &str, body: &str| {
@@ -490,7 +492,7 @@ async fn wrong_headers_are_told() {
     end(door).await;
 }
 
-async fn end(door: Door) {
+async fn end(door: TestServer) {
     let metrics = door.get("/metrics").await.body;
     assert!(
         metrics.contains("\nrnacos_http_panics_total 0\n"),

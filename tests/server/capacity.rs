@@ -2,19 +2,19 @@
 
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use serde_json::Value;
-use support::door::Door;
 use support::grpc_node::Client;
+use support::test_server::TestServer;
 use support::wait::until;
 
 /// Returns the only cluster member, as the console gets it.
-async fn member(server: &Door) -> Value {
+async fn member(server: &TestServer) -> Value {
     let answer = server.get("/nacos/v3/console/rnacos/members").await;
     let mut answer: Value = serde_json::from_str(&answer.body).expect("JSON");
     answer["data"][0].take()
 }
 
 /// Returns the usage and the limit of a quota.
-async fn share(server: &Door, of: &str) -> (u64, u64) {
+async fn quota_usage(server: &TestServer, of: &str) -> (u64, u64) {
     let member = member(server).await;
     let shares = member["shares"].as_array().expect("a list");
     let share = shares.iter().find(|share| share["of"] == of).expect("the share");
@@ -22,14 +22,14 @@ async fn share(server: &Door, of: &str) -> (u64, u64) {
     (number("used"), number("max"))
 }
 
-async fn open(setting: (&str, &str)) -> Door {
-    Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
+async fn open(setting: (&str, &str)) -> TestServer {
+    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
 }
 
 #[tokio::test]
-async fn shares_follow_the_memory_and_shrink_by_the_configs() {
+async fn quotas_scale_with_memory_and_shrink_with_configs() {
     let server = open(("RNACOS_MEMORY", "10496MiB")).await;
-    let (_, before) = share(&server, "listeners").await;
+    let (_, before) = quota_usage(&server, "listeners").await;
     assert_eq!(before >> 20, 2_047, "a fifth of 10 GiB");
     let content = "x".repeat(500_000);
     let published = server
@@ -40,14 +40,14 @@ async fn shares_follow_the_memory_and_shrink_by_the_configs() {
         .await;
     assert_eq!(published.body, "true");
     until("the config counts", async || {
-        before - share(&server, "listeners").await.1 >= 100_000
+        before - quota_usage(&server, "listeners").await.1 >= 100_000
     })
     .await;
     server.close().await;
 }
 
 #[tokio::test]
-async fn what_clients_hold_is_counted_until_they_leave() {
+async fn client_resources_are_counted_until_disconnect() {
     let server = open(("RNACOS_MEMORY", "4GiB")).await;
     let listen = ConfigBatchListenRequest {
         listen: true,
@@ -63,30 +63,30 @@ async fn what_clients_hold_is_counted_until_they_leave() {
         let mut client = Client::at(server.grpc_address()).await;
         assert_eq!(client.ask(&listen).await.body["resultCode"], 200);
         clients.push(client);
-        charged.push(share(&server, "listeners").await.0);
+        charged.push(quota_usage(&server, "listeners").await.0);
     }
     assert_eq!(charged[1] - charged[0], 200, "the name is counted once");
     let registered = server
         .post("/nacos/v1/ns/instance", "serviceName=s&ip=10.0.0.1&port=80")
         .await;
     assert_eq!(registered.body, "ok");
-    assert!(share(&server, "registry").await.0 > 0);
+    assert!(quota_usage(&server, "registry").await.0 > 0);
     drop(clients);
     until("nothing is charged", async || {
-        share(&server, "listeners").await.0 == 0
+        quota_usage(&server, "listeners").await.0 == 0
     })
     .await;
     server.close().await;
 }
 
 #[tokio::test]
-async fn operators_are_told_before_connections_are_refused() {
+async fn operators_are_warned_before_connections_are_rejected() {
     let server = open(("RNACOS_GRPC_CONNECTIONS_MAX", "10")).await;
     let mut clients = Vec::new();
     for _ in 0..8 {
         clients.push(Client::at(server.grpc_address()).await);
     }
-    assert_eq!(share(&server, "connections").await, (8, 10));
+    assert_eq!(quota_usage(&server, "connections").await, (8, 10));
     let is_told = async || {
         member(&server).await["notices"]
             .to_string()
@@ -104,7 +104,7 @@ async fn operators_are_told_before_connections_are_refused() {
 }
 
 #[tokio::test]
-async fn configs_beyond_the_memory_are_refused_and_can_still_be_replaced() {
+async fn configs_over_memory_limit_are_rejected_but_replaceable() {
     let server = open(("RNACOS_MEMORY", "64MiB")).await;
     let publish = async |number: usize| {
         let form = format!(

@@ -14,7 +14,7 @@ mod replay;
 
 use serde_json::Value;
 
-use self::diff::{Recorded, Rigour, diff};
+use self::diff::{Recorded, Strictness, diff};
 use self::known::{ADDED, EXTRA, KNOWN, SUPERSEDED};
 use self::replay::{Case, Pass};
 
@@ -54,7 +54,7 @@ const SETTINGS: &[(&str, &str)] = &[
 ];
 
 /// Settings that decide which groups of routes require a login.
-fn guarded(is_guarded: &'static str) -> [(&'static str, &'static str); 3] {
+fn auth_settings(is_guarded: &'static str) -> [(&'static str, &'static str); 3] {
     [
         "RNACOS_ENABLE_OPEN_API_AUTH",
         "RNACOS_ENABLE_ADMIN_AUTH",
@@ -64,34 +64,34 @@ fn guarded(is_guarded: &'static str) -> [(&'static str, &'static str); 3] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_of_v1_and_v2_agree() {
-    compare(&[suite!("base", "/nacos")], &guarded("false")).await;
+async fn v1_and_v2_responses_match_nacos() {
+    compare(&[suite!("base", "/nacos")], &auth_settings("false")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_of_v3_agree() {
-    compare(&[suite!("v3", "/nacos")], &guarded("false")).await;
+async fn v3_responses_match_nacos() {
+    compare(&[suite!("v3", "/nacos")], &auth_settings("false")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_of_the_console_agree() {
-    compare(&[suite!("v3console", "")], &guarded("false")).await;
+async fn console_responses_match_nacos() {
+    compare(&[suite!("v3console", "")], &auth_settings("false")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_agree_when_a_login_is_needed() {
+async fn responses_match_nacos_with_auth_enabled() {
     let identity = [
         ("RNACOS_SERVER_IDENTITY_KEY", "serverIdentity"),
         ("RNACOS_SERVER_IDENTITY_VALUE", "security"),
     ];
-    let settings: Vec<_> = guarded("true").into_iter().chain(identity).collect();
+    let settings: Vec<_> = auth_settings("true").into_iter().chain(identity).collect();
     compare(&[suite!("auth", "/nacos"), suite!("v3auth", "/nacos")], &settings).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_of_v3_follow_newer_versions() {
+async fn v3_responses_match_newer_nacos_versions() {
     for (list, is_guarded) in [("open", "false"), ("logins", "true")] {
-        let node = Node::start(&guarded(is_guarded)).await;
+        let node = Node::start(&auth_settings(is_guarded)).await;
         let mut pass = Pass::new(node.server.http_address(), "/nacos", "newest");
         pass.until_logged_in("nacos", "nacos").await;
         let found = newest::differences(list, &mut pass).await;
@@ -188,14 +188,14 @@ async fn replay_suite(
         let agrees = |answer: &replay::Answer| {
             recorded
                 .as_ref()
-                .is_none_or(|recorded| diff(&case, recorded, answer, Rigour::Strict).is_empty())
+                .is_none_or(|recorded| diff(&case, recorded, answer, Strictness::Strict).is_empty())
         };
         let answer = pass.send(&case, agrees).await;
         let is_scored = |recorded: &&Recorded<'_>| case.is_scored() && !recorded.is_gone();
         let Some(recorded) = recorded.as_ref().filter(is_scored) else {
             continue;
         };
-        let mut strict = diff(&case, recorded, &answer, Rigour::Strict);
+        let mut strict = diff(&case, recorded, &answer, Strictness::Strict);
         strict.retain(|difference| !is_added(&case, difference));
         let unlisted = strict.iter().filter_map(|difference| extra_field(difference));
         let unlisted = unlisted.filter(|field| !is_listed_extra(&case, field) && answer.status < 400);
@@ -209,7 +209,7 @@ async fn replay_suite(
         if shown.as_deref() == Some(case.group()) && !strict.is_empty() {
             eprintln!("{}: {}", case.name(), strict.join("; "));
         }
-        let lenient = diff(&case, recorded, &answer, Rigour::Lenient);
+        let lenient = diff(&case, recorded, &answer, Strictness::Lenient);
         let is_known = KNOWN.iter().any(|(name, _)| *name == case.name());
         if case.is_anonymous_list() {
             continue;
@@ -254,7 +254,7 @@ fn is_listed_extra(case: &Case, field: &str) -> bool {
 
 /// docs/api.md must list the accepted differences with their reasons.
 #[test]
-fn accepted_differences_stand_in_the_docs() {
+fn accepted_differences_are_documented() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/api.md");
     let page = std::fs::read_to_string(file).unwrap_or_default();
     let (begin, end) = ("<!-- differences -->\n", "<!-- end of differences -->");

@@ -57,14 +57,14 @@ fn every_attribute() -> Vec<(&'static str, String)> {
     ]
 }
 
-struct Shop {
+struct CopyFixture {
     server: Server,
     _folder: TempDir,
 }
 
-impl Shop {
+impl CopyFixture {
     /// A server at the newest feature level, with the namespaces `from` and `to`.
-    async fn open() -> Shop {
+    async fn open() -> CopyFixture {
         let folder = tempfile::tempdir().expect("a folder");
         let settings = [
             ("RNACOS_DATA_DIR", folder.path().to_str().expect("a path")),
@@ -73,7 +73,7 @@ impl Shop {
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ];
         let server = Server::start(Settings::with(&settings).expect("settings"));
-        let shop = Shop {
+        let shop = CopyFixture {
             server: server.await.expect("a server"),
             _folder: folder,
         };
@@ -180,7 +180,7 @@ impl Shop {
     }
 
     /// Content and attributes of the config in a namespace.
-    async fn whole(&self, namespace: &str) -> (String, Value) {
+    async fn content_and_attributes(&self, namespace: &str) -> (String, Value) {
         let config = self.ask("GET", "/v3/admin/cs/config", &name(namespace)).await;
         let mut listed = name(namespace);
         listed.push(("attributes", "true"));
@@ -223,16 +223,16 @@ fn fields(attributes: &Value) -> Vec<(&str, String)> {
 
 /// Nacos 3.3 distinguishes an empty string from an unset value.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_empty_text_is_a_value_in_copies_too() {
-    let shop = Shop::open().await;
+async fn copies_preserve_empty_attribute_values() {
+    let shop = CopyFixture::open().await;
     shop.publish("from", CONTENT, &[("schema", String::new())]).await;
     let changed = [name("from"), vec![("desc", "")]].concat();
     shop.ask("PUT", "/v3/admin/cs/config/metadata", &changed).await;
-    let original = shop.whole("from").await;
+    let original = shop.content_and_attributes("from").await;
     let texts = ["schema", "desc", "use"].map(|name| original.1[name].clone());
     assert_eq!(texts, [json!(""), json!(""), Value::Null]);
     shop.clone("/v3/admin/cs/config/clone?namespaceId=to").await;
-    assert_eq!(shop.whole("to").await, original, "clone");
+    assert_eq!(shop.content_and_attributes("to").await, original, "clone");
     let file = shop
         .send("GET", "/v3/admin/cs/config/export", &name("from"))
         .await;
@@ -241,16 +241,20 @@ async fn an_empty_text_is_a_value_in_copies_too() {
         &file,
     )
     .await;
-    assert_eq!(shop.whole("to").await, original, "export and import");
+    assert_eq!(
+        shop.content_and_attributes("to").await,
+        original,
+        "export and import"
+    );
     assert!(shop.server.stop().await, "the server stops in order");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_way_of_copying_keeps_every_attribute() {
-    let shop = Shop::open().await;
+async fn every_copy_method_preserves_all_attributes() {
+    let shop = CopyFixture::open().await;
     let attributes = every_attribute();
     shop.publish("from", CONTENT, &attributes).await;
-    let original = shop.whole("from").await;
+    let original = shop.content_and_attributes("from").await;
     let given = attributes
         .iter()
         .map(|(name, text)| ((*name).to_owned(), text.as_str().into()));
@@ -305,7 +309,7 @@ async fn every_way_of_copying_keeps_every_attribute() {
                     .await;
             }
             "reading and publishing" => {
-                let (content, attributes) = shop.whole("from").await;
+                let (content, attributes) = shop.content_and_attributes("from").await;
                 shop.publish("to", &content, &fields(&attributes)).await;
             }
             "changing the description" => {
@@ -350,7 +354,7 @@ async fn every_way_of_copying_keeps_every_attribute() {
             }
             other => panic!("{other} is not done"),
         }
-        assert_eq!(shop.whole("to").await, original, "{way}");
+        assert_eq!(shop.content_and_attributes("to").await, original, "{way}");
     }
     assert!(shop.server.stop().await, "the server stops in order");
 }

@@ -1,8 +1,8 @@
 //! Cross-site requests cannot write to a server that has authentication disabled.
 
-use support::door::Door;
+use support::test_server::TestServer;
 
-async fn publish(server: &Door, headers: &str) -> u16 {
+async fn publish(server: &TestServer, headers: &str) -> u16 {
     let target = "/nacos/v1/cs/configs?dataId=a&group=g&content=1";
     let request = format!(
         "POST {target} HTTP/1.1\r\n{}\r\ncontent-length: 0\r\n\r\n",
@@ -12,8 +12,8 @@ async fn publish(server: &Door, headers: &str) -> u16 {
 }
 
 #[tokio::test]
-async fn writes_from_other_sites_are_refused() {
-    let server = Door::open(&[("RNACOS_HTTP_ALLOWED_ORIGINS", "https://tools.example")]).await;
+async fn cross_site_writes_are_rejected() {
+    let server = TestServer::open(&[("RNACOS_HTTP_ALLOWED_ORIGINS", "https://tools.example")]).await;
     for (headers, status) in [
         (
             "host: a:8848; origin: https://other.example; sec-fetch-site: cross-site",
@@ -54,7 +54,7 @@ async fn writes_from_other_sites_are_refused() {
 
 #[tokio::test]
 async fn public_host_names_must_be_allowed() {
-    let server = Door::open(&[("RNACOS_HTTP_ALLOWED_HOSTS", "nacos.example")]).await;
+    let server = TestServer::open(&[("RNACOS_HTTP_ALLOWED_HOSTS", "nacos.example")]).await;
     for host in [
         "nacos.example:80",
         "localhost:8848",

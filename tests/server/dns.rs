@@ -10,7 +10,7 @@ use hickory_proto::rr::{Name, RecordType};
 use rnacos::server::Server;
 use rnacos::settings::Settings;
 use serde_json::{Value, json};
-use support::door::Door;
+use support::test_server::TestServer;
 use support::wait::{until, within};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
@@ -40,7 +40,10 @@ impl Port {
     async fn ask(&self, name: &str) -> Message {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
         until("an answer over UDP", async || {
-            socket.send_to(&question(name), self.address).await.expect("sent");
+            socket
+                .send_to(&dns_query(name), self.address)
+                .await
+                .expect("sent");
             let mut buffer = [0; 512];
             let answer = tokio::time::timeout(Duration::from_secs(1), socket.recv(&mut buffer));
             let length = answer.await.ok()?.expect("received");
@@ -69,7 +72,7 @@ impl Port {
     }
 }
 
-fn question(name: &str) -> Vec<u8> {
+fn dns_query(name: &str) -> Vec<u8> {
     let mut message = Message::new(7, MessageType::Query, OpCode::Query);
     message.add_query(Query::query(
         Name::from_ascii(name).expect("a name"),
@@ -101,14 +104,14 @@ fn addresses(answer: &Message) -> String {
     all.into_iter().collect::<Vec<_>>().join(" ")
 }
 
-async fn register(door: &Door, form: &str) {
+async fn register(door: &TestServer, form: &str) {
     let answer = door
         .post("/nacos/v1/ns/instance", &format!("port=80&{form}"))
         .await;
     assert_eq!(answer.body, "ok");
 }
 
-async fn metric(door: &Door, series: &str) -> u64 {
+async fn metric(door: &TestServer, series: &str) -> u64 {
     let page = door.get("/metrics").await.body;
     let value = page
         .lines()
@@ -116,16 +119,16 @@ async fn metric(door: &Door, series: &str) -> u64 {
     value.expect("the metric").parse().expect("a number")
 }
 
-async fn data(door: &Door, target: &str) -> Value {
+async fn data(door: &TestServer, target: &str) -> Value {
     let answer = door.get(&format!("/nacos/v3/console/rnacos/{target}")).await;
     let mut json: Value = serde_json::from_str(&answer.body).expect("JSON");
     json["data"].take()
 }
 
 #[tokio::test]
-async fn answers_follow_the_registry() {
+async fn dns_responses_track_registry() {
     let port = Port::free();
-    let door = Door::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
+    let door = TestServer::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
     port.until_code("orders.nacos.", ResponseCode::NXDomain).await;
     register(&door, "serviceName=orders&ip=10.0.0.1").await;
     assert_eq!(addresses(&port.ask("orders.nacos.").await), "10.0.0.1");
@@ -142,7 +145,7 @@ async fn answers_follow_the_registry() {
     register(&door, "namespaceId=dev&groupName=g&serviceName=s&ip=10.0.1.1").await;
     register(&door, "namespaceId=prod&groupName=g&serviceName=s&ip=10.0.2.1").await;
     let mut stream = port.connect().await;
-    let both = ["s.g.dev.nacos.", "s.g.prod.nacos."].map(|name| framed(&question(name)));
+    let both = ["s.g.dev.nacos.", "s.g.prod.nacos."].map(|name| framed(&dns_query(name)));
     stream.write_all(&both.concat()).await.expect("sent");
     assert_eq!(
         addresses(&next(&mut stream).await.expect("the first")),
@@ -168,9 +171,9 @@ async fn answers_follow_the_registry() {
 }
 
 #[tokio::test]
-async fn with_logins_only_named_namespaces_are_served() {
+async fn only_listed_namespaces_are_served_with_auth() {
     let (folder, port) = (Arc::new(tempfile::tempdir().expect("a folder")), Port::free());
-    let door = Door::open_in(Arc::clone(&folder), &[port.setting()]).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &[port.setting()]).await;
     until("a persistent instance", async || {
         let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
         door.post("/nacos/v1/ns/instance", form).await.status == 200
@@ -180,13 +183,13 @@ async fn with_logins_only_named_namespaces_are_served() {
     door.close().await;
 
     let logins = ("RNACOS_ENABLE_OPEN_API_AUTH", "true");
-    let door = Door::open_in(Arc::clone(&folder), &[port.setting(), logins]).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &[port.setting(), logins]).await;
     for name in ["db.nacos.", "other.nacos."] {
         assert_eq!(port.ask(name).await.response_code, ResponseCode::Refused);
     }
     door.close().await;
 
-    let door = Door::open_in(
+    let door = TestServer::open_in(
         folder,
         &[port.setting(), logins, ("RNACOS_DNS_NAMESPACES", "public")],
     )
@@ -199,7 +202,7 @@ async fn with_logins_only_named_namespaces_are_served() {
 }
 
 #[tokio::test]
-async fn a_node_that_waits_for_its_cluster_keeps_its_port_closed() {
+async fn dns_port_stays_closed_while_waiting_for_cluster() {
     let (folder, port) = (tempfile::tempdir().expect("a folder"), Port::free());
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
@@ -227,14 +230,14 @@ async fn a_node_that_waits_for_its_cluster_keeps_its_port_closed() {
 }
 
 #[tokio::test]
-async fn silent_connections_make_room_for_new_ones() {
+async fn idle_connections_are_evicted_for_new_ones() {
     let port = Port::free();
-    let door = Door::open(&[port.setting()]).await;
+    let door = TestServer::open(&[port.setting()]).await;
     let mut open = Vec::new();
     for _ in 0..260 {
         let mut stream = port.connect().await;
         stream
-            .write_all(&framed(&question("1-2-3-4.addr.nacos.")))
+            .write_all(&framed(&dns_query("1-2-3-4.addr.nacos.")))
             .await
             .expect("sent");
         assert_eq!(addresses(&next(&mut stream).await.expect("an answer")), "1.2.3.4");
@@ -246,10 +249,10 @@ async fn silent_connections_make_room_for_new_ones() {
 }
 
 #[tokio::test]
-async fn under_pressure_a_resolver_gets_all_its_answers() {
+async fn resolver_gets_all_responses_under_pressure() {
     const NAME: &str = "1-2-3-4.addr.nacos.";
     let port = Port::free();
-    let door = Door::open(&[port.setting()]).await;
+    let door = TestServer::open(&[port.setting()]).await;
     // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
         loop {
@@ -264,7 +267,10 @@ async fn under_pressure_a_resolver_gets_all_its_answers() {
     })
     .await;
     for _ in 0..100 {
-        socket.send_to(&question(NAME), port.address).await.expect("sent");
+        socket
+            .send_to(&dns_query(NAME), port.address)
+            .await
+            .expect("sent");
     }
     for _ in 0..100 {
         within("an answer", socket.recv(&mut [0; 512]))
@@ -276,9 +282,9 @@ async fn under_pressure_a_resolver_gets_all_its_answers() {
 }
 
 #[tokio::test]
-async fn the_console_gets_the_name_or_the_reason() {
+async fn console_gets_dns_name_or_reason_for_none() {
     let port = Port::free();
-    let door = Door::open(&[OPEN, port.setting(), ("RNACOS_DNS_SUFFIX", "svc.example")]).await;
+    let door = TestServer::open(&[OPEN, port.setting(), ("RNACOS_DNS_SUFFIX", "svc.example")]).await;
     for name in ["pay", "Pay", "providers:a"] {
         register(&door, &format!("serviceName={name}&ip=10.0.0.1")).await;
     }
@@ -306,7 +312,7 @@ async fn the_console_gets_the_name_or_the_reason() {
     assert_eq!(marked.flatten().collect::<Vec<_>>(), ["Pay", "providers:a"]);
     door.close().await;
 
-    let door = Door::open(&[OPEN]).await;
+    let door = TestServer::open(&[OPEN]).await;
     assert_eq!(data(&door, "services/dns?serviceName=pay").await["reason"], "off");
     door.close().await;
 }

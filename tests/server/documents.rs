@@ -8,7 +8,7 @@ use domain::state::{Command, NamingCommand, Outcome};
 use engine::settings::Settings;
 use rnacos::server::Server;
 use serde_json::Value;
-use support::door::{Answer, Door};
+use support::test_server::{HttpResponse, TestServer};
 use tokio::task::JoinSet;
 
 const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
@@ -17,20 +17,20 @@ const HOOKS: &str = "/nacos/v3/console/rnacos/webhooks";
 const HOOK: &str = "url=http://receiver.invalid/&on=false";
 const QUOTA: &str = "/nacos/v3/admin/cs/capacity?namespaceId=public";
 
-async fn send(door: &Door, method: &str, target: &str) -> Answer {
+async fn send(door: &TestServer, method: &str, target: &str) -> HttpResponse {
     door.raw(format!(
         "{method} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
     ))
     .await
 }
 
-fn data(answer: Answer) -> Value {
+fn data(answer: HttpResponse) -> Value {
     assert_eq!(answer.status, 200, "{}", answer.body);
     serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
 }
 
 /// Sends all requests concurrently.
-async fn at_once(door: &Arc<Door>, method: &'static str, targets: Vec<String>) -> Vec<Value> {
+async fn send_concurrently(door: &Arc<TestServer>, method: &'static str, targets: Vec<String>) -> Vec<Value> {
     let mut requests = JoinSet::new();
     for target in targets {
         let door = Arc::clone(door);
@@ -40,14 +40,14 @@ async fn at_once(door: &Arc<Door>, method: &'static str, targets: Vec<String>) -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_at_the_same_time_are_all_kept() {
-    let door = Arc::new(Door::open(&[OPEN]).await);
-    let added = at_once(&door, "POST", vec![format!("{HOOKS}?{HOOK}"); 20]).await;
+async fn concurrent_changes_are_all_kept() {
+    let door = Arc::new(TestServer::open(&[OPEN]).await);
+    let added = send_concurrently(&door, "POST", vec![format!("{HOOKS}?{HOOK}"); 20]).await;
     let numbers: BTreeSet<_> = added.iter().map(|hook| hook["number"].as_u64()).collect();
     assert_eq!(numbers.len(), 20, "{added:?}");
 
     let changes = ["name=chat", "form=slack", "language=zh"];
-    at_once(
+    send_concurrently(
         &door,
         "PUT",
         changes.map(|change| format!("{HOOKS}?number=1&{change}")).into(),
@@ -60,7 +60,7 @@ async fn changes_at_the_same_time_are_all_kept() {
     );
 
     let fields = ["quota", "maxSize", "maxAggrCount", "maxAggrSize"];
-    at_once(
+    send_concurrently(
         &door,
         "POST",
         fields.map(|field| format!("{QUOTA}&{field}=7")).into(),
@@ -75,8 +75,8 @@ async fn changes_at_the_same_time_are_all_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn at_level_3_hooks_work_in_english() {
-    let door = Door::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+async fn webhooks_use_english_at_level_3() {
+    let door = TestServer::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
     let chinese = send(&door, "POST", &format!("{HOOKS}?{HOOK}&language=zh")).await;
     assert!(chinese.body.contains("need feature level 4"), "{chinese:?}");
     data(send(&door, "POST", &format!("{HOOKS}?{HOOK}&language=en")).await);
@@ -87,7 +87,7 @@ async fn at_level_3_hooks_work_in_english() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_value_that_cannot_be_read_is_an_error_until_it_is_replaced() {
+async fn unreadable_value_is_error_until_replaced() {
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
     let dir = folder.path().display().to_string();
     let settings = [
@@ -100,7 +100,7 @@ async fn a_value_that_cannot_be_read_is_an_error_until_it_is_replaced() {
         .await
         .expect("a server");
     let log = server.consensus().clone();
-    let door = Door::of(server, folder);
+    let door = TestServer::of(server, folder);
     door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
     for name in ["syntax:public", "quota:namespace:public", "webhook:1"] {

@@ -38,7 +38,7 @@ async fn level(http: SocketAddr) -> u32 {
     line.expect("the level").parse().expect("a number")
 }
 
-async fn has_level(cluster: &Cluster, wanted: u32) {
+async fn wait_for_level(cluster: &Cluster, wanted: u32) {
     for http in cluster.http() {
         until(&format!("{http} is at level {wanted}"), async || {
             level(http).await == wanted
@@ -54,18 +54,18 @@ async fn restart(cluster: &mut Cluster, id: u64, feature_level: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_level_rises_with_the_last_member_and_the_old_version_cannot_come_back() {
+async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
     let mut cluster = Cluster::of(3, version(OLD)).await;
     for id in [3, 2] {
         restart(&mut cluster, id, NEW).await;
-        has_level(&cluster, OLD).await;
+        wait_for_level(&cluster, OLD).await;
     }
     // A node can be downgraded to the old version until the level is raised.
     restart(&mut cluster, 2, OLD).await;
     restart(&mut cluster, 2, NEW).await;
-    has_level(&cluster, OLD).await;
+    wait_for_level(&cluster, OLD).await;
     restart(&mut cluster, 1, NEW).await;
-    has_level(&cluster, NEW).await;
+    wait_for_level(&cluster, NEW).await;
 
     let stopped = cluster.take(3).halt().await;
     let old = stopped.tuned(version(OLD));
@@ -76,7 +76,7 @@ async fn the_level_rises_with_the_last_member_and_the_old_version_cannot_come_ba
             && sentence.contains(&format!("supports levels up to {OLD}")),
         "{sentence}"
     );
-    let stranger = Node::fresh(4).tuned(version(OLD)).joining(cluster.door());
+    let stranger = Node::fresh(4).tuned(version(OLD)).joining(cluster.peer_address());
     let refused = stranger.try_start().await.err().expect("it is too old");
     let sentence = format!("{refused:#}");
     assert!(
@@ -91,21 +91,21 @@ async fn the_level_rises_with_the_last_member_and_the_old_version_cannot_come_ba
             .expect("its data is untouched"),
     );
     cluster.settle().await;
-    has_level(&cluster, NEW).await;
+    wait_for_level(&cluster, NEW).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lone_node_raises_its_level_by_itself() {
+async fn single_node_raises_level_automatically() {
     let mut cluster = Cluster::of(1, version(OLD)).await;
-    has_level(&cluster, OLD).await;
+    wait_for_level(&cluster, OLD).await;
     restart(&mut cluster, 1, NEW).await;
-    has_level(&cluster, NEW).await;
+    wait_for_level(&cluster, NEW).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_member_holds_the_level_for_all_until_its_operator_lets_go() {
+async fn one_member_pins_cluster_level_until_unpinned() {
     let mut cluster = Cluster::of(2, version(OLD)).await;
     let mut held = cluster.take(2).halt().await.tuned(version(NEW));
     held.held = Some(OLD);
@@ -115,12 +115,12 @@ async fn one_member_holds_the_level_for_all_until_its_operator_lets_go() {
     // Both nodes support the new level. If it had been raised, the old version could not start any more.
     for id in [1, 2] {
         restart(&mut cluster, id, OLD).await;
-        has_level(&cluster, OLD).await;
+        wait_for_level(&cluster, OLD).await;
         restart(&mut cluster, id, NEW).await;
     }
     let mut released = cluster.take(2).halt().await;
     released.held = None;
     cluster.add(released.try_start().await.expect("it starts"));
-    has_level(&cluster, NEW).await;
+    wait_for_level(&cluster, NEW).await;
     cluster.stop().await;
 }

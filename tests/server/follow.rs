@@ -6,7 +6,7 @@ mod sites;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use domain::follow::{Edit, Task};
+use domain::follow::{SyncEdit, SyncTask};
 use domain::state::{Command, Outcome};
 use engine::clock;
 use rnacos::server::Tuning;
@@ -14,43 +14,43 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use self::nacos::Nacos;
+use self::nacos::MockNacos;
 use support::cluster::Cluster;
-use support::door::{Door, read_answer};
-use support::wait::{PATIENCE, until};
+use support::test_server::{TestServer, read_response};
+use support::wait::{TEST_TIMEOUT, until};
 
 const ROUTE: &str = "/nacos/v3/console/rnacos/follow";
 
-async fn status(door: &Door) -> Value {
+async fn status(door: &TestServer) -> Value {
     let answer = door.get(ROUTE).await;
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn open() -> Door {
-    Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+async fn open() -> TestServer {
+    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
-async fn follow(door: &Door, nacos: &Nacos) {
+async fn follow(door: &TestServer, nacos: &MockNacos) {
     let form = format!("url={}", nacos.url);
     // The feature level is raised shortly after startup.
     until("it follows", async || door.post(ROUTE, &form).await.status == 200).await;
 }
 
-async fn publish(door: &Door, group: &str, data_id: &str, content: &str) {
+async fn publish(door: &TestServer, group: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&group={group}&content={content}");
     let answer = door.post("/nacos/v1/cs/configs", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-async fn config(door: &Door, group: &str, data_id: &str) -> Option<String> {
+async fn config(door: &TestServer, group: &str, data_id: &str) -> Option<String> {
     let target = format!("/nacos/v1/cs/configs?dataId={data_id}&group={group}");
     let answer = door.get(&target).await;
     (answer.status == 200).then_some(answer.body)
 }
 
 /// Ports and weights of the instances that local subscribers see.
-async fn seen(door: &Door, service: &str) -> Vec<(u64, f64)> {
+async fn visible_instances(door: &TestServer, service: &str) -> Vec<(u64, f64)> {
     let target = format!("/nacos/v1/ns/instance/list?serviceName={service}");
     let body: Value = serde_json::from_str(&door.get(&target).await.body).unwrap_or_default();
     let hosts = body["hosts"].as_array().cloned().unwrap_or_default();
@@ -63,7 +63,7 @@ async fn seen(door: &Door, service: &str) -> Vec<(u64, f64)> {
     hosts.collect()
 }
 
-async fn request(door: &Door, verb: &str, target: &str) {
+async fn request(door: &TestServer, verb: &str, target: &str) {
     let answer = door
         .raw(format!(
             "{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
@@ -73,7 +73,7 @@ async fn request(door: &Door, verb: &str, target: &str) {
 }
 
 /// Waits for one more config sync pass, by publishing a marker config and waiting until it is copied.
-async fn until_configs_are_compared(door: &Door, nacos: &Nacos, mark: &str) {
+async fn until_configs_are_compared(door: &TestServer, nacos: &MockNacos, mark: &str) {
     nacos.publish("g", mark, mark);
     until("the configs are compared", async || {
         config(door, "g", mark).await.as_deref() == Some(mark)
@@ -82,18 +82,18 @@ async fn until_configs_are_compared(door: &Door, nacos: &Nacos, mark: &str) {
 }
 
 /// Waits for one more service sync pass, in the same way.
-async fn until_services_are_compared(door: &Door, nacos: &Nacos, mark: u16) {
+async fn until_services_are_compared(door: &TestServer, nacos: &MockNacos, mark: u16) {
     let service = format!("mark{mark}");
     nacos.connect(&service, "10.0.0.9", mark);
     until("the services are compared", async || {
-        seen(door, &service).await == [(mark.into(), 1.0)]
+        visible_instances(door, &service).await == [(mark.into(), 1.0)]
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn configs_are_equal_on_both_sides_whoever_changes_them() {
-    let nacos = Nacos::start();
+async fn configs_sync_in_both_directions() {
+    let nacos = MockNacos::start();
     nacos.publish("g", "theirs", "1");
     nacos.publish("g", "both", "there");
     nacos.publish("mapping", "com.shop.Order", "order,pay");
@@ -161,8 +161,8 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn applications_move_and_everybody_sees_them() {
-    let nacos = Nacos::start();
+async fn migrating_applications_stay_visible_on_both_sides() {
+    let nacos = MockNacos::start();
     for port in 1..=3 {
         nacos.connect("shop", "10.0.0.1", port);
     }
@@ -170,7 +170,7 @@ async fn applications_move_and_everybody_sees_them() {
     follow(&door, &nacos).await;
     let all = vec![(1, 1.0), (2, 1.0), (3, 1.0)];
     until("the instances there are seen here", async || {
-        seen(&door, "shop").await == all
+        visible_instances(&door, "shop").await == all
     })
     .await;
 
@@ -186,7 +186,7 @@ async fn applications_move_and_everybody_sees_them() {
     })
     .await;
     assert_eq!(nacos.listed("shop").len(), 3);
-    assert_eq!(seen(&door, "shop").await, all);
+    assert_eq!(visible_instances(&door, "shop").await, all);
     until("beats keep the copy alive", async || {
         request(&door, "PUT", beat).await;
         assert_eq!(nacos.listed("shop").len(), 3);
@@ -202,11 +202,11 @@ async fn applications_move_and_everybody_sees_them() {
         nacos.state().refused >= 4
     })
     .await;
-    assert_eq!(seen(&door, "shop").await.len(), 3);
+    assert_eq!(visible_instances(&door, "shop").await.len(), 3);
     nacos.state().is_closed = false;
     until("what is gone there is gone here", async || {
         request(&door, "PUT", beat).await;
-        seen(&door, "shop").await == [(1, 1.0), (3, 1.0)]
+        visible_instances(&door, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
 
@@ -224,7 +224,7 @@ async fn applications_move_and_everybody_sees_them() {
     )
     .await;
     until("it is seen here again", async || {
-        seen(&door, "shop").await == [(1, 1.0), (3, 1.0)]
+        visible_instances(&door, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
     let answer = door
@@ -242,7 +242,7 @@ async fn applications_move_and_everybody_sees_them() {
 
 /// A busy machine can only increase the duration, so one run within the limit shows that the server meets it.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_address_is_listed_twice_for_long() {
+async fn duplicate_listings_are_short_lived() {
     let mut times = Vec::new();
     while times.last().is_none_or(|time| *time >= Duration::from_secs(1)) {
         assert!(times.len() < 3, "an address was listed twice for {times:?}");
@@ -254,7 +254,7 @@ async fn no_address_is_listed_twice_for_long() {
 /// address twice because two clients had registered it.
 async fn longest_double_listing() -> Duration {
     const SERVICES: u16 = 40;
-    let nacos = Nacos::start();
+    let nacos = MockNacos::start();
     let name = |port: u16| format!("shop{port}");
     let instance = |port: u16| {
         let name = name(port);
@@ -302,7 +302,7 @@ async fn longest_double_listing() -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_can_be_changed_on_both_sides() {
-    let nacos = Nacos::start();
+    let nacos = MockNacos::start();
     let door = open().await;
     let instance = "/nacos/v1/ns/instance?serviceName=db&ip=10.0.0.1&port=1&ephemeral=false";
     request(&door, "POST", instance).await;
@@ -313,9 +313,9 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
             nacos.listed("db") == [("10.0.0.1:1".to_owned(), here)]
         })
         .await;
-        nacos.weigh(1, there);
+        nacos.override_weight(1, there);
         until("the change there is seen here", async || {
-            seen(&door, "db").await == [(1, there)]
+            visible_instances(&door, "db").await == [(1, there)]
         })
         .await;
         // This still holds after more sync passes.
@@ -328,14 +328,17 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_confirms_many_removals_and_can_follow_less() {
-    let nacos = Nacos::start();
+async fn operator_confirms_mass_removal_and_can_narrow_sync() {
+    let nacos = MockNacos::start();
     for port in 1..=4 {
         nacos.connect("shop", "10.0.0.1", port);
     }
     let door = open().await;
     follow(&door, &nacos).await;
-    until("all are seen here", async || seen(&door, "shop").await.len() == 4).await;
+    until("all are seen here", async || {
+        visible_instances(&door, "shop").await.len() == 4
+    })
+    .await;
     for port in 1..=3 {
         nacos.disconnect("10.0.0.1", port);
     }
@@ -343,7 +346,7 @@ async fn an_operator_confirms_many_removals_and_can_follow_less() {
         status(&door).await["instanceRemovals"]["unconfirmed"] == 3
     })
     .await;
-    assert_eq!(seen(&door, "shop").await.len(), 4);
+    assert_eq!(visible_instances(&door, "shop").await.len(), 4);
     for action in ["pause", "confirm", "resume"] {
         let before = status(&door).await["sinceMs"].clone();
         request(&door, "PUT", &format!("{ROUTE}?action={action}")).await;
@@ -353,22 +356,22 @@ async fn an_operator_confirms_many_removals_and_can_follow_less() {
         .await;
     }
     until("they are carried out", async || {
-        seen(&door, "shop").await == [(4, 1.0)]
+        visible_instances(&door, "shop").await == [(4, 1.0)]
     })
     .await;
 
     let form = format!("url={}&namespaces=dev", nacos.url);
     assert_eq!(door.post(ROUTE, &form).await.status, 200);
     until("no copy is left outside the namespace", async || {
-        seen(&door, "shop").await.is_empty()
+        visible_instances(&door, "shop").await.is_empty()
     })
     .await;
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_cluster_can_take_over() {
-    let (nacos, unused) = (Nacos::start(), Nacos::start());
+async fn another_cluster_can_take_over_sync() {
+    let (nacos, unused) = (MockNacos::start(), MockNacos::start());
     let (first, second) = (open().await, open().await);
     follow(&first, &nacos).await;
     let refused = first.post(ROUTE, &format!("url={}", unused.url)).await;
@@ -394,31 +397,31 @@ async fn another_cluster_can_take_over() {
         nacos.listed("shop").is_empty()
     })
     .await;
-    assert_eq!(seen(&first, "shop").await.len(), 1);
+    assert_eq!(visible_instances(&first, "shop").await.len(), 1);
     first.close().await;
     second.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_node_goes_on_before_copies_expire() {
-    let nacos = Nacos::start();
+async fn sync_fails_over_before_copies_expire() {
+    let nacos = MockNacos::start();
     nacos.connect("shop", "10.0.0.1", 1);
     let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let begin = Task {
+    let begin = SyncTask {
         url: nacos.url.as_str().into(),
-        ..Task::default()
+        ..SyncTask::default()
     };
     until("it follows", async || {
-        let command = Command::Follow(Box::new(Edit::Begin(begin.clone())));
+        let command = Command::Follow(Box::new(SyncEdit::Begin(begin.clone())));
         let core = cluster.node(1).server().consensus();
-        core.propose(command, clock::now() + PATIENCE).await == Ok(Outcome::FollowDone)
+        core.propose(command, clock::now() + TEST_TIMEOUT).await == Ok(Outcome::FollowDone)
     })
     .await;
     let ask = async |at: SocketAddr, verb: &str, target: &str| {
         let mut socket = TcpStream::connect(at).await.expect("a connection");
         let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
         socket.write_all(request.as_bytes()).await.expect("it takes it");
-        read_answer(&mut socket).await
+        read_response(&mut socket).await
     };
     let list = "/nacos/v1/ns/instance/list?serviceName=shop";
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=2";

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::grpc_identity::reviewed;
+use crate::grpc_identity::wait_for_permission_check;
 use proto::nacos::ai::{McpServerEndpointRequest, QueryMcpServerRequest};
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
@@ -14,7 +14,7 @@ use proto::nacos::naming::{
     ServiceListRequest, ServiceQueryRequest, SubscribeServiceRequest,
 };
 use proto::nacos::remote::HealthCheckRequest;
-use support::accounts::{guarded, is_reviewed, post, token, user};
+use support::accounts::{assert_matches_fixture, post, server_with_auth, token, user};
 use support::grpc_node::Client;
 use support::wait::until;
 
@@ -89,8 +89,8 @@ fn name_of<M: proto::nacos::Message>(_: &M) -> &'static str {
 /// The table is stored in a file, so that changes show up in review. `REWRITE=1 cargo test --test server grpc_access`
 /// updates the file.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
-    let door = guarded().await;
+async fn permission_matrix_matches_fixture() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let mut clients = Vec::new();
     for (name, resource, action) in [
@@ -154,13 +154,13 @@ async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
             kind: "registerEndpoint".into(), ..McpServerEndpointRequest::default()
         };
     }
-    is_reviewed("rights_grpc.txt", &table);
+    assert_matches_fixture("rights_grpc.txt", &table);
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
-    let door = guarded().await;
+async fn revoking_permission_ends_only_affected_watches() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
     let keeper = user(&door, &admin, "keeper", "dev:*:*", "rw").await;
@@ -183,7 +183,7 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
          host: x\r\n\r\n"
     );
     assert_eq!(door.raw(revoke).await.status, 200);
-    reviewed(&door, &admin).await;
+    wait_for_permission_check(&door, &admin).await;
 
     let header = [("accessToken", admin.as_str())];
     assert_eq!(
@@ -237,13 +237,13 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
 
 /// At feature level 1 there are no users yet. Clients try another node, and keep their cached configs.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_knows_no_users_refuses_like_a_starting_one() {
+async fn node_without_users_rejects_like_starting_node() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let door = support::door::Door::open(&settings).await;
+    let door = support::test_server::TestServer::open(&settings).await;
     let mut client = Client::at(door.grpc_address()).await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),

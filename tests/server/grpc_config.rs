@@ -16,7 +16,7 @@ use support::wait::within;
 const MD5_OF_ONE: &str = "c4ca4238a0b923820dcc509a6f75849b";
 
 #[tokio::test]
-async fn what_is_published_is_read_at_once_in_the_shape_every_sdk_reads() {
+async fn published_config_is_immediately_readable_in_sdk_format() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let published = client
@@ -57,7 +57,7 @@ async fn what_is_published_is_read_at_once_in_the_shape_every_sdk_reads() {
 
 /// Clients since 3.3 send the MD5 of their content. Older clients would treat a "not modified" response as a failure.
 #[tokio::test]
-async fn what_a_client_has_is_not_sent_again() {
+async fn unmodified_content_is_not_resent() {
     let node = Node::start().await;
     let mut client = node.client().await;
     client.publish("app", "1").await;
@@ -76,7 +76,7 @@ async fn what_a_client_has_is_not_sent_again() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_is_told_in_its_own_type_with_every_number() {
+async fn missing_config_uses_typed_response_with_all_numeric_fields() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let not_found = json!({"resultCode": 500, "errorCode": 300, "success": false,
@@ -107,10 +107,10 @@ async fn what_is_not_there_is_told_in_its_own_type_with_every_number() {
 }
 
 #[tokio::test]
-async fn wrong_parameters_are_answered_in_the_own_type() {
+async fn invalid_parameters_get_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let check = |answer: requests::Answer, type_name: &str| {
+    let check = |answer: requests::GrpcResponse, type_name: &str| {
         assert_eq!(answer.type_name, type_name);
         assert_eq!(
             (
@@ -149,7 +149,7 @@ async fn wrong_parameters_are_answered_in_the_own_type() {
 }
 
 #[tokio::test]
-async fn variants_are_seen_by_address_and_tag() {
+async fn gray_versions_match_by_address_and_tag() {
     let node = Node::start().await;
     let (mut client, mut other) = (node.client().await, node.client_at("10.9.9.9").await);
     client.publish("app", "formal").await;
@@ -204,7 +204,7 @@ async fn variants_are_seen_by_address_and_tag() {
 }
 
 #[tokio::test]
-async fn of_eight_racers_with_one_md5_one_wins() {
+async fn concurrent_cas_with_same_md5_has_one_winner() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let compare = |content: String, md5: &'static str| ConfigPublishRequest {
@@ -247,7 +247,7 @@ async fn of_eight_racers_with_one_md5_one_wins() {
 
 /// Dubbo publishes its mapping of interfaces to applications in this way.
 #[tokio::test]
-async fn of_eight_racers_who_expect_nothing_one_writes() {
+async fn concurrent_create_if_absent_has_one_winner() {
     let node = Node::start().await;
     for round in 0..3 {
         let name = format!("mapping-{round}");
@@ -282,7 +282,7 @@ async fn of_eight_racers_who_expect_nothing_one_writes() {
 }
 
 #[tokio::test]
-async fn a_listen_answers_what_differs_and_repeats_the_spelling() {
+async fn listen_returns_changed_keys_as_client_spelled_them() {
     let node = Node::start().await;
     let mut client = node.client().await;
     client.publish("same", "1").await;
@@ -322,7 +322,7 @@ async fn a_listen_answers_what_differs_and_repeats_the_spelling() {
 }
 
 #[tokio::test]
-async fn changes_are_pushed_in_the_shape_every_sdk_reads_and_read_afterwards() {
+async fn changes_are_pushed_in_sdk_format_and_then_readable() {
     let node = Node::start().await;
     let (mut client, mut writer) = (node.client().await, node.client().await);
     writer.publish("app", "0").await;
@@ -377,7 +377,7 @@ async fn changes_are_pushed_in_the_shape_every_sdk_reads_and_read_afterwards() {
 
 /// Several connections publish in quick succession. The listener must end up with the last content.
 #[tokio::test]
-async fn the_last_of_a_burst_reaches_every_listener() {
+async fn last_publish_of_burst_reaches_every_listener() {
     let node = Node::start().await;
     let mut writer = node.client().await;
     writer.publish("app", "first").await;
@@ -414,7 +414,7 @@ async fn the_last_of_a_burst_reaches_every_listener() {
 }
 
 #[tokio::test]
-async fn ten_thousand_keys_and_large_contents_pass() {
+async fn ten_thousand_keys_and_large_contents_are_accepted() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let names: Vec<String> = (0..10_000)
@@ -437,7 +437,7 @@ async fn ten_thousand_keys_and_large_contents_pass() {
 /// A client watches a pattern. It first gets the existing configs in batches, which it acknowledges, then a message
 /// that the list is complete, and then created and deleted configs. Changes of contents are not reported.
 #[tokio::test]
-async fn patterns_are_synced_in_batches_and_followed() {
+async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
     let node = Node::start().await;
     let (mut client, mut writer) = (node.client().await, node.client().await);
     for n in 0..25 {
@@ -516,7 +516,7 @@ async fn patterns_are_synced_in_batches_and_followed() {
 }
 
 #[tokio::test]
-async fn patterns_have_limits_that_are_told() {
+async fn fuzzy_watch_limits_are_reported() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let watch = |pattern: String, watch_type: &'static str| ConfigFuzzyWatchRequest {
@@ -555,7 +555,7 @@ async fn patterns_have_limits_that_are_told() {
 
 /// When a connection ends, its watches are removed. Other clients keep theirs.
 #[tokio::test]
-async fn what_a_connection_listened_to_goes_with_it() {
+async fn watches_are_removed_with_connection() {
     let node = Node::start().await;
     let (client, mut other) = (listening(&node, "a").await, listening(&node, "a").await);
     drop(client);
@@ -567,7 +567,7 @@ async fn what_a_connection_listened_to_goes_with_it() {
 /// The Rust SDK detects a closed connection only when it sends a request. So just before closing the connection, the
 /// server notifies it about a config that it watches. Other clients get no such notification.
 #[tokio::test]
-async fn who_does_not_notice_the_end_is_given_something_to_ask_for() {
+async fn rust_sdk_is_notified_before_connection_closes() {
     let node = Node::start().await;
     let mut rust = node.client_of("Nacos-Rust-Client:0.8.3", "10.1.2.4").await;
     let answer = rust.ask(&batch(&[("a", "", "")])).await;

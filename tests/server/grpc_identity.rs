@@ -15,28 +15,28 @@ use proto::nacos::config::{
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use proto::nacos::remote::HealthCheckRequest;
 use serde_json::Value;
-use support::accounts::{PASSWORD, administrator, guarded, post, token, user};
-use support::door::Door;
-use support::grpc_node::{Answer, Client};
+use support::accounts::{PASSWORD, administrator, post, server_with_auth, token, user};
+use support::grpc_node::{Client, GrpcResponse};
+use support::test_server::TestServer;
 
 /// `errorCode` for a config that does not exist.
 const NOT_FOUND: i32 = 300;
 
 /// A client that behaves like an SDK with a given token.
-struct App {
+struct SdkClient {
     client: Client,
     token: String,
 }
 
-impl App {
-    async fn new(door: &Door, token: &str) -> App {
-        App {
+impl SdkClient {
+    async fn new(door: &TestServer, token: &str) -> SdkClient {
+        SdkClient {
             client: Client::at(door.grpc_address()).await,
             token: token.to_owned(),
         }
     }
 
-    async fn ask<M: proto::nacos::Message>(&mut self, request: &M) -> Answer {
+    async fn ask<M: proto::nacos::Message>(&mut self, request: &M) -> GrpcResponse {
         let answer = self
             .client
             .ask_with(request, &[("accessToken", self.token.as_str())])
@@ -58,7 +58,7 @@ impl App {
             .collect())
     }
 
-    async fn subscribe(&mut self) -> Answer {
+    async fn subscribe(&mut self) -> GrpcResponse {
         self.ask(&SubscribeServiceRequest {
             namespace: "dev".into(),
             group_name: "g".into(),
@@ -69,7 +69,7 @@ impl App {
         .await
     }
 
-    async fn read(&mut self, name: &str) -> Answer {
+    async fn read(&mut self, name: &str) -> GrpcResponse {
         self.ask(&ConfigQueryRequest {
             data_id: name.into(),
             group: "g".into(),
@@ -80,7 +80,7 @@ impl App {
     }
 
     /// Returns the subject of the next push: the name of a config, or `service` with its instance count.
-    async fn told(&mut self) -> String {
+    async fn next_push_subject(&mut self) -> String {
         let push = self.client.pushed().await;
         let text = subject(&push);
         let answer = push.type_name().replace("Request", "Response");
@@ -90,8 +90,8 @@ impl App {
 
     /// Expects a notification for this config, and reads the config. Without the read, a slow run would get a repeated
     /// notification.
-    async fn follows(&mut self, name: &str) {
-        assert_eq!(self.told().await, name);
+    async fn expect_change_and_read(&mut self, name: &str) {
+        assert_eq!(self.next_push_subject().await, name);
         self.read(name).await;
     }
 }
@@ -122,7 +122,7 @@ fn subject(push: &Payload) -> String {
     }
 }
 
-async fn publish(door: &Door, admin: &str, name: &str, content: &str) {
+async fn publish(door: &TestServer, admin: &str, name: &str, content: &str) {
     let form = format!("dataId={name}&group=g&tenant=dev&content={content}");
     assert_eq!(
         post(door, "/nacos/v1/cs/configs", &form, admin).await.body,
@@ -130,25 +130,25 @@ async fn publish(door: &Door, admin: &str, name: &str, content: &str) {
     );
 }
 
-async fn grant(door: &Door, admin: &str, role: &str, resource: &str) {
+async fn grant(door: &TestServer, admin: &str, role: &str, resource: &str) {
     let form = format!("role={role}&resource={resource}&action=r");
     let granted = post(door, "/nacos/v1/auth/permissions", &form, admin).await;
     assert_eq!(granted.status, 200, "{granted:?}");
 }
 
-async fn delete(door: &Door, admin: &str, target: &str) {
+async fn delete(door: &TestServer, admin: &str, target: &str) {
     let request = format!("DELETE /nacos/v1/auth/{target}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
     assert_eq!(door.raw(request).await.status, 200);
 }
 
 /// Waits until the server has checked the permissions of all connected clients at least once after this call.
-pub(crate) async fn reviewed(door: &Door, admin: &str) {
+pub(crate) async fn wait_for_permission_check(door: &TestServer, admin: &str) {
     static NUMBER: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
     let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     // Once the second client has lost its permissions, the check that revoked those of the first client is complete.
     for part in ["first", "second"] {
         let name = format!("{part}-{number}");
-        let mut witness = App::new(door, &user(door, admin, &name, "dev:*:*", "r").await).await;
+        let mut witness = SdkClient::new(door, &user(door, admin, &name, "dev:*:*", "r").await).await;
         assert_eq!(witness.listen(&[&name]).await, Ok(Vec::new()));
         let listeners =
             format!("/nacos/v1/cs/configs/listener?dataId={name}&group=g&tenant=dev&accessToken={admin}");
@@ -161,8 +161,8 @@ pub(crate) async fn reviewed(door: &Door, admin: &str) {
     }
 }
 
-async fn register(door: &Door, admin: &str) -> App {
-    let mut provider = App::new(door, admin).await;
+async fn register(door: &TestServer, admin: &str) -> SdkClient {
+    let mut provider = SdkClient::new(door, admin).await;
     let request = InstanceRequest {
         namespace: "dev".into(),
         group_name: "g".into(),
@@ -179,18 +179,18 @@ async fn register(door: &Door, admin: &str) -> App {
     provider
 }
 
-async fn told_of_both(app: &mut App) {
-    let mut told = [app.told().await, app.told().await];
+async fn expect_config_and_service_pushes(app: &mut SdkClient) {
+    let mut told = [app.next_push_subject().await, app.next_push_subject().await];
     told.sort_unstable();
     assert_eq!(told, ["a", "service 1"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_without_a_login_end_nothing() {
-    let door = guarded().await;
+async fn unauthenticated_requests_end_no_watches() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
-    let mut app = App::new(&door, &reader).await;
+    let mut app = SdkClient::new(&door, &reader).await;
     assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
     assert_eq!(app.subscribe().await.body["resultCode"], 200);
     // A rejected request without a token or with an invalid token does not change the identity of the connection.
@@ -199,19 +199,22 @@ async fn requests_without_a_login_end_nothing() {
         assert_eq!(app.read("a").await.body["errorCode"], 403);
         app.token = right;
     }
-    reviewed(&door, &admin).await;
+    wait_for_permission_check(&door, &admin).await;
     let _provider = register(&door, &admin).await;
     publish(&door, &admin, "a", "1").await;
-    told_of_both(&mut app).await;
+    expect_config_and_service_pushes(&mut app).await;
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requiring_logins_ends_only_what_has_none() {
-    let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+async fn enabling_auth_ends_only_anonymous_watches() {
+    let door = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
     let admin = administrator(&door).await;
     let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
-    let (mut app, mut anonymous) = (App::new(&door, &reader).await, App::new(&door, "").await);
+    let (mut app, mut anonymous) = (
+        SdkClient::new(&door, &reader).await,
+        SdkClient::new(&door, "").await,
+    );
     for app in [&mut app, &mut anonymous] {
         assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
         assert_eq!(app.subscribe().await.body["resultCode"], 200);
@@ -225,37 +228,37 @@ async fn requiring_logins_ends_only_what_has_none() {
         "PUT /nacos/v3/console/rnacos/access/required?required=true&force=true&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
     );
     assert_eq!(door.raw(put).await.status, 200);
-    reviewed(&door, &admin).await;
+    wait_for_permission_check(&door, &admin).await;
     let _provider = register(&door, &admin).await;
     publish(&door, &admin, "a", "1").await;
-    told_of_both(&mut app).await;
+    expect_config_and_service_pushes(&mut app).await;
     let waited = tokio::time::timeout(Duration::from_millis(500), anonymous.client.pushed()).await;
     assert!(waited.is_err(), "a client without a login is told of changes");
     // As soon as the client authenticates, it is notified of the changes that it missed.
     anonymous.token = reader;
     anonymous.read("other").await;
-    told_of_both(&mut anonymous).await;
+    expect_config_and_service_pushes(&mut anonymous).await;
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_password_ends_older_logins_unless_they_are_kept() {
-    let door = guarded().await;
+async fn password_change_revokes_older_logins_unless_kept() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let _provider = register(&door, &admin).await;
     let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
-    let mut app = App::new(&door, &reader).await;
+    let mut app = SdkClient::new(&door, &reader).await;
     assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
     let change = async |more: &str| {
         let password = PASSWORD.replace(' ', "+");
         let form = format!("username=reader&newPassword={password}{more}&accessToken={admin}");
         let put = format!("PUT /nacos/v1/auth/users?{form} HTTP/1.1\r\nhost: x\r\n\r\n");
         assert_eq!(door.raw(put).await.status, 200);
-        reviewed(&door, &admin).await;
+        wait_for_permission_check(&door, &admin).await;
     };
     change("2&keepTokens=true").await;
     publish(&door, &admin, "a", "1").await;
-    app.follows("a").await;
+    app.expect_change_and_read("a").await;
 
     change("").await;
     publish(&door, &admin, "a", "2").await;
@@ -266,73 +269,73 @@ async fn a_new_password_ends_older_logins_unless_they_are_kept() {
     );
     app.token = token(&door, "reader").await;
     app.read("other").await;
-    app.follows("a").await;
+    app.expect_change_and_read("a").await;
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forbidden_config_hides_no_other_and_is_told_once_it_is_allowed() {
-    let door = guarded().await;
+async fn forbidden_config_blocks_no_other_and_is_pushed_once_allowed() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     for name in ["a", "b"] {
         publish(&door, &admin, name, "1").await;
     }
     let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
-    let mut app = App::new(&door, &reader).await;
+    let mut app = SdkClient::new(&door, &reader).await;
     // If the response listed a forbidden config, the client would read it, be rejected, and listen again in a busy
     // loop.
     assert_eq!(app.listen(&["a", "b"]).await, Ok(vec!["a".to_owned()]));
     assert_eq!(app.listen(&["b"]).await, Err(403.into()));
     publish(&door, &admin, "b", "2").await;
     publish(&door, &admin, "a", "2").await;
-    app.follows("a").await;
+    app.expect_change_and_read("a").await;
 
     // The client sends no new request.
     grant(&door, &admin, "of-reader", "dev:g:config/b").await;
-    app.follows("b").await;
+    app.expect_change_and_read("b").await;
     delete(
         &door,
         &admin,
         "permissions?role=of-reader&resource=dev:g:config/b&action=r",
     )
     .await;
-    reviewed(&door, &admin).await;
+    wait_for_permission_check(&door, &admin).await;
     publish(&door, &admin, "b", "3").await;
     publish(&door, &admin, "a", "3").await;
-    app.follows("a").await;
+    app.expect_change_and_read("a").await;
     grant(&door, &admin, "of-reader", "dev:g:config/b").await;
-    app.follows("b").await;
+    app.expect_change_and_read("b").await;
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_subscription_is_served_once_it_is_allowed() {
-    let door = guarded().await;
+async fn rejected_subscription_is_served_once_allowed() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let _provider = register(&door, &admin).await;
     let reader = user(&door, &admin, "reader", "dev:other:*", "r").await;
-    let mut app = App::new(&door, &reader).await;
+    let mut app = SdkClient::new(&door, &reader).await;
     assert_eq!(app.subscribe().await.body["errorCode"], 403);
     grant(&door, &admin, "of-reader", "dev:g:*").await;
-    assert_eq!(app.told().await, "service 1");
+    assert_eq!(app.next_push_subject().await, "service 1");
     // A client with an invalid token subscribes, and another thread of the same SDK logs in again.
-    let mut late = App::new(&door, "ended").await;
+    let mut late = SdkClient::new(&door, "ended").await;
     assert_eq!(late.subscribe().await.body["errorCode"], 403);
     late.token = reader;
     late.read("any").await;
-    assert_eq!(late.told().await, "service 1");
+    assert_eq!(late.next_push_subject().await, "service 1");
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pattern_shows_the_names_that_the_client_may_read() {
-    let door = guarded().await;
+async fn fuzzy_watch_shows_only_readable_names() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     for name in ["a", "b"] {
         publish(&door, &admin, name, "1").await;
     }
     let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
-    let mut app = App::new(&door, &reader).await;
+    let mut app = SdkClient::new(&door, &reader).await;
     let watch = ConfigFuzzyWatchRequest {
         group_key_pattern: "dev>>g>>*".into(),
         watch_type: "WATCH".into(),
@@ -356,7 +359,7 @@ async fn a_pattern_shows_the_names_that_the_client_may_read() {
 const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
 
 /// Returns a token for the same login that expires shortly.
-fn short(token: &str) -> String {
+fn short_lived_token(token: &str) -> String {
     let keys = TokenKeys::parse(SECRET).expect("a secret");
     let now = std::time::UNIX_EPOCH.elapsed().expect("a date").as_secs();
     let claims = keys.read(token, now).expect("a token");
@@ -368,20 +371,23 @@ fn short(token: &str) -> String {
 
 /// Some clients never renew their token.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_expired_token_counts_on_the_connection_that_has_used_it() {
+async fn expired_token_stays_valid_on_connection_that_used_it() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", SECRET),
     ];
-    let door = Door::open(&settings).await;
+    let door = TestServer::open(&settings).await;
     let admin = administrator(&door).await;
     let (stays, changes) = (
         user(&door, &admin, "stays", "dev:*:*", "r").await,
         user(&door, &admin, "changes", "dev:*:*", "r").await,
     );
-    let (stays, changes) = (short(&stays), short(&changes));
-    let (mut app, mut changed) = (App::new(&door, &stays).await, App::new(&door, &changes).await);
+    let (stays, changes) = (short_lived_token(&stays), short_lived_token(&changes));
+    let (mut app, mut changed) = (
+        SdkClient::new(&door, &stays).await,
+        SdkClient::new(&door, &changes).await,
+    );
     for app in [&mut app, &mut changed] {
         assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
     }
@@ -393,7 +399,7 @@ async fn an_expired_token_counts_on_the_connection_that_has_used_it() {
         .await;
     }
     assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
-    let mut newcomer = App::new(&door, &stays).await;
+    let mut newcomer = SdkClient::new(&door, &stays).await;
     assert_eq!(newcomer.read("a").await.body["errorCode"], 403);
 
     // A login that an administrator has revoked is no longer accepted.

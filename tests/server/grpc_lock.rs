@@ -26,7 +26,7 @@ fn operation<'a>(
 }
 
 /// Returns `lockResult` of the response, without the fencing token, whose value is not predictable.
-async fn asked(client: &mut Client, request: &LockOperationRequest<'_>) -> Value {
+async fn lock_result(client: &mut Client, request: &LockOperationRequest<'_>) -> Value {
     let mut answer = client.ask(request).await;
     assert_eq!(answer.type_name, "LockOperationResponse");
     assert_eq!(
@@ -49,7 +49,7 @@ fn held(count: i32) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_holder_goes_first_and_who_waits_is_told() {
+async fn lock_holder_has_priority_and_waiter_is_notified() {
     let node = Node::start().await;
     let (mut one, mut other) = (node.client().await, node.client().await);
     let (a, b) = (Some("uuid:1"), Some("uuid:2"));
@@ -59,17 +59,26 @@ async fn the_holder_goes_first_and_who_waits_is_told() {
         one.ask(&reentrant("RELEASE", a, 0)).await.body["resultCode"] == 200
     })
     .await;
-    assert_eq!(asked(&mut one, &reentrant("ACQUIRE", a, 300_000)).await, held(1));
+    assert_eq!(
+        lock_result(&mut one, &reentrant("ACQUIRE", a, 300_000)).await,
+        held(1)
+    );
     let waits = json!({"success": false, "reentrantCount": 0, "waitPosition": 0, "waiting": true});
-    assert_eq!(asked(&mut other, &reentrant("ACQUIRE", b, 300_000)).await, waits);
-    assert_eq!(asked(&mut one, &reentrant("ACQUIRE", a, 300_000)).await, held(2));
+    assert_eq!(
+        lock_result(&mut other, &reentrant("ACQUIRE", b, 300_000)).await,
+        waits
+    );
+    assert_eq!(
+        lock_result(&mut one, &reentrant("ACQUIRE", a, 300_000)).await,
+        held(2)
+    );
     let renewed = one.ask(&reentrant("RENEW", a, 0)).await;
     assert_eq!(
         renewed.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "result": true})
     );
-    assert_eq!(asked(&mut one, &reentrant("RELEASE", a, 0)).await, held(1));
-    assert_eq!(asked(&mut one, &reentrant("RELEASE", a, 0)).await, held(0));
+    assert_eq!(lock_result(&mut one, &reentrant("RELEASE", a, 0)).await, held(1));
+    assert_eq!(lock_result(&mut one, &reentrant("RELEASE", a, 0)).await, held(0));
 
     let push = other.pushed().await;
     assert_eq!(push.type_name(), "LockNotificationRequest");
@@ -81,10 +90,10 @@ async fn the_holder_goes_first_and_who_waits_is_told() {
             "owner": "uuid:2", "notificationType": "AVAILABLE"})
     );
     assert_eq!(
-        asked(&mut other, &reentrant("ACQUIRE", b, 300_000)).await,
+        lock_result(&mut other, &reentrant("ACQUIRE", b, 300_000)).await,
         held(1)
     );
-    let refused = asked(&mut one, &reentrant("ACQUIRE", a, -1)).await;
+    let refused = lock_result(&mut one, &reentrant("ACQUIRE", a, -1)).await;
     assert_eq!(
         (&refused["success"], &refused["waiting"]),
         (&json!(false), &json!(false))
@@ -98,7 +107,7 @@ async fn the_holder_goes_first_and_who_waits_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leases_end_and_so_do_plain_locks_with_their_connection() {
+async fn leases_expire_and_plain_locks_end_with_connection() {
     let node = Node::start().await;
     let mut stays = node.client().await;
     let plain = |what, lease| operation(what, "NACOS_LOCK", None, (lease, -1));
@@ -107,18 +116,21 @@ async fn leases_end_and_so_do_plain_locks_with_their_connection() {
     })
     .await;
     let mut goes = node.client().await;
-    assert_eq!(asked(&mut goes, &plain("ACQUIRE", -1)).await, held(1));
-    assert_eq!(asked(&mut stays, &plain("ACQUIRE", -1)).await["success"], false);
+    assert_eq!(lock_result(&mut goes, &plain("ACQUIRE", -1)).await, held(1));
+    assert_eq!(
+        lock_result(&mut stays, &plain("ACQUIRE", -1)).await["success"],
+        false
+    );
     drop(goes);
     let begun = std::time::Instant::now();
     until("the lock is free", async || {
-        asked(&mut stays, &plain("ACQUIRE", 700)).await["success"] != false
+        lock_result(&mut stays, &plain("ACQUIRE", 700)).await["success"] != false
     })
     .await;
     assert!(begun.elapsed().as_secs() < 10, "30 s would be its lease");
     let (begun, mut next) = (std::time::Instant::now(), node.client().await);
     until("the lease ends", async || {
-        asked(&mut next, &plain("ACQUIRE", -1)).await["success"] != false
+        lock_result(&mut next, &plain("ACQUIRE", -1)).await["success"] != false
     })
     .await;
     let lasted_ms = begun.elapsed().as_millis();

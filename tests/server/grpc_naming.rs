@@ -10,7 +10,7 @@ use support::grpc_node::Node;
 use support::wait::until;
 
 #[tokio::test]
-async fn what_is_registered_is_found_at_once_in_the_shape_every_sdk_reads() {
+async fn registered_instance_is_immediately_listed_in_sdk_format() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let registered = client
@@ -49,7 +49,7 @@ async fn what_is_registered_is_found_at_once_in_the_shape_every_sdk_reads() {
 }
 
 #[tokio::test]
-async fn a_service_that_nobody_knows_is_found_empty() {
+async fn unknown_service_is_returned_empty() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let found = client.ask(&query("none")).await;
@@ -62,7 +62,7 @@ async fn a_service_that_nobody_knows_is_found_empty() {
 }
 
 #[tokio::test]
-async fn a_connection_says_all_that_it_keeps_in_a_service() {
+async fn registration_replaces_instances_of_connection_in_service() {
     let node = Node::start().await;
     let (mut client, mut reader) = (node.client().await, node.client().await);
     client.ask(&register("shop", 80)).await;
@@ -91,7 +91,7 @@ async fn a_connection_says_all_that_it_keeps_in_a_service() {
 }
 
 #[tokio::test]
-async fn two_connections_may_keep_one_instance() {
+async fn two_connections_may_register_same_instance() {
     let node = Node::start().await;
     let (mut old, mut new) = (node.client().await, node.client().await);
     let mut reader = node.client().await;
@@ -105,7 +105,7 @@ async fn two_connections_may_keep_one_instance() {
 }
 
 #[tokio::test]
-async fn names_come_by_pages_and_by_group() {
+async fn service_names_are_paginated_and_filtered_by_group() {
     let node = Node::start().await;
     let mut client = node.client().await;
     for name in ["c", "a", "d", "b"] {
@@ -139,7 +139,7 @@ async fn names_come_by_pages_and_by_group() {
 }
 
 #[tokio::test]
-async fn wrong_parameters_are_refused() {
+async fn invalid_parameters_are_rejected() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let mut wrong = vec![register("", 80), register("shop", 80), register("shop", 80)];
@@ -167,7 +167,7 @@ async fn wrong_parameters_are_refused() {
 /// The server must not send an `ErrorResponse`: the client would treat it as a broken connection, reconnect, and
 /// register all its instances again.
 #[tokio::test]
-async fn what_is_refused_is_answered_in_the_type_that_was_asked_for() {
+async fn rejections_use_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let answers = [
@@ -198,7 +198,7 @@ async fn what_is_refused_is_answered_in_the_type_that_was_asked_for() {
 }
 
 #[tokio::test]
-async fn subscribers_are_told_in_the_shape_every_sdk_reads_and_by_rising_stamps() {
+async fn pushes_use_sdk_format_and_increasing_timestamps() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     let answer = subscriber.ask(&subscribe("shop", "")).await;
@@ -210,7 +210,7 @@ async fn subscribers_are_told_in_the_shape_every_sdk_reads_and_by_rising_stamps(
     );
     let mut last = stamp(&answer.body);
     publisher.ask(&register("shop", 80)).await;
-    let mut push = subscriber.told().await;
+    let mut push = subscriber.next_service_push().await;
     assert!(push["requestId"].take().is_string());
     assert!(stamp(&push) > last);
     last = push["serviceInfo"]["lastRefTime"]
@@ -233,13 +233,13 @@ async fn subscribers_are_told_in_the_shape_every_sdk_reads_and_by_rising_stamps(
     assert!(stamp(&again.body) > last);
     last = stamp(&again.body);
     drop(publisher);
-    let push = subscriber.told_of(&[]).await;
+    let push = subscriber.wait_for_ports(&[]).await;
     assert!(stamp(&push) > last);
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_client_gets_the_fields_of_its_generation_of_nacos() {
+async fn response_fields_match_client_version() {
     let node = Node::start().await;
     for (sdk, field, other) in [
         ("Nacos-Java-Client:v3.0.3", "allIps", "allIPs"),
@@ -248,7 +248,10 @@ async fn a_client_gets_the_fields_of_its_generation_of_nacos() {
     ] {
         let mut client = node.client_of(sdk, "10.1.2.3").await;
         let answers = [query("shop"), query("")];
-        let mut bodies = vec![client.ask(&subscribe("shop", "")).await.body, client.told().await];
+        let mut bodies = vec![
+            client.ask(&subscribe("shop", "")).await.body,
+            client.next_service_push().await,
+        ];
         for query in answers {
             bodies.push(client.ask(&query).await.body);
         }
@@ -266,7 +269,7 @@ async fn a_client_gets_the_fields_of_its_generation_of_nacos() {
 /// The Java and Rust SDKs ignore the response when they resubscribe on a new connection, and the nginx module always
 /// ignores it.
 #[tokio::test]
-async fn what_some_sdks_do_not_look_at_is_pushed_to_them() {
+async fn sdks_that_ignore_subscribe_response_get_push() {
     let node = Node::start().await;
     let mut publisher = node.client().await;
     publisher.ask(&register("shop", 80)).await;
@@ -274,7 +277,7 @@ async fn what_some_sdks_do_not_look_at_is_pushed_to_them() {
         let mut subscriber = node.client_of(sdk, "10.1.2.3").await;
         for _ in 0..2 {
             let answer = subscriber.ask(&subscribe("shop", "")).await;
-            let push = subscriber.told().await;
+            let push = subscriber.next_service_push().await;
             assert_eq!(ports(&push), ports(&answer.body));
         }
     }
@@ -282,7 +285,7 @@ async fn what_some_sdks_do_not_look_at_is_pushed_to_them() {
 }
 
 #[tokio::test]
-async fn the_last_of_a_burst_reaches_every_subscriber() {
+async fn last_change_of_burst_reaches_every_subscriber() {
     let node = Node::start().await;
     let mut publisher = node.client().await;
     let mut subscribers = Vec::new();
@@ -300,13 +303,15 @@ async fn the_last_of_a_burst_reaches_every_subscriber() {
     // The subscribers acknowledge concurrently, as SDKs do. On a slow machine, the server would otherwise close their
     // connections.
     let all: Vec<i64> = (1..=200).collect();
-    let told = subscribers.iter_mut().map(|subscriber| subscriber.told_of(&all));
+    let told = subscribers
+        .iter_mut()
+        .map(|subscriber| subscriber.wait_for_ports(&all));
     tokio::join!(burst, futures_util::future::join_all(told));
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_subscriber_sees_the_clusters_that_it_asked_for_last() {
+async fn subscriber_sees_clusters_of_latest_subscription() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     let mut set = batch("shop", &[80, 81]);
@@ -316,14 +321,14 @@ async fn a_subscriber_sees_the_clusters_that_it_asked_for_last() {
     assert_eq!(ports(&answer.body), [81]);
     set.instances[1].port = 82;
     publisher.ask(&set).await;
-    let push = subscriber.told().await;
+    let push = subscriber.next_service_push().await;
     assert_eq!(ports(&push), [82]);
     assert_eq!(push["serviceInfo"]["clusters"], json!("other,more"));
     let answer = subscriber.ask(&subscribe("shop", "")).await;
     assert_eq!(ports(&answer.body), [80, 82]);
     set.instances[0].port = 83;
     publisher.ask(&set).await;
-    assert_eq!(ports(&subscriber.told().await), [82, 83]);
+    assert_eq!(ports(&subscriber.next_service_push().await), [82, 83]);
     let ended = proto::nacos::naming::SubscribeServiceRequest {
         subscribe: false,
         ..subscribe("shop", "")
@@ -335,12 +340,15 @@ async fn a_subscriber_sees_the_clusters_that_it_asked_for_last() {
     // The next push is about another service.
     subscriber.ask(&subscribe("other", "")).await;
     publisher.ask(&register("other", 1)).await;
-    assert_eq!(subscriber.told().await["serviceInfo"]["name"], json!("other"));
+    assert_eq!(
+        subscriber.next_service_push().await["serviceInfo"]["name"],
+        json!("other")
+    );
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_node_that_stops_tells_nobody_that_a_service_is_gone() {
+async fn stopping_node_pushes_no_empty_service() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     publisher.ask(&register("shop", 80)).await;
@@ -351,19 +359,19 @@ async fn a_node_that_stops_tells_nobody_that_a_service_is_gone() {
 }
 
 #[tokio::test]
-async fn a_large_service_is_pushed_whole() {
+async fn large_service_is_pushed_completely() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     subscriber.ask(&subscribe("shop", "")).await;
     let ports: Vec<i32> = (1..=3_000).collect();
     publisher.ask(&batch("shop", &ports)).await;
     let all: Vec<i64> = (1..=3_000).collect();
-    subscriber.told_of(&all).await;
+    subscriber.wait_for_ports(&all).await;
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_persistent_instance_stays_when_its_client_goes() {
+async fn persistent_instance_survives_client_disconnect() {
     let node = Node::start().await;
     let (mut client, mut reader) = (node.client().await, node.client().await);
     let persistent = |kind: &'static str| PersistentInstanceRequest {
@@ -380,7 +388,7 @@ async fn a_persistent_instance_stays_when_its_client_goes() {
         answer.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "registerInstance"})
     );
-    let push = reader.told_of(&[80]).await;
+    let push = reader.wait_for_ports(&[80]).await;
     assert_eq!(push["serviceInfo"]["hosts"][0]["ephemeral"], json!(false));
     let refused = reader.ask(&register("shop", 81)).await;
     assert_eq!(
@@ -392,12 +400,12 @@ async fn a_persistent_instance_stays_when_its_client_goes() {
     drop(client);
     assert_eq!(ports(&reader.ask(&query("shop")).await.body), [80]);
     reader.ask(&persistent("deregisterInstance")).await;
-    reader.told_of(&[]).await;
+    reader.wait_for_ports(&[]).await;
     node.stop().await;
 }
 
 #[tokio::test]
-async fn patterns_over_services_are_synced_and_followed() {
+async fn service_fuzzy_watch_syncs_then_pushes_changes() {
     let node = Node::start().await;
     let (mut watcher, mut publisher) = (node.client().await, node.client().await);
     for name in ["shop-a", "shop-b", "bank"] {
@@ -465,8 +473,8 @@ async fn patterns_over_services_are_synced_and_followed() {
 /// in virtual time.
 #[tokio::test]
 #[ignore = "takes ten seconds"]
-async fn who_reads_a_large_list_slowly_is_sent_it_once() {
-    const WITHOUT_READING: std::time::Duration = std::time::Duration::from_secs(8);
+async fn slow_reader_gets_large_list_only_once() {
+    const READ_STALL: std::time::Duration = std::time::Duration::from_secs(8);
     let node = Node::start().await;
     let (mut publisher, mut slow) = (node.client().await, node.client().await);
     let all: Vec<i32> = (1..=10_000).collect();
@@ -474,9 +482,9 @@ async fn who_reads_a_large_list_slowly_is_sent_it_once() {
     slow.ask(&subscribe("shop", "")).await;
     publisher.ask(&batch("shop", &all)).await;
     // The client stays unresponsive for longer than the server waits for an acknowledgement.
-    tokio::time::sleep(WITHOUT_READING).await;
-    assert_eq!(ports(&slow.told().await).len(), all.len());
-    let again = tokio::time::timeout(WITHOUT_READING / 4, slow.told()).await;
+    tokio::time::sleep(READ_STALL).await;
+    assert_eq!(ports(&slow.next_service_push().await).len(), all.len());
+    let again = tokio::time::timeout(READ_STALL / 4, slow.next_service_push()).await;
     assert!(again.is_err(), "the same list came again");
     node.stop().await;
 }

@@ -8,23 +8,28 @@ use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 
-use support::door::Door;
+use support::test_server::TestServer;
 use support::wait::until;
 
 const INSTANCE: &str = "/nacos/v1/ns/instance";
 
-async fn open() -> Door {
-    Door::open(&[]).await
+async fn open() -> TestServer {
+    TestServer::open(&[]).await
 }
 
-async fn send(door: &Door, verb: &str, target: &str, headers: &str) -> support::door::Answer {
+async fn send(
+    door: &TestServer,
+    verb: &str,
+    target: &str,
+    headers: &str,
+) -> support::test_server::HttpResponse {
     door.raw(format!(
         "{verb} {target} HTTP/1.1\r\nhost: x\r\n{headers}content-length: 0\r\n\r\n"
     ))
     .await
 }
 
-async fn hosts(door: &Door, query: &str) -> Vec<Value> {
+async fn hosts(door: &TestServer, query: &str) -> Vec<Value> {
     let answer = door.get(&format!("{INSTANCE}/list?{query}")).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     let list: Value = serde_json::from_str(&answer.body).expect("JSON");
@@ -36,7 +41,7 @@ fn ports(hosts: &[Value]) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_comes_beats_and_goes() {
+async fn instance_registers_heartbeats_and_deregisters() {
     let door = open().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let light = format!("{INSTANCE}/beat?{place}");
@@ -74,7 +79,7 @@ async fn an_instance_comes_beats_and_goes() {
 
 /// A heartbeat finds its instance by address, even if it specifies a different cluster than the registration.
 #[tokio::test(flavor = "multi_thread")]
-async fn beats_need_not_name_the_cluster() {
+async fn heartbeats_may_omit_cluster() {
     let door = open().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let beat = async |query: &str| {
@@ -101,7 +106,7 @@ async fn beats_need_not_name_the_cluster() {
 
 /// By default the server does not check the health of instances. So it accepts what an external monitor reports.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_health_of_what_nobody_checks_is_told_by_operators() {
+async fn operators_set_health_of_unchecked_instances() {
     let door = open().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let form = format!("{place}&ephemeral=false&clusterName=c1");
@@ -117,7 +122,7 @@ async fn the_health_of_what_nobody_checks_is_told_by_operators() {
 /// A service must exist while all its instances restart, since consoles and scripts query it. It can be deleted when
 /// it has no instances.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_outlives_its_last_instance_and_can_be_deleted() {
+async fn service_outlives_last_instance_and_can_be_deleted() {
     const SERVICE: &str = "/nacos/v1/ns/service";
     let door = open().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
@@ -136,12 +141,12 @@ async fn a_service_outlives_its_last_instance_and_can_be_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn metadata_may_be_as_long_as_the_setting_says() {
+async fn metadata_length_limit_is_configurable() {
     for (settings, longest) in [
         (&[][..], 1_024),
         (&[("RNACOS_NAMING_METADATA_MAX", "5000")], 5_000),
     ] {
-        let door = Door::open(settings).await;
+        let door = TestServer::open(settings).await;
         for (letters, status) in [(longest - 1, 200), (longest, 400)] {
             let form = format!("serviceName=s&ip=a&port=1&metadata=k%3D{}", "v".repeat(letters));
             assert_eq!(door.post(INSTANCE, &form).await.status, status, "{letters}");
@@ -151,7 +156,7 @@ async fn metadata_may_be_as_long_as_the_setting_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_only_beats_is_registered() {
+async fn heartbeat_registers_unknown_instance() {
     let door = open().await;
     for port in [80, 81] {
         let beat = format!("%7B%22ip%22%3A%22a%22%2C%22port%22%3A{port}%2C%22cluster%22%3A%22c%22%7D");
@@ -168,7 +173,7 @@ async fn who_only_beats_is_registered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn disabled_instances_are_kept_from_readers() {
+async fn disabled_instances_are_hidden_from_clients() {
     let door = open().await;
     for form in [
         "port=1&enabled=false",
@@ -186,7 +191,7 @@ async fn disabled_instances_are_kept_from_readers() {
 
 /// An address has only one instance in a service. Its kind is that of the service: ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_goes_need_not_name_cluster_and_kind() {
+async fn deregistration_may_omit_cluster_and_kind() {
     let door = open().await;
     let clusters = async |service: &str| {
         let hosts = hosts(&door, &format!("serviceName={service}")).await;
@@ -250,7 +255,7 @@ async fn datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
 /// at first, and compressed when the list is longer. Acknowledged notifications are counted. Clients that only claim to
 /// be subscribed get none.
 #[tokio::test(flavor = "multi_thread")]
-async fn sdks_of_1x_are_told_over_udp() {
+async fn v1_sdks_are_notified_over_udp() {
     let door = open().await;
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
     let port = socket.local_addr().expect("an address").port();
@@ -312,7 +317,7 @@ async fn sdks_of_1x_are_told_over_udp() {
 
 /// Operator switches take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
-async fn switches_have_their_effect() {
+async fn switches_take_effect() {
     let door = open().await;
     let switches = "/nacos/v1/ns/operator/switches";
     let set = |entry: &str, value: &str| format!("{switches}?entry={entry}&value={value}");
@@ -355,9 +360,9 @@ async fn switches_have_their_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lone_node_lists_after_a_restart_what_it_listed_before() {
+async fn single_node_lists_same_instances_after_restart() {
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let door = Door::open_in(Arc::clone(&folder), &[]).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &[]).await;
     for ip in ["10.0.0.1", "10.0.0.2"] {
         let registered = door
             .post(INSTANCE, &format!("serviceName=s&ip={ip}&port=80"))
@@ -370,7 +375,7 @@ async fn a_lone_node_lists_after_a_restart_what_it_listed_before() {
     })
     .await;
     door.close().await;
-    let door = Door::open_in(folder, &[]).await;
+    let door = TestServer::open_in(folder, &[]).await;
     let list = format!("{INSTANCE}/list?serviceName=s");
     until("the service is listed", async || {
         door.get(&list).await.status != 503
@@ -383,7 +388,7 @@ async fn a_lone_node_lists_after_a_restart_what_it_listed_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_publishes_and_who_listens_is_told_by_client() {
+async fn publishers_and_subscribers_are_listed_by_client() {
     let door = open().await;
     let clients = "/nacos/v2/ns/client";
     for form in [
@@ -423,7 +428,7 @@ async fn who_publishes_and_who_listens_is_told_by_client() {
 /// If an instance requests a generated ID, it gets a number that is stable across responses and re-registrations.
 /// Otherwise the ID contains its address.
 #[tokio::test(flavor = "multi_thread")]
-async fn ids_are_made_as_instances_wish() {
+async fn instance_ids_use_requested_generator() {
     let door = open().await;
     let snowflake = "&metadata=preserved.instance.id.generator=snowflake";
     let id = async |form: String| {
@@ -448,7 +453,7 @@ async fn ids_are_made_as_instances_wish() {
 
 /// A request that specifies the wrong kind of instance (ephemeral or persistent) changes nothing.
 #[tokio::test(flavor = "multi_thread")]
-async fn kinds_are_not_mixed_up() {
+async fn ephemeral_and_persistent_instances_are_not_confused() {
     let door = open().await;
     for form in [
         "serviceName=e&ip=a&port=1",

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use engine::tls::Pair;
+use engine::tls::CertificateKeyPair;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -16,8 +16,8 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use support::certificates::{Authority, Files, Order};
-use support::door::Door;
+use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
+use support::test_server::TestServer;
 use support::wait::{until, within};
 
 fn fixture(name: &str) -> PathBuf {
@@ -31,7 +31,7 @@ fn certificate(name: &str) -> CertificateDer<'static> {
 }
 
 /// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the response.
-async fn ask(door: &Door, own: Option<&str>) -> io::Result<String> {
+async fn ask(door: &TestServer, own: Option<&str>) -> io::Result<String> {
     let mut stream = connect(door.address(), "localhost", certificate("first"), own).await?;
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await?;
@@ -66,17 +66,17 @@ async fn connect(
     TlsConnector::from(Arc::new(config)).connect(name, socket).await
 }
 
-async fn open(more: &[(&str, &str)]) -> Door {
+async fn open(more: &[(&str, &str)]) -> TestServer {
     let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture(name).display().to_string());
     let files = [
         ("RNACOS_GRPC_TLS_CERT_FILE", chain.as_str()),
         ("RNACOS_GRPC_TLS_KEY_FILE", key.as_str()),
     ];
-    Door::start(&[&files, more].concat()).await
+    TestServer::start(&[&files, more].concat()).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_port_speaks_tls_and_clear_text() {
+async fn one_port_serves_tls_and_plaintext() {
     let door = open(&[]).await;
     assert_eq!(ask(&door, None).await.expect("an answer"), "HTTP/1.1 200 OK");
     assert_eq!(door.get("/nacos/v1/console/health/liveness").await.status, 200);
@@ -88,7 +88,7 @@ async fn one_port_speaks_tls_and_clear_text() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_show_a_certificate_if_it_is_asked_for() {
+async fn client_certificate_is_required_if_configured() {
     let authorities = fixture("second.cert.pem").display().to_string();
     let door = open(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
     assert_eq!(
@@ -127,14 +127,14 @@ async fn call(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
 
 /// Nodes need no certificate on the gRPC port. Clients that use their server name still do.
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_need_their_certificate_on_the_grpc_port_under_any_name() {
+async fn grpc_port_requires_client_certificate_for_any_server_name() {
     let folder = tempfile::tempdir().expect("a folder");
-    let files = Files::in_folder(folder.path(), "server");
-    files.renew_for("server", &["localhost", "rnacos"], Order::default());
+    let files = CertificateFiles::in_directory(folder.path(), "server");
+    files.renew_for("server", &["localhost", "rnacos"], CertificateSpec::default());
     let server = || CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
     let authorities = fixture("second.cert.pem").display().to_string();
     let [certificate, key] = files.settings();
-    let door = Door::start(&[
+    let door = TestServer::start(&[
         (certificate.0, &certificate.1),
         (key.0, &key.1),
         ("RNACOS_TLS_CLIENT_CA_FILE", &authorities),
@@ -160,21 +160,21 @@ async fn clients_need_their_certificate_on_the_grpc_port_under_any_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_end_of_each_certificate_is_announced() {
+async fn expiry_of_each_certificate_is_reported() {
     let folder = tempfile::tempdir().expect("a folder");
     let (authority, files) = (
-        Authority::new("clients"),
-        Files::in_folder(folder.path(), "server"),
+        CertificateAuthority::new("clients"),
+        CertificateFiles::in_directory(folder.path(), "server"),
     );
-    let ends_in = |days| Order {
+    let ends_in = |days| CertificateSpec {
         ends_in_days: Some(days),
-        ..Order::default()
+        ..CertificateSpec::default()
     };
     for (days, notices, gauge) in [(20, 0, false), (10, 1, true), (-1, 1, true)] {
         files.renew("server", ends_in(days));
         let [certificate, key] = files.settings();
         let clients = authority.write(folder.path());
-        let door = Door::start(&[
+        let door = TestServer::start(&[
             (certificate.0, &certificate.1),
             (key.0, &key.1),
             ("RNACOS_TLS_CLIENT_CA_FILE", &clients),
@@ -219,7 +219,7 @@ async fn the_end_of_each_certificate_is_announced() {
 }
 
 /// Sends a request on an open connection, and reads the complete response.
-async fn live(open: &mut TlsStream<TcpStream>) {
+async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
     open.write_all(request)
         .await
@@ -232,20 +232,20 @@ async fn live(open: &mut TlsStream<TcpStream>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renewed_certificate_is_for_new_connections() {
+async fn renewed_certificate_applies_to_new_connections() {
     let folder = tempfile::tempdir().expect("a folder");
-    let files = Files::in_folder(folder.path(), "server");
-    files.renew("server", Order::default());
+    let files = CertificateFiles::in_directory(folder.path(), "server");
+    files.renew("server", CertificateSpec::default());
     let old = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
     let [certificate, key] = files.settings();
-    let door = Door::start(&[(certificate.0, &certificate.1), (key.0, &key.1)]).await;
+    let door = TestServer::start(&[(certificate.0, &certificate.1), (key.0, &key.1)]).await;
     let mut open = connect(door.address(), "localhost", old.clone(), None)
         .await
         .expect("a connection");
-    files.renew("server", Order::default());
+    files.renew("server", CertificateSpec::default());
     let new = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
     until("the new certificate is used", async || {
-        live(&mut open).await;
+        request_on_open_connection(&mut open).await;
         connect(door.address(), "localhost", new.clone(), None)
             .await
             .is_ok()
@@ -253,12 +253,12 @@ async fn a_renewed_certificate_is_for_new_connections() {
     .await;
     assert!(connect(door.grpc_address(), "localhost", new, None).await.is_ok());
     assert!(connect(door.address(), "localhost", old, None).await.is_err());
-    live(&mut open).await;
+    request_on_open_connection(&mut open).await;
     door.close().await;
 }
 
 #[test]
-fn files_of_no_use_are_explained() {
+fn invalid_tls_files_are_explained() {
     let protected = "password-protected";
     for (certificate, key, expected) in [
         ("first.cert.pem", "protected.key.pem", protected),
@@ -276,7 +276,8 @@ fn files_of_no_use_are_explained() {
         ),
         ("first.cert.pem", "missing.pem", "No such file"),
     ] {
-        let error = Pair::read(&fixture(certificate), &fixture(key)).expect_err("unusable files");
+        let error =
+            CertificateKeyPair::read(&fixture(certificate), &fixture(key)).expect_err("unusable files");
         let error = error.to_string();
         assert!(
             error.contains(expected) && error.contains("tests/fixtures/tls/"),

@@ -8,34 +8,34 @@ use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpSocket};
 
 use support::accounts::{self, PASSWORD};
-use support::door::Door;
+use support::test_server::TestServer;
 use support::wait::until;
 
 const JOB: &str = "/nacos/v3/console/rnacos/import/job";
 
-async fn target() -> Door {
-    Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+async fn target() -> TestServer {
+    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
-async fn publish(door: &Door, place: &str, content: &str) {
+async fn publish(door: &TestServer, place: &str, content: &str) {
     let form = format!("{place}&content={content}");
     let answer = door.post("/nacos/v1/cs/configs", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-async fn content(door: &Door, place: &str) -> Option<String> {
+async fn content(door: &TestServer, place: &str) -> Option<String> {
     let answer = door.get(&format!("/nacos/v1/cs/configs?{place}")).await;
     (answer.status == 200).then_some(answer.body)
 }
 
-async fn job(door: &Door) -> Value {
+async fn job(door: &TestServer) -> Value {
     let answer = door.get(JOB).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn ended(door: &Door) -> Value {
+async fn wait_for_job(door: &TestServer) -> Value {
     until("the import ends", async || {
         Some(job(door).await).filter(|job| job["state"] != "running")
     })
@@ -43,22 +43,22 @@ async fn ended(door: &Door) -> Value {
 }
 
 /// Runs an import to completion.
-async fn import(door: &Door, form: &str) -> Value {
+async fn import(door: &TestServer, form: &str) -> Value {
     let begun = door.post(JOB, form).await;
     assert_eq!(begun.status, 200, "{}", begun.body);
-    ended(door).await
+    wait_for_job(door).await
 }
 
 /// The items with this outcome.
-fn with<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
+fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = job["report"]["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
     items.filter_map(|item| item["item"].as_str()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_console_takes_over_what_another_registry_holds() {
-    let (source, door) = (accounts::guarded().await, target().await);
+async fn console_imports_from_another_registry() {
+    let (source, door) = (accounts::server_with_auth().await, target().await);
     let admin = accounts::token(&source, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=Development";
     let created = accounts::post(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
@@ -82,7 +82,7 @@ async fn the_console_takes_over_what_another_registry_holds() {
     )
     .await;
     assert_eq!(
-        with(&planned, "created"),
+        items_with_outcome(&planned, "created"),
         ["config public/g/shop.yaml"],
         "{planned:#}"
     );
@@ -90,7 +90,7 @@ async fn the_console_takes_over_what_another_registry_holds() {
     assert_eq!(content(&door, shop).await, None, "a dry run writes");
 
     let done = import(&door, &from).await;
-    let created = with(&done, "created");
+    let created = items_with_outcome(&done, "created");
     for item in [
         "config public/g/shop.yaml",
         "config dev/g/dev.yaml",
@@ -108,12 +108,16 @@ async fn the_console_takes_over_what_another_registry_holds() {
     // What is equal is only counted. A local change stays, unless the sync base is ignored.
     publish(&door, shop, "size: 9").await;
     let again = import(&door, &from).await;
-    assert_eq!(with(&again, "kept"), ["config public/g/shop.yaml"], "{again:#}");
+    assert_eq!(
+        items_with_outcome(&again, "kept"),
+        ["config public/g/shop.yaml"],
+        "{again:#}"
+    );
     assert_eq!(again["report"]["differing"], json!(["public/g/shop.yaml"]));
-    assert!(with(&again, "created").is_empty(), "{again:#}");
+    assert!(items_with_outcome(&again, "created").is_empty(), "{again:#}");
     let replaced = import(&door, &format!("{from}&policy=OVERWRITE&ignoreBase=true")).await;
     assert_eq!(
-        with(&replaced, "changed"),
+        items_with_outcome(&replaced, "changed"),
         ["config public/g/shop.yaml"],
         "{replaced:#}"
     );
@@ -127,7 +131,7 @@ async fn the_console_takes_over_what_another_registry_holds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_report_says_that_no_registry_answers() {
+async fn unreachable_registry_is_reported() {
     let door = target().await;
     // The port is bound, but not listening.
     let taken = TcpSocket::new_v4().expect("a socket");
@@ -144,7 +148,7 @@ async fn a_report_says_that_no_registry_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_import_runs_at_a_time_and_can_be_cancelled() {
+async fn import_is_exclusive_and_cancellable() {
     let door = target().await;
     // This source accepts connections and never responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -167,14 +171,14 @@ async fn one_import_runs_at_a_time_and_can_be_cancelled() {
         ))
         .await;
     assert_eq!(cancelled.status, 200, "{}", cancelled.body);
-    assert_eq!(ended(&door).await["state"], "cancelled");
+    assert_eq!(wait_for_job(&door).await["state"], "cancelled");
     // The next import can start, and the server stops while it is running.
     assert_eq!(door.post(JOB, &from).await.status, 200);
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_report_outlives_the_process() {
+async fn import_report_survives_restart() {
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
     let settings = [("RNACOS_ENABLE_CONSOLE_AUTH", "false")];
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -182,24 +186,24 @@ async fn the_report_outlives_the_process() {
         "from=nacos&url=http://{}",
         silent.local_addr().expect("an address")
     );
-    let door = Door::open_in(Arc::clone(&folder), &settings).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &settings).await;
     assert_eq!(door.post(JOB, &from).await.status, 200);
     let running = job(&door).await;
     door.close().await;
 
-    let door = Door::open_in(Arc::clone(&folder), &settings).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &settings).await;
     let known = job(&door).await;
     assert_eq!(known["state"], "cancelled", "{known:#}");
     assert_eq!(known["startedMs"], running["startedMs"]);
     door.close().await;
     fs::write(folder.path().join("import"), "{").expect("a damaged file");
-    let door = Door::open_in(folder, &settings).await;
+    let door = TestServer::open_in(folder, &settings).await;
     assert_eq!(job(&door).await, Value::Null);
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transfer_file_is_uploaded() {
+async fn uploaded_transfer_file_is_imported() {
     let door = target().await;
     let folder = tempfile::tempdir().expect("a folder");
     let samples = concat!(
@@ -226,23 +230,26 @@ async fn a_transfer_file_is_uploaded() {
         request.extend(body);
         let begun = door.raw(request).await;
         assert_eq!(begun.status, 200, "{}", begun.body);
-        ended(&door).await
+        wait_for_job(&door).await
     };
     let done = upload(&file).await;
     // No Nacos client could request this name.
     assert_eq!(
-        with(&done, "refused"),
+        items_with_outcome(&done, "refused"),
         ["config public/DEFAULT_GROUP/中文.yaml"],
         "{done:#}"
     );
-    assert!(with(&done, "created").contains(&"user ci_bot"), "{done:#}");
+    assert!(
+        items_with_outcome(&done, "created").contains(&"user ci_bot"),
+        "{done:#}"
+    );
     let other = upload(b"PK").await;
     assert_eq!(other["report"]["brokenOff"], "not an r-nacos transfer file");
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn settings_of_clusters_come_along_also_to_a_service_that_has_instances_here() {
+async fn cluster_settings_are_imported_into_service_with_local_instances() {
     let (source, door) = (target().await, target().await);
     for side in [&source, &door] {
         let instance = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
@@ -261,7 +268,7 @@ async fn settings_of_clusters_come_along_also_to_a_service_that_has_instances_he
     let from = format!("from=nacos&url=http://{}&users=false", source.address());
     let done = import(&door, &from).await;
     assert!(
-        with(&done, "created").contains(&"service public/DEFAULT_GROUP/db"),
+        items_with_outcome(&done, "created").contains(&"service public/DEFAULT_GROUP/db"),
         "{done:#}"
     );
     assert_eq!(done["report"]["onlyInTarget"][0]["what"], "config public/g/mine");

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use support::wait::PATIENCE;
+use support::wait::TEST_TIMEOUT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -16,7 +16,7 @@ async fn ask(at: SocketAddr, method: &str, more: &str) -> String {
     let mut socket = TcpStream::connect(at).await.expect("a connection");
     socket.write_all(request.as_bytes()).await.expect("sent");
     let mut answer = String::new();
-    let read = tokio::time::timeout(PATIENCE, socket.read_to_string(&mut answer)).await;
+    let read = tokio::time::timeout(TEST_TIMEOUT, socket.read_to_string(&mut answer)).await;
     read.expect("in time").expect("an answer");
     answer.split_once("\r\n\r\n").expect("a body").1.to_owned()
 }
@@ -42,10 +42,10 @@ mod version_0_1 {
     use rnacos::settings::{Mistakes, Origin, Settings};
     use rnacos::state::FEATURE_LEVEL_MAX;
 
-    use super::{PATIENCE, on_free_ports, publish_and_read};
+    use super::{TEST_TIMEOUT, on_free_ports, publish_and_read};
 
     #[tokio::test]
-    async fn a_program_starts_asks_and_stops_a_server() {
+    async fn embedded_server_starts_serves_and_stops() {
         let folder = tempfile::tempdir().expect("a folder");
         let settings = Settings::with(&on_free_ports(&folder)).expect("settings");
         let tuning = Tuning {
@@ -58,13 +58,13 @@ mod version_0_1 {
         let mut changes = server.consensus().status_changes();
         let leads = changes.wait_for(|status| NodeStatus::leads(status));
         drop(
-            tokio::time::timeout(PATIENCE, leads)
+            tokio::time::timeout(TEST_TIMEOUT, leads)
                 .await
                 .expect("in time")
                 .expect("it leads"),
         );
         publish_and_read(server.http_address()).await;
-        let read = server.consensus().read_index(clock::now() + PATIENCE).await;
+        let read = server.consensus().read_index(clock::now() + TEST_TIMEOUT).await;
         read.expect("a read index");
         assert_ne!(server.grpc_address().port(), 0);
 
@@ -74,7 +74,7 @@ mod version_0_1 {
     }
 
     #[test]
-    fn a_program_learns_which_setting_is_wrong() {
+    fn invalid_setting_is_reported_to_caller() {
         let Mistakes(mistakes) = Settings::with(&[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
         let given: &Option<(String, Origin)> = &mistakes[0].given;
         assert_eq!(mistakes[0].name, "RNACOS_HTTP_PORT");
@@ -104,7 +104,7 @@ mod version_0_2 {
     }
 
     #[tokio::test]
-    async fn a_program_takes_the_settings_from_flags_and_environment() {
+    async fn settings_are_read_from_flags_and_environment() {
         let folder = tempfile::tempdir().expect("a folder");
         let invocation = read(&["mine", "--log-format", "json"], &on_free_ports(&folder));
         let Invocation { action, settings, .. } = invocation.expect("settings");
@@ -123,7 +123,7 @@ mod version_0_2 {
     }
 
     #[test]
-    fn a_program_learns_what_else_the_command_line_asks_for() {
+    fn requested_action_is_reported_to_caller() {
         let print = read(&["mine", "--print-settings"], &[]).expect("settings");
         assert_eq!(print.action, Action::PrintSettings);
         assert!(print.printed.contains("RNACOS_HTTP_PORT"));
@@ -152,7 +152,7 @@ mod version_0_3 {
     use super::{on_free_ports, publish_and_read};
 
     #[tokio::test]
-    async fn a_program_starts_asks_and_stops_a_server() {
+    async fn embedded_server_starts_serves_and_stops() {
         let folder = tempfile::tempdir().expect("a folder");
         let flags = on_free_ports(&folder).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let loaded = settings::read(flags.into(), BTreeMap::new(), None, settings::read_file);

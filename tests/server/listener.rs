@@ -10,28 +10,28 @@ use support::wait::until;
 
 /// Maximum time until a change ends a poll. It takes milliseconds; the limit allows for a busy machine. A poll that
 /// misses the change ends after 29.5 s without a result, so it cannot pass by accident.
-const SOON: Duration = Duration::from_secs(5);
+const WAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_wakes_the_poll_and_only_the_changed_config_is_told() {
+async fn change_wakes_poll_and_reports_only_changed_config() {
     let node = Node::start(&[]).await;
     let client = node.client();
     client.publish("", "a", "1").await;
     client.publish("", "b", "1").await;
-    let poll = client.poll_aside(&(entry("a", "1") + &entry("b", "1") + &entry("none", "")));
+    let poll = client.spawn_poll(&(entry("a", "1") + &entry("b", "1") + &entry("none", "")));
     client.until_waiting(1).await;
     client.publish("", "other", "1").await;
     let started = Instant::now();
     client.publish("", "b", "2").await;
     assert_eq!(poll.await.unwrap(), "b|g;");
-    assert!(started.elapsed() < SOON, "{:?}", started.elapsed());
+    assert!(started.elapsed() < WAKE_TIMEOUT, "{:?}", started.elapsed());
     client.until_waiting(0).await;
 
-    let poll = client.poll_aside(&(entry("a", "1") + &entry("none", "")));
+    let poll = client.spawn_poll(&(entry("a", "1") + &entry("none", "")));
     client.until_waiting(1).await;
     client.remove("a").await;
     assert_eq!(poll.await.unwrap(), "a|g;", "a removal is a change");
-    let poll = client.poll_aside(&entry("none", ""));
+    let poll = client.spawn_poll(&entry("none", ""));
     client.until_waiting(1).await;
     client.publish("", "none", "1").await;
     assert_eq!(poll.await.unwrap(), "none|g;", "so is a first publish");
@@ -42,7 +42,7 @@ async fn a_change_wakes_the_poll_and_only_the_changed_config_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_spelling_of_a_namespace_listens_and_is_answered_in_its_own() {
+async fn every_namespace_spelling_is_accepted_and_echoed() {
     let node = Node::start(&[]).await;
     let client = node.client();
     client.publish("", "a", "1").await;
@@ -53,9 +53,9 @@ async fn every_spelling_of_a_namespace_listens_and_is_answered_in_its_own() {
         + &entry_in("", "a", "0");
     assert_eq!(client.poll(&all).await, "a|g;a|g|public;a|g|dev;a|g;");
 
-    let public = client.poll_aside(&entry_in("public", "a", "1"));
-    let blank = client.poll_aside(&entry("a", "1"));
-    let dev = client.poll_aside(&entry_in("dev", "a", "1"));
+    let public = client.spawn_poll(&entry_in("public", "a", "1"));
+    let blank = client.spawn_poll(&entry("a", "1"));
+    let dev = client.spawn_poll(&entry_in("dev", "a", "1"));
     client.until_waiting(3).await;
     client.publish("public", "a", "2").await;
     assert_eq!(public.await.unwrap(), "a|g|public;");
@@ -67,15 +67,15 @@ async fn every_spelling_of_a_namespace_listens_and_is_answered_in_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn variants_wake_those_who_see_them() {
+async fn gray_versions_wake_only_matching_clients() {
     let node = Node::start(&[]).await;
     let client = node.client();
     client.publish("", "a", "1").await;
     let chosen = client.with("x-forwarded-for", "10.0.0.1");
     let tagged = client.with("vipserver-tag", "t1");
-    let beta = chosen.poll_aside(&entry("a", "1"));
-    let tag = tagged.poll_aside(&entry("a", "1"));
-    let formal = client.poll_aside(&entry("a", "1"));
+    let beta = chosen.spawn_poll(&entry("a", "1"));
+    let tag = tagged.spawn_poll(&entry("a", "1"));
+    let formal = client.spawn_poll(&entry("a", "1"));
     client.until_waiting(3).await;
     let publish = format!("{CONFIGS}?group=g&dataId=a");
     let with_ips = client.with("betaips", "10.0.0.1");
@@ -90,7 +90,7 @@ async fn variants_wake_those_who_see_them() {
     assert_eq!(tag.await.unwrap(), "a|g;");
 
     // Clients that get a gray version are not notified of a change to the stable version.
-    let beta = chosen.poll_aside(&entry("a", "beta"));
+    let beta = chosen.spawn_poll(&entry("a", "beta"));
     client.until_waiting(2).await;
     client.publish("", "a", "2").await;
     assert_eq!(formal.await.unwrap(), "a|g;");
@@ -103,7 +103,7 @@ async fn variants_wake_those_who_see_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn thousands_of_configs_in_one_request() {
+async fn one_poll_handles_thousands_of_configs() {
     let node = Node::start(&[]).await;
     let client = node.client();
     client.publish("", "d2999", "1").await;
@@ -112,7 +112,7 @@ async fn thousands_of_configs_in_one_request() {
         .clone()
         .map(|name| entry(&name, if name == "d2999" { "1" } else { "" }))
         .collect();
-    let poll = client.poll_aside(&has);
+    let poll = client.spawn_poll(&has);
     client.until_waiting(1).await;
     client.publish("", "d1234", "1").await;
     assert_eq!(poll.await.unwrap(), "d1234|g;");
@@ -170,11 +170,11 @@ async fn no_update_is_lost_under_concurrent_publishes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_listens_to_what_is_told() {
+async fn listeners_and_their_configs_are_reported() {
     let node = Node::start(&[]).await;
     let client = node.client().with("x-forwarded-for", "10.0.0.7");
     client.publish("", "a", "1").await;
-    let poll = client.poll_aside(&(entry("a", "1") + &entry_in("dev", "b", "")));
+    let poll = client.spawn_poll(&(entry("a", "1") + &entry_in("dev", "b", "")));
     client.until_waiting(1).await;
     let ask = async |target: &str| client.send("GET", target, "").await.body;
     let md5 = "c4ca4238a0b923820dcc509a6f75849b";
@@ -198,10 +198,10 @@ async fn who_listens_to_what_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_goes_is_forgotten() {
+async fn disconnected_client_is_removed() {
     let node = Node::start(&[]).await;
     let client = node.client();
-    let poll = client.poll_aside(&entry("a", ""));
+    let poll = client.spawn_poll(&entry("a", ""));
     client.until_waiting(1).await;
     poll.abort();
     client.until_waiting(0).await;
@@ -215,14 +215,14 @@ async fn a_client_that_goes_is_forgotten() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_ends_polls_at_once() {
+async fn shutdown_ends_polls_immediately() {
     let node = Node::start(&[]).await;
     let client = node.client();
-    let polls: Vec<_> = (0..3).map(|_| client.poll_aside(&entry("a", ""))).collect();
+    let polls: Vec<_> = (0..3).map(|_| client.spawn_poll(&entry("a", ""))).collect();
     client.until_waiting(3).await;
     let started = Instant::now();
     node.stop().await;
-    assert!(started.elapsed() < SOON, "{:?}", started.elapsed());
+    assert!(started.elapsed() < WAKE_TIMEOUT, "{:?}", started.elapsed());
     for poll in polls {
         assert_eq!(
             poll.await.unwrap(),
@@ -233,7 +233,7 @@ async fn a_stop_ends_polls_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_read_is_told_and_headers_decide_how_long_it_takes() {
+async fn malformed_poll_is_rejected_and_headers_set_timeout() {
     let node = Node::start(&[]).await;
     let client = node.client();
     client.publish("", "a", "1").await;
@@ -273,7 +273,7 @@ async fn what_cannot_be_read_is_told_and_headers_decide_how_long_it_takes() {
 /// Three nodes: a write through another node ends a poll on a follower. Then the follower is partitioned and falls
 /// behind. When a client then polls with newer content, the follower must not report its stale content as a change.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_lags_does_not_tell_older_as_new() {
+async fn lagging_follower_does_not_report_stale_content_as_change() {
     let first = Node::start(&[]).await;
     let member = first.server.grpc_address().to_string();
     let second = Node::start(&[("RNACOS_RAFT_NODE_ID", "2"), ("RNACOS_RAFT_JOIN_ADDR", &member)]).await;
@@ -285,7 +285,7 @@ async fn a_follower_that_lags_does_not_tell_older_as_new() {
         ("RNACOS_WRITE_TIMEOUT_MS", "1000"),
     ])
     .await;
-    link.lead_to(third.server.grpc_address());
+    link.set_target(third.server.grpc_address());
     let (writer, follower) = (first.client(), third.client());
     until("three voters", async || {
         let raft = writer.send("GET", "/nacos/v1/raft/metrics", "").await.body;
@@ -298,7 +298,7 @@ async fn a_follower_that_lags_does_not_tell_older_as_new() {
         follower.read("a").await.as_deref() == Some("1")
     })
     .await;
-    let poll = follower.poll_aside(&entry("a", "1"));
+    let poll = follower.spawn_poll(&entry("a", "1"));
     follower.until_waiting(1).await;
     writer.publish("", "a", "2").await;
     assert_eq!(poll.await.unwrap(), "a|g;");
@@ -318,7 +318,7 @@ async fn a_follower_that_lags_does_not_tell_older_as_new() {
         "",
         "nothing differs as far as it knows"
     );
-    let poll = follower.poll_aside(&entry("a", "3"));
+    let poll = follower.spawn_poll(&entry("a", "3"));
     follower.until_waiting(1).await;
     link.cut(false);
     until("the follower catches up", async || {

@@ -48,7 +48,7 @@ fn value(page: &str, name: &str) -> f64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_tell_of_every_queue_cursor_and_peer() {
+async fn cluster_metrics_cover_every_queue_cursor_and_peer() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     for (number, http) in (0..).zip(cluster.http().repeat(4)) {
         publish(http, number).await;

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{ClusterMetadata, Instance, OverridePatch, Persistent};
+use domain::naming::{ClusterMetadata, Instance, OverridePatch, StoredInstance};
 use domain::state::{Command, NamingCommand, Outcome};
 use engine::clock;
 use engine::settings::Settings;
 use rnacos::server::Server;
-use support::wait::{PATIENCE, until, within};
+use support::wait::{TEST_TIMEOUT, until, within};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -29,7 +29,10 @@ async fn start(folder: &TempDir) -> Server {
 }
 
 async fn propose(server: &Server, command: Command) -> Outcome {
-    let proposed = server.consensus().propose(command, clock::now() + PATIENCE).await;
+    let proposed = server
+        .consensus()
+        .propose(command, clock::now() + TEST_TIMEOUT)
+        .await;
     proposed.expect("applied")
 }
 
@@ -45,7 +48,7 @@ fn put(port: u16, healthy: bool) -> Command {
     Command::Naming(NamingCommand::InstancePut {
         service: service(),
         endpoint: at(port),
-        persistent: Persistent {
+        persistent: StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy,
         },
@@ -86,7 +89,7 @@ async fn list_of(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> 
     Some(hosts)
 }
 
-async fn shows(server: &Server, wanted: &[(u64, f64, bool)]) {
+async fn wait_until_listed(server: &Server, wanted: &[(u64, f64, bool)]) {
     let http = server.http_address();
     until(&format!("{wanted:?} is listed"), async || {
         let found = listed(http).await;
@@ -106,7 +109,7 @@ fn closed_port() -> (TcpSocket, u16) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
+async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = start(&folder).await;
     // First without health checks: the registered health is listed immediately and does not change.
@@ -164,11 +167,11 @@ async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
         (alive_port.into(), 3.0, true),
         (dead_port.into(), 1.0, false),
     ]);
-    shows(&server, &found).await;
+    wait_until_listed(&server, &found).await;
     assert!(server.stop().await);
     // The results of the checks are in the log. So a restarted node knows them before its first check.
     let server = start(&folder).await;
-    shows(&server, &found).await;
+    wait_until_listed(&server, &found).await;
     drop((alive, dead));
     assert!(server.stop().await);
 }
@@ -176,7 +179,7 @@ async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
 /// After a start the registry waits for clients to register again. Persistent instances are in the log, so they are
 /// listed as soon as the node is the leader.
 #[tokio::test(flavor = "multi_thread")]
-async fn persistent_instances_need_no_clients_to_come_back() {
+async fn persistent_instances_are_listed_without_waiting_for_clients() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = start(&folder).await;
     assert_eq!(propose(&server, put(80, true)).await, Outcome::NamingDone);

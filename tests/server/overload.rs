@@ -13,8 +13,8 @@ use proto::nacos::naming::{Instance, InstanceRequest};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest};
 use proto::nacos::{self, Message, Payload};
 use serde_json::Value;
-use support::door::{Answer, Door, read_answer};
 use support::grpc_client::{self, Client, Outcome, Stream};
+use support::test_server::{HttpResponse, TestServer, read_response};
 use support::wait::{until, within};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
@@ -31,23 +31,23 @@ async fn connect(last: u8, to: SocketAddr) -> TcpStream {
 }
 
 /// Sends a request. `line` is a method and a target.
-async fn ask(socket: &mut TcpStream, line: &str) -> Answer {
+async fn ask(socket: &mut TcpStream, line: &str) -> HttpResponse {
     let request = format!("{line} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     socket.write_all(request.as_bytes()).await.expect("a request");
-    read_answer(socket).await
+    read_response(socket).await
 }
 
-async fn ask_from(last: u8, server: &Door, line: &str) -> Answer {
+async fn ask_from(last: u8, server: &TestServer, line: &str) -> HttpResponse {
     ask(&mut connect(last, server.address()).await, line).await
 }
 
-fn data(answer: &Answer) -> Value {
+fn data(answer: &HttpResponse) -> Value {
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
     assert_eq!(answer.status, 200, "{body}");
     body["data"].take()
 }
 
-async fn metric(server: &Door, name: &str) -> u64 {
+async fn metric(server: &TestServer, name: &str) -> u64 {
     let page = server.get("/metrics").await.body;
     let value = page
         .lines()
@@ -55,7 +55,7 @@ async fn metric(server: &Door, name: &str) -> u64 {
     value.expect("the metric").parse().expect("a number")
 }
 
-async fn delayed(server: &Door, reason: &str) -> u64 {
+async fn delayed(server: &TestServer, reason: &str) -> u64 {
     metric(
         server,
         &format!("rnacos_requests_delayed_total{{reason=\"{reason}\"}}"),
@@ -64,7 +64,7 @@ async fn delayed(server: &Door, reason: &str) -> u64 {
 }
 
 /// The reason that `rnacos clients` reports for delaying an address.
-async fn delayed_by(server: &Door, address: &str) -> Value {
+async fn delayed_by(server: &TestServer, address: &str) -> Value {
     let busiest = data(&server.get("/nacos/v3/console/rnacos/clients/busiest").await);
     let mut clients = busiest["clients"].as_array().expect("a list").iter();
     clients
@@ -73,7 +73,7 @@ async fn delayed_by(server: &Door, address: &str) -> Value {
         .clone()
 }
 
-async fn sdk(last: u8, server: &Door) -> (Client, Stream) {
+async fn sdk(last: u8, server: &TestServer) -> (Client, Stream) {
     let client = Client::over(connect(last, server.grpc_address()).await).await;
     let (client, stream, _) = client.registered().await;
     (client, stream)
@@ -96,7 +96,7 @@ fn instance(kind: &'static str, service: &str, port: i32) -> Bytes {
     })
 }
 
-async fn listed(server: &Door, service: &str) -> usize {
+async fn listed(server: &TestServer, service: &str) -> usize {
     let list = server
         .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
         .await;
@@ -105,7 +105,7 @@ async fn listed(server: &Door, service: &str) -> usize {
 }
 
 /// Sends all requests before reading any response. Returns the type and the error code of each response.
-async fn all_at_once(client: &mut Client, frames: impl IntoIterator<Item = Bytes>) -> Vec<(String, i64)> {
+async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = Bytes>) -> Vec<(String, i64)> {
     let mut responses = Vec::new();
     for frame in frames {
         let (response, mut body) = client.begin("/Request/request", &[]).await.expect("a stream");
@@ -130,8 +130,8 @@ async fn all_at_once(client: &mut Client, frames: impl IntoIterator<Item = Bytes
 
 /// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and the registrations
 /// that use up its burst.
-async fn with_few_writes() -> (Door, (Client, Stream), Vec<Bytes>) {
-    let server = Door::open(&[OPEN]).await;
+async fn with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>) {
+    let server = TestServer::open(&[OPEN]).await;
     data(&server.post(LIMITS, "address=127.0.0.2&writes=4").await);
     let client = sdk(2, &server).await;
     (
@@ -142,8 +142,8 @@ async fn with_few_writes() -> (Door, (Client, Stream), Vec<Bytes>) {
 }
 
 #[tokio::test]
-async fn delayed_publishes_keep_their_order_and_refused_ones_are_not_made() {
-    let (server, (mut client, _stream), burst) = with_few_writes().await;
+async fn delayed_publishes_keep_order_and_rejected_ones_are_not_applied() {
+    let (server, (mut client, _stream), burst) = with_write_limit().await;
     let publishes = (0..50).map(|number: usize| {
         frame(&ConfigPublishRequest {
             data_id: "a".into(),
@@ -152,7 +152,7 @@ async fn delayed_publishes_keep_their_order_and_refused_ones_are_not_made() {
             ..ConfigPublishRequest::default()
         })
     });
-    let answers = all_at_once(&mut client, burst.into_iter().chain(publishes))
+    let answers = send_pipelined(&mut client, burst.into_iter().chain(publishes))
         .await
         .split_off(40);
     assert!(
@@ -173,21 +173,21 @@ async fn delayed_publishes_keep_their_order_and_refused_ones_are_not_made() {
 }
 
 #[tokio::test]
-async fn a_deregistration_is_not_followed_by_its_delayed_registration() {
-    let (server, (mut client, _stream), burst) = with_few_writes().await;
+async fn delayed_registration_is_not_applied_after_deregistration() {
+    let (server, (mut client, _stream), burst) = with_write_limit().await;
     let mut last = vec![instance("registerInstance", "s", 80); 6];
     last.push(instance("deregisterInstance", "s", 80));
-    let answers = all_at_once(&mut client, burst.into_iter().chain(last)).await;
+    let answers = send_pipelined(&mut client, burst.into_iter().chain(last)).await;
     assert_eq!(answers.last(), Some(&("InstanceResponse".to_owned(), 0)));
     assert_eq!(listed(&server, "s").await, 0);
     server.close().await;
 }
 
 #[tokio::test]
-async fn lifelines_pass_a_limit_that_refuses_everything_else() {
-    let server = Door::open(&[OPEN]).await;
+async fn exempt_requests_bypass_reject_all_limit() {
+    let server = TestServer::open(&[OPEN]).await;
     let (mut client, _stream) = sdk(2, &server).await;
-    all_at_once(&mut client, [instance("registerInstance", "s", 80)]).await;
+    send_pipelined(&mut client, [instance("registerInstance", "s", 80)]).await;
     let named = "serviceName=h&ip=10.0.0.1&port=80";
     assert_eq!(server.post("/nacos/v1/ns/instance", named).await.body, "ok");
     data(&server.post(LIMITS, "address=127.0.0.2&requests=0").await);
@@ -216,7 +216,7 @@ async fn lifelines_pass_a_limit_that_refuses_everything_else() {
             .iter()
             .map(async |line| ask_from(2, &server, line).await.status),
     );
-    let (over_grpc, over_http) = tokio::join!(all_at_once(&mut client, frames), over_http);
+    let (over_grpc, over_http) = tokio::join!(send_pipelined(&mut client, frames), over_http);
     let over_grpc: Vec<_> = over_grpc.iter().map(|(kind, code)| (&**kind, *code)).collect();
     assert_eq!(
         over_grpc,
@@ -236,8 +236,8 @@ async fn lifelines_pass_a_limit_that_refuses_everything_else() {
 }
 
 #[tokio::test]
-async fn an_administrator_cannot_shut_himself_out() {
-    let server = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", "correct-horse-9")]).await;
+async fn administrator_cannot_be_locked_out_by_own_limit() {
+    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", "correct-horse-9")]).await;
     let log_in = async || {
         let answer = server
             .post("/nacos/v1/auth/login", "username=nacos&password=correct-horse-9")
@@ -275,8 +275,8 @@ async fn an_administrator_cannot_shut_himself_out() {
 }
 
 #[tokio::test]
-async fn a_limit_observes_and_ends_by_itself() {
-    let server = Door::open(&[OPEN]).await;
+async fn limit_supports_observe_mode_and_expires() {
+    let server = TestServer::open(&[OPEN]).await;
     data(
         &server
             .post(LIMITS, "address=127.0.0.2&requests=0&observe=true")
@@ -298,7 +298,7 @@ async fn a_limit_observes_and_ends_by_itself() {
 
 #[tokio::test]
 async fn limits_need_feature_level_4() {
-    let server = Door::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let server = TestServer::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
     let refused = server.post(LIMITS, "user=shop&writes=1").await;
     assert!(
         refused.body.contains("limits need feature level 4"),
@@ -310,9 +310,9 @@ async fn limits_need_feature_level_4() {
 /// The test repeatedly blocks the only thread of its server, which creates pressure on any machine. Searches then take
 /// long, and so have a high cost.
 #[tokio::test]
-async fn under_pressure_a_flood_is_delayed_only_when_somebody_else_needs_the_node() {
+async fn flood_under_pressure_is_delayed_only_if_other_clients_are_active() {
     const SEARCH: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
-    let server = Door::open(&[OPEN]).await;
+    let server = TestServer::open(&[OPEN]).await;
     let blocking = tokio::spawn(async {
         loop {
             std::thread::sleep(Duration::from_millis(130));
@@ -346,8 +346,8 @@ async fn under_pressure_a_flood_is_delayed_only_when_somebody_else_needs_the_nod
 }
 
 #[tokio::test]
-async fn new_applications_connect_beside_one_that_leaks_connections() {
-    let server = Door::open(&[
+async fn new_applications_connect_despite_connection_leak() {
+    let server = TestServer::open(&[
         ("RNACOS_GRPC_CONNECTIONS_MAX", "110"),
         ("RNACOS_HTTP_CONNECTIONS_MAX", "110"),
     ])
@@ -374,11 +374,11 @@ async fn new_applications_connect_beside_one_that_leaks_connections() {
 }
 
 #[tokio::test]
-async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherwise() {
-    let server = Door::open(&[OPEN, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
+async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
+    let server = TestServer::open(&[OPEN, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
     let registered = async |last, port| {
         let (mut client, stream) = sdk(last, &server).await;
-        all_at_once(&mut client, [instance("registerInstance", "s", port)]).await;
+        send_pipelined(&mut client, [instance("registerInstance", "s", port)]).await;
         (client, stream)
     };
     let kept = async || metric(&server, "rnacos_naming_kept_instances").await;
@@ -389,7 +389,7 @@ async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherw
     clients.pop().expect("a client").0.driver.abort();
     direct.driver.abort();
     until("both have gone", async || listed(&server, "s").await == 61).await;
-    all_at_once(&mut clients[60].0, [instance("deregisterInstance", "s", 61)]).await;
+    send_pipelined(&mut clients[60].0, [instance("deregisterInstance", "s", 61)]).await;
 
     clients.iter().for_each(|(client, _)| client.driver.abort());
     until("the instances are kept", async || kept().await == 60).await;
@@ -401,9 +401,9 @@ async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherw
 
     let (mut returned, _stream) = registered(2, 1).await;
     let (mut leaving, _stream) = sdk(2, &server).await;
-    all_at_once(&mut leaving, [instance("deregisterInstance", "s", 2)]).await;
+    send_pipelined(&mut leaving, [instance("deregisterInstance", "s", 2)]).await;
     assert_eq!((kept().await, listed(&server, "s").await), (58, 59));
-    all_at_once(&mut returned, [instance("deregisterInstance", "s", 1)]).await;
+    send_pipelined(&mut returned, [instance("deregisterInstance", "s", 1)]).await;
     assert_eq!(listed(&server, "s").await, 58);
 
     let dropped = ask_from(1, &server, "DELETE /nacos/v3/console/rnacos/services/kept").await;
@@ -413,7 +413,7 @@ async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherw
 
 /// The only worker is blocked until the urgent work has responded, so only the spare thread can have run it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn urgent_work_goes_on_while_the_workers_are_taken() {
+async fn urgent_work_runs_while_workers_are_blocked() {
     let (begin, begun) = tokio::sync::oneshot::channel();
     let (ask, asked) = tokio::sync::oneshot::channel();
     let (answer, answered) = std::sync::mpsc::sync_channel(1);
@@ -425,7 +425,7 @@ async fn urgent_work_goes_on_while_the_workers_are_taken() {
     begun.await.expect("the work begins");
     let flood = tokio::spawn(async move {
         ask.send(()).expect("the work waits");
-        answered.recv_timeout(support::wait::PATIENCE)
+        answered.recv_timeout(support::wait::TEST_TIMEOUT)
     });
     assert_eq!(flood.await.expect("no panic"), Ok(()));
     within("the work ends", work).await.expect("no panic");

@@ -7,8 +7,8 @@ use support::wait::until;
 
 use engine::settings::Settings;
 use rnacos::server::Server;
-use support::certificates::{Authority, Files, Order};
-use support::door::Door;
+use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
+use support::test_server::TestServer;
 use tempfile::TempDir;
 
 const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
@@ -28,7 +28,7 @@ impl Node {
     }
 
     /// A node that joins the cluster of another one.
-    fn joining(id: &'static str, member: &Door) -> Node {
+    fn joining(id: &'static str, member: &TestServer) -> Node {
         Node::new(id, Some(member.grpc_address().to_string()))
     }
 
@@ -44,7 +44,7 @@ impl Node {
     }
 
     /// Starts the node. It can be started again after it was closed.
-    async fn start(&self, settings: &[(&str, &str)]) -> Result<Door, String> {
+    async fn start(&self, settings: &[(&str, &str)]) -> Result<TestServer, String> {
         let dir = self.folder.path().display().to_string();
         let mut all = vec![
             ("RNACOS_RAFT_NODE_ID", self.id),
@@ -59,26 +59,26 @@ impl Node {
         all.extend(settings);
         let started = Box::pin(Server::start(Settings::with(&all).expect("settings"))).await;
         started
-            .map(|server| Door::of(server, self.folder.clone()))
+            .map(|server| TestServer::of(server, self.folder.clone()))
             .map_err(|error| format!("{error:#}"))
     }
 }
 
 /// Creates a certificate in its own directory.
-fn certificate(order: Order<'_>) -> (TempDir, Files) {
+fn certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
     let folder = tempfile::tempdir().expect("a folder");
-    let files = Files::in_folder(folder.path(), "node");
+    let files = CertificateFiles::in_directory(folder.path(), "node");
     files.renew("node", order);
     (folder, files)
 }
 
-fn in_tls<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Vec<(&'a str, &'a str)> {
+fn tls_settings<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Vec<(&'a str, &'a str)> {
     let files = files.iter().map(|(name, file)| (*name, file.as_str()));
     files.chain([TOKEN, ("RNACOS_PEER_TLS", mode)]).collect()
 }
 
 /// Writes a config on `other`, and waits until `one` returns it.
-async fn share(one: &Door, other: &Door, content: &str) {
+async fn assert_replicates(one: &TestServer, other: &TestServer, content: &str) {
     let form = format!("dataId=a&group=g&content={content}");
     until("the config is written", async || {
         other.post("/nacos/v1/cs/configs", &form).await.body == "true"
@@ -91,7 +91,7 @@ async fn share(one: &Door, other: &Door, content: &str) {
 }
 
 /// Waits until the metrics page has a line that begins with `sample`.
-async fn shows(door: &Door, sample: &str) {
+async fn wait_for_metric(door: &TestServer, sample: &str) {
     until(sample, async || {
         let page = door.get("/metrics").await.body;
         page.lines().any(|line| line.starts_with(sample))
@@ -100,44 +100,46 @@ async fn shows(door: &Door, sample: &str) {
 }
 
 /// Whether the member status, as the console shows it, contains this text.
-async fn is_told(door: &Door, text: &str) -> bool {
+async fn member_status_contains(door: &TestServer, text: &str) -> bool {
     let members = door.get("/nacos/v3/console/rnacos/members").await;
     assert_eq!(members.status, 200, "{}", members.body);
     members.body.contains(text)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_require_tls_form_a_cluster_in_tls() {
-    let (_folder, files) = certificate(Order::default());
+async fn nodes_requiring_tls_form_cluster() {
+    let (_folder, files) = certificate(CertificateSpec::default());
     let files = files.settings();
     let one = Node::first()
-        .start(&in_tls(&files, "require"))
+        .start(&tls_settings(&files, "require"))
         .await
         .expect("a node");
-    let other = Node::joining("2", &one).start(&in_tls(&files, "require")).await;
+    let other = Node::joining("2", &one)
+        .start(&tls_settings(&files, "require"))
+        .await;
     let other = other.expect("it joins");
-    share(&one, &other, "1").await;
+    assert_replicates(&one, &other, "1").await;
     other.close().await;
     one.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_are_brought_in_node_by_node() {
-    let (_folder, files) = certificate(Order::default());
+async fn certificates_are_rolled_out_node_by_node() {
+    let (_folder, files) = certificate(CertificateSpec::default());
     let files = files.settings();
     let without = Node::first().start(&[TOKEN]).await.expect("a node");
     let refusal = Node::joining("2", &without)
-        .start(&in_tls(&files, "require"))
+        .start(&tls_settings(&files, "require"))
         .await
         .err();
     let refusal = refusal.expect("it joins nobody in clear text");
     assert!(refusal.contains("does not accept TLS"), "{refusal}");
     let with = Node::joining("2", &without)
-        .start(&in_tls(&files, "prefer"))
+        .start(&tls_settings(&files, "prefer"))
         .await;
     let with = with.expect("it joins");
-    share(&without, &with, "1").await;
-    shows(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
+    assert_replicates(&without, &with, "1").await;
+    wait_for_metric(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
     let none = [TOKEN, ("RNACOS_PEER_TLS", "require")];
     let none = Node::joining("3", &without).start(&none).await.err();
     assert!(none.expect("a mistake").contains("RNACOS_GRPC_TLS_CERT_FILE"));
@@ -147,39 +149,39 @@ async fn certificates_are_brought_in_node_by_node() {
 
 /// Regardless of the node certificates, a CA certificate for clients does not partition the cluster.
 #[tokio::test(flavor = "multi_thread")]
-async fn rules_for_the_certificates_of_clients_do_not_apply_to_nodes() {
-    let authority = Authority::new("clients");
+async fn client_certificate_rules_do_not_apply_to_peers() {
+    let authority = CertificateAuthority::new("clients");
     let folder = tempfile::tempdir().expect("a folder");
     let clients = authority.write(folder.path());
     let (by, for_servers_only) = (Some(&authority), true);
     let orders = [
-        Order {
+        CertificateSpec {
             by,
             for_servers_only,
-            ..Order::default()
+            ..CertificateSpec::default()
         },
-        Order {
+        CertificateSpec {
             by,
             ends_in_days: Some(-3),
-            ..Order::default()
+            ..CertificateSpec::default()
         },
-        Order::default(),
-        Order {
+        CertificateSpec::default(),
+        CertificateSpec {
             by,
-            ..Order::default()
+            ..CertificateSpec::default()
         },
     ];
     for (number, order) in orders.into_iter().enumerate() {
         for mode in ["prefer", "require"] {
             let (_folder, files) = certificate(order);
             let files = files.settings();
-            let mut settings = in_tls(&files, mode);
+            let mut settings = tls_settings(&files, mode);
             settings.push(("RNACOS_TLS_CLIENT_CA_FILE", &clients));
             let one = Node::first().start(&settings).await.expect("a node");
             let other = Node::joining("2", &one).start(&settings).await;
             let other = other.unwrap_or_else(|error| panic!("{number}, {mode}: {error}"));
-            share(&one, &other, "1").await;
-            shows(&other, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
+            assert_replicates(&one, &other, "1").await;
+            wait_for_metric(&other, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
             other.close().await;
             one.close().await;
         }
@@ -188,44 +190,44 @@ async fn rules_for_the_certificates_of_clients_do_not_apply_to_nodes() {
 
 /// The certificate and key on disk no longer match. The nodes reconnect after a restart of either one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_renewal_does_not_separate_nodes() {
-    let (_folder, files) = certificate(Order::default());
+async fn failed_renewal_does_not_partition_cluster() {
+    let (_folder, files) = certificate(CertificateSpec::default());
     let names = files.settings();
-    let settings = in_tls(&names, "require");
+    let settings = tls_settings(&names, "require");
     let first = Node::first();
     let one = first.start(&settings).await.expect("a node");
     let second = Node::joining("2", &one);
     let other = second.start(&settings).await.expect("it joins");
-    share(&one, &other, "1").await;
+    assert_replicates(&one, &other, "1").await;
 
-    files.spoil();
-    shows(&one, "rnacos_certificate_files_unusable{port=\"grpc\"} 1").await;
+    files.write_mismatched_certificate();
+    wait_for_metric(&one, "rnacos_certificate_files_unusable{port=\"grpc\"} 1").await;
     other.close().await;
     let other = second
         .start(&settings)
         .await
         .expect("it starts with the earlier pair");
-    share(&one, &other, "2").await;
+    assert_replicates(&one, &other, "2").await;
     one.close().await;
     let one = first
         .start(&settings)
         .await
         .expect("it starts with the earlier pair");
-    share(&other, &one, "3").await;
+    assert_replicates(&other, &one, "3").await;
 
-    files.renew("node", Order::default());
-    shows(&one, "rnacos_certificate_files_unusable{port=\"grpc\"} 0").await;
+    files.renew("node", CertificateSpec::default());
+    wait_for_metric(&one, "rnacos_certificate_files_unusable{port=\"grpc\"} 0").await;
     other.close().await;
     one.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_start_needs_usable_files() {
-    let (_folder, files) = certificate(Order::default());
-    files.spoil();
+async fn first_start_requires_valid_tls_files() {
+    let (_folder, files) = certificate(CertificateSpec::default());
+    files.write_mismatched_certificate();
     let names = files.settings();
     let error = Node::first()
-        .start(&in_tls(&names, "off"))
+        .start(&tls_settings(&names, "off"))
         .await
         .err()
         .expect("a mistake");
@@ -236,7 +238,7 @@ async fn the_first_start_needs_usable_files() {
 
 /// The token is replaced node by node, in either order, and no node is disconnected.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_cluster_token_is_replaced_node_by_node() {
+async fn cluster_token_is_rotated_node_by_node() {
     let (old, new) = ("the-old-secret", "the-new-secret");
     let both = format!("{new},{old}");
     let token = |text| {
@@ -249,7 +251,7 @@ async fn the_cluster_token_is_replaced_node_by_node() {
     let mut one = first.start(&token(old)).await.expect("a node");
     let second = Node::joining("2", &one);
     let mut other = second.start(&token(old)).await.expect("it joins");
-    share(&one, &other, "0").await;
+    assert_replicates(&one, &other, "0").await;
     let steps = [
         (&first, both.as_str()),
         (&second, &both),
@@ -265,18 +267,18 @@ async fn the_cluster_token_is_replaced_node_by_node() {
             other.close().await;
             other = node.start(&token(text)).await.expect("it starts");
         }
-        share(&one, &other, &content).await;
+        assert_replicates(&one, &other, &content).await;
         if number > 1 {
             // Both know the new token, so both use it.
             for door in [&one, &other] {
                 until("the new token is used", async || {
-                    !is_told(door, "uses the old cluster token").await
+                    !member_status_contains(door, "uses the old cluster token").await
                 })
                 .await;
             }
         }
     }
-    assert!(!is_told(&one, "old cluster token").await);
+    assert!(!member_status_contains(&one, "old cluster token").await);
     other.close().await;
     one.close().await;
 }

@@ -7,10 +7,10 @@ use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::{Value, json};
 use support::accounts;
-use support::door::Door;
+use support::test_server::TestServer;
 
 /// Retries a query until the new node's registry responds.
-async fn ask(door: &Door, target: &str) -> Value {
+async fn ask(door: &TestServer, target: &str) -> Value {
     let answer = until(target, async || {
         Some(door.get(target).await).filter(|answer| answer.status != 503)
     })
@@ -20,9 +20,9 @@ async fn ask(door: &Door, target: &str) -> Value {
     body["data"].clone()
 }
 
-async fn open() -> Door {
+async fn open() -> TestServer {
     // With these settings the routes of the console need no login.
-    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let made = door
         .post(
             "/nacos/v3/admin/core/namespace",
@@ -33,7 +33,7 @@ async fn open() -> Door {
     door
 }
 
-async fn publish(door: &Door, namespace: &str, data_id: &str, content: &str) {
+async fn publish(door: &TestServer, namespace: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&namespaceId={namespace}&content={content}");
     let answer = door.post("/nacos/v3/admin/cs/config", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
@@ -92,7 +92,7 @@ async fn namespaces_are_compared_and_deleted_configs_listed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_stages_of_a_config_stand_side_by_side() {
+async fn config_is_compared_across_environments() {
     let door = open().await;
     for (namespace, data_id, content) in [
         ("public", "same", "1"),
@@ -144,8 +144,8 @@ async fn all_stages_of_a_config_stand_side_by_side() {
 }
 
 /// Connects an application like an SDK. It provides one service and calls another.
-async fn application(door: &Door, ip: &str, offered: &str, called: &str) -> (Client, Stream) {
-    let (mut client, stream) = Client::introduced(door.grpc_address(), &setup(), ip).await;
+async fn application(door: &TestServer, ip: &str, offered: &str, called: &str) -> (Client, Stream) {
+    let (mut client, stream) = Client::connect_with_setup(door.grpc_address(), &setup(), ip).await;
     let instance = Instance {
         ip: ip.to_owned().into(),
         port: 80,
@@ -170,7 +170,7 @@ async fn application(door: &Door, ip: &str, offered: &str, called: &str) -> (Cli
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_knows_its_callers_and_what_it_calls() {
+async fn service_lists_callers_and_dependencies() {
     let door = open().await;
     let order = application(&door, "10.0.0.1", "order", "payment").await;
     let payment = application(&door, "10.0.0.2", "payment", "bank").await;
@@ -198,7 +198,7 @@ async fn a_service_knows_its_callers_and_what_it_calls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_config_can_differ_and_be_missing() {
+async fn config_can_both_differ_and_be_missing() {
     let door = open().await;
     publish(&door, "public", "a", "1").await;
     publish(&door, "prod", "a", "2").await;
@@ -221,8 +221,8 @@ async fn a_config_can_differ_and_be_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_config_that_may_not_be_read_is_not_missing() {
-    let door = accounts::guarded().await;
+async fn unreadable_config_is_not_reported_missing() {
+    let door = accounts::server_with_auth().await;
     let admin = accounts::administrator(&door).await;
     for (namespace, data_id) in [
         ("public", "open"),
@@ -266,7 +266,7 @@ async fn a_config_that_may_not_be_read_is_not_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_search_gives_the_texts_if_asked_and_if_they_are_small() {
+async fn search_returns_small_contents_on_request() {
     let door = open().await;
     publish(&door, "public", "a", "needle").await;
     publish(&door, "public", "b", &format!("needle{}", "x".repeat(256 << 10))).await;
@@ -284,7 +284,7 @@ async fn a_search_gives_the_texts_if_asked_and_if_they_are_small() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_description_changes_and_the_content_stays() {
+async fn description_update_keeps_content() {
     let door = open().await;
     publish(&door, "public", "a", "content").await;
     let put = "PUT /nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y HTTP/1.1\r\n\
@@ -300,7 +300,7 @@ async fn a_description_changes_and_the_content_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_variant_tells_beforehand_whom_it_reaches() {
+async fn gray_release_preview_lists_matching_clients() {
     let door = open().await;
     publish(&door, "public", "a", "content").await;
     let md5 = "9a0364b9e99bb480dd25e1f0284c8555";
@@ -335,7 +335,7 @@ async fn a_variant_tells_beforehand_whom_it_reaches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_is_taken_out_for_a_time_and_comes_back_by_itself() {
+async fn machine_taken_offline_temporarily_returns_automatically() {
     let door = open().await;
     for service in ["cart", "stock"] {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&ephemeral=false");
@@ -382,7 +382,7 @@ async fn a_machine_is_taken_out_for_a_time_and_comes_back_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn services_with_problems_come_first_and_what_is_taken_out_is_found() {
+async fn problem_services_sort_first_and_offline_instances_are_found() {
     let door = open().await;
     for (service, ip, healthy) in [
         ("a-fine", "10.0.0.1", true),
@@ -439,7 +439,7 @@ async fn services_with_problems_come_first_and_what_is_taken_out_is_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_it() {
+async fn lost_service_is_listed_until_dismissed() {
     let door = open().await;
     let register = async |service: &str, metadata: &str| {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&metadata={metadata}");
@@ -455,7 +455,7 @@ async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_i
                      preserved.ip.delete.timeout=1000";
     register("cart", dies_soon).await;
     // Its process has read a config over another connection.
-    let (mut reader, stream) = Client::introduced(door.grpc_address(), &setup(), "10.0.0.7").await;
+    let (mut reader, stream) = Client::connect_with_setup(door.grpc_address(), &setup(), "10.0.0.7").await;
     let listened = ListenContext {
         group: "g".into(),
         data_id: "limits".into(),
@@ -491,8 +491,8 @@ async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failing_check_is_told_with_its_reason() {
-    let door = Door::open(&[
+async fn failing_health_check_is_reported_with_reason() {
+    let door = TestServer::open(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
         ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
@@ -523,7 +523,7 @@ async fn a_failing_check_is_told_with_its_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn searches_that_people_type_do_not_distinguish_capitals() {
+async fn interactive_searches_are_case_insensitive() {
     let door = open().await;
     publish(&door, "public", "Gateway.yaml", "url:+jdbc:Oracle").await;
     let form = "serviceName=Shop&ip=Host-1&port=80&ephemeral=false";
@@ -565,7 +565,7 @@ async fn searches_that_people_type_do_not_distinguish_capitals() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn thousands_of_configs_are_exported_by_a_form_and_rows_count_variants() {
+async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
     let door = open().await;
     publish(&door, "public", "a", "1").await;
     let variant = "dataId=a&groupName=g&grayName=canary&grayRuleExp=env=canary&content=2";

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::company::{person, server_with, token_of};
+use crate::ldap::{ldap_account, server_with, token_of};
 use engine::clock;
 use support::accounts::{token, user};
 use support::directory::MockDirectory;
-use support::door::Door;
+use support::test_server::TestServer;
 
 const PROPOSALS: &str = "/v3/console/rnacos/proposals";
 const RULES: &str = "/v3/console/rnacos/approvals";
 const ONE_APPROVAL: &str = "rules=%5B%7B%22approvals%22%3A1%7D%5D";
 
-struct Client<'a>(&'a Door, String);
+struct Client<'a>(&'a TestServer, String);
 
 impl Client<'_> {
     /// Returns the `data` field of the response, or the entire body of a rejection.
@@ -32,7 +32,7 @@ impl Client<'_> {
         }
     }
 
-    async fn done(&self, verb: &str, target: &str) -> Value {
+    async fn send_ok(&self, verb: &str, target: &str) -> Value {
         self.ask(verb, target, "").await.expect(target)
     }
 
@@ -55,7 +55,7 @@ impl Client<'_> {
     /// Waits until a proposal satisfies `is_wanted`.
     async fn until(&self, id: &Value, is_wanted: impl Fn(&Value) -> bool) {
         let look = async {
-            while !is_wanted(&self.done("GET", &format!("{PROPOSALS}?id={id}")).await[0]) {
+            while !is_wanted(&self.send_ok("GET", &format!("{PROPOSALS}?id={id}")).await[0]) {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
@@ -65,11 +65,11 @@ impl Client<'_> {
     }
 }
 
-async fn administrator(door: &Door) -> Client<'_> {
+async fn administrator(door: &TestServer) -> Client<'_> {
     Client(door, token(door, "nacos").await)
 }
 
-fn says(answer: Result<Value, String>, part: &str) {
+fn assert_rejected_with(answer: Result<Value, String>, part: &str) {
     assert!(
         answer.as_ref().is_err_and(|body| body.contains(part)),
         "{part}: {answer:?}"
@@ -77,24 +77,24 @@ fn says(answer: Result<Value, String>, part: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_sets_a_rule_sees_what_it_means() {
+async fn setting_rule_reports_its_effects() {
     let directory = MockDirectory::with(&[]).await;
     let door = server_with(&directory, &[]).await;
     let admin = administrator(&door).await;
     let missing = admin
         .ask("PUT", &format!("{RULES}?namespaceId=prod&{ONE_APPROVAL}"), "")
         .await;
-    says(missing, "no namespace has the ID prod");
+    assert_rejected_with(missing, "no namespace has the ID prod");
 
     let rule = format!("{RULES}?namespaceId=public&{ONE_APPROVAL}");
-    let meant = admin.done("GET", &rule).await;
+    let meant = admin.send_ok("GET", &rule).await;
     assert_eq!(
         (&meant["rules"], &meant["approvers"]),
         (&json!([]), &json!([["nacos"]]))
     );
     assert_eq!(meant["warnings"].as_array().map(Vec::len), Some(2), "{meant}");
     assert!(meant["leftOpen"].to_string().contains("\"prompt\""), "{meant}");
-    admin.done("PUT", &rule).await;
+    admin.send_ok("PUT", &rule).await;
     let made = admin.propose("a: 1", None).await.expect("a proposal");
     assert!(
         made["warnings"].to_string().contains("too few users can approve"),
@@ -103,12 +103,12 @@ async fn whoever_sets_a_rule_sees_what_it_means() {
 
     let writer = Client(&door, user(&door, &admin.1, "will", "public:*:*", "rw").await);
     assert_eq!(
-        admin.done("GET", &rule).await["approvers"],
+        admin.send_ok("GET", &rule).await["approvers"],
         json!([["nacos", "will"]])
     );
-    assert!(writer.done("GET", &rule).await["approvers"].is_null());
+    assert!(writer.send_ok("GET", &rule).await["approvers"].is_null());
     let lower = json!({"rules": {"namespaceId": "public", "rules": []}}).to_string();
-    says(
+    assert_rejected_with(
         writer.ask("POST", PROPOSALS, &lower).await,
         "authorization failed",
     );
@@ -116,7 +116,7 @@ async fn whoever_sets_a_rule_sees_what_it_means() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_has_a_limit_and_keeps_the_text_that_was_refused() {
+async fn reader_has_proposal_limit_and_keeps_rejected_content() {
     let directory = MockDirectory::with(&[]).await;
     let door = server_with(&directory, &[]).await;
     let admin = administrator(&door).await;
@@ -126,32 +126,32 @@ async fn a_reader_has_a_limit_and_keeps_the_text_that_was_refused() {
     for _ in 0..50 {
         id = reader.propose("pool: [10", None).await.expect("a proposal")["id"].take();
     }
-    says(reader.propose("a: 1", None).await, "publish or withdraw some");
+    assert_rejected_with(reader.propose("a: 1", None).await, "publish or withdraw some");
     let others = admin.propose("a: 1", None).await.expect("others still can");
-    says(
+    assert_rejected_with(
         reader.decide("withdraw", &others["id"]).await,
         "authorization failed",
     );
 
     admin
-        .done("PUT", "/v3/console/rnacos/syntax?namespaceId=public&mode=refuse")
+        .send_ok("PUT", "/v3/console/rnacos/syntax?namespaceId=public&mode=refuse")
         .await;
-    says(admin.decide("publish", &id).await, "g/a.yaml: ");
+    assert_rejected_with(admin.decide("publish", &id).await, "g/a.yaml: ");
     admin.decide("reject", &id).await.expect("it is rejected");
     let texts = format!("{PROPOSALS}/texts?id={id}");
-    let kept = reader.done("GET", &texts).await;
+    let kept = reader.send_ok("GET", &texts).await;
     assert!(
         kept[0]["content"] == "pool: [10" && kept[0]["syntaxError"].is_string(),
         "{kept}"
     );
-    says(stranger.ask("GET", &texts, "").await, "authorization failed");
-    assert_eq!(stranger.done("GET", PROPOSALS).await, json!([]));
+    assert_rejected_with(stranger.ask("GET", &texts, "").await, "authorization failed");
+    assert_eq!(stranger.send_ok("GET", PROPOSALS).await, json!([]));
     reader.propose("a: 1", None).await.expect("there is room again");
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_given_times_for_one_config_both_happen_or_the_second_is_refused() {
+async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
     let directory = MockDirectory::with(&[]).await;
     let door = server_with(&directory, &[]).await;
     let admin = administrator(&door).await;
@@ -168,7 +168,7 @@ async fn two_given_times_for_one_config_both_happen_or_the_second_is_refused() {
     let door = server_with(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
     let admin = administrator(&door).await;
     admin.propose("sale: on", Some(600_000)).await.expect("a time");
-    says(
+    assert_rejected_with(
         admin.propose("sale: off", Some(900_000)).await,
         "need feature level 4",
     );
@@ -176,8 +176,8 @@ async fn two_given_times_for_one_config_both_happen_or_the_second_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_an_account_that_is_gone_loses_its_approval() {
-    let people = ["ann", "bob", "cat"].map(|name| person(name, "right", "ops"));
+async fn only_deleted_account_loses_approval() {
+    let people = ["ann", "bob", "cat"].map(|name| ldap_account(name, "right", "ops"));
     let directory = MockDirectory::with(&people).await;
     let door = server_with(&directory, &[]).await;
     let admin = administrator(&door).await;
@@ -204,7 +204,7 @@ async fn only_an_account_that_is_gone_loses_its_approval() {
         assert_eq!(answer.status, 403, "{answer:?}");
     }
     admin.until(&id, |one| one["given"] == 2).await;
-    says(
+    assert_rejected_with(
         approvers[2].decide("approve", &id).await,
         "you do not have write permission",
     );

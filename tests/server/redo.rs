@@ -3,16 +3,16 @@
 
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::Value;
-use support::door::Door;
 use support::grpc_client;
 use support::grpc_node::Client;
+use support::test_server::TestServer;
 use support::wait::until;
 
 const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
 
 /// Returns a server that temporarily rejects all requests, and a client that identifies itself as the Go SDK.
-async fn refusing() -> (Door, Client) {
-    let server = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+async fn rejecting_server() -> (TestServer, Client) {
+    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let client = Client::at(server.grpc_address()).await;
     until("the registry is ready", async || {
         server
@@ -37,7 +37,7 @@ async fn refusing() -> (Door, Client) {
     (server, client)
 }
 
-async fn end_refusal(server: &Door) {
+async fn stop_rejecting(server: &TestServer) {
     assert_eq!(
         server
             .raw(format!("DELETE {LIMITS}?number=1 HTTP/1.1\r\nhost: x\r\n\r\n"))
@@ -60,7 +60,7 @@ fn instance(kind: &'static str, service: &'static str) -> InstanceRequest<'stati
     }
 }
 
-async fn is_listed(server: &Door, service: &str) -> bool {
+async fn is_listed(server: &TestServer, service: &str) -> bool {
     let list = server
         .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
         .await;
@@ -68,8 +68,8 @@ async fn is_listed(server: &Door, service: &str) -> bool {
 }
 
 #[tokio::test]
-async fn a_refused_registration_and_subscription_take_effect_later() {
-    let (server, mut client) = refusing().await;
+async fn rejected_registration_and_subscription_take_effect_later() {
+    let (server, mut client) = rejecting_server().await;
     let subscribe = SubscribeServiceRequest {
         service_name: "shop".into(),
         subscribe: true,
@@ -80,7 +80,7 @@ async fn a_refused_registration_and_subscription_take_effect_later() {
         503
     );
     assert_eq!(client.ask(&subscribe).await.body["errorCode"], 503);
-    end_refusal(&server).await;
+    stop_rejecting(&server).await;
     let mut hosts = Value::Null;
     while hosts[0]["ip"] != "10.0.0.1" {
         let push = client.pushed().await;
@@ -91,8 +91,8 @@ async fn a_refused_registration_and_subscription_take_effect_later() {
 }
 
 #[tokio::test]
-async fn a_repeated_request_that_waits_does_not_make_the_node_full() {
-    let (server, mut client) = refusing().await;
+async fn pending_redo_does_not_mark_node_full() {
+    let (server, mut client) = rejecting_server().await;
     client.ask(&instance("registerInstance", "shop")).await;
     until("the repeated request is refused too", async || {
         let metrics = server.get("/metrics").await.body;
@@ -109,15 +109,15 @@ async fn a_repeated_request_that_waits_does_not_make_the_node_full() {
 }
 
 #[tokio::test]
-async fn a_deregistration_and_a_disconnect_cancel_a_refused_registration() {
-    let (server, mut client) = refusing().await;
+async fn deregistration_and_disconnect_cancel_rejected_registration() {
+    let (server, mut client) = rejecting_server().await;
     let mut leaving = Client::at(server.grpc_address()).await;
     leaving.ask(&instance("registerInstance", "disconnected")).await;
     drop(leaving);
     client.ask(&instance("registerInstance", "deregistered")).await;
     client.ask(&instance("deregisterInstance", "deregistered")).await;
     client.ask(&instance("registerInstance", "wanted")).await;
-    end_refusal(&server).await;
+    stop_rejecting(&server).await;
     until("the last one is listed", async || {
         is_listed(&server, "wanted").await
     })

@@ -7,18 +7,18 @@ mod namespaces;
 mod undo;
 
 use serde_json::{Value, json};
-use support::accounts::{guarded, post, token, user};
-use support::door::Door;
+use support::accounts::{post, server_with_auth, token, user};
+use support::test_server::TestServer;
 
 /// A server that requires authentication, with the namespaces `test` and `prod`.
 struct Site {
-    door: Door,
+    door: TestServer,
     admin: String,
 }
 
 impl Site {
     async fn open() -> Site {
-        let door = guarded().await;
+        let door = server_with_auth().await;
         let admin = token(&door, "nacos").await;
         let site = Site { door, admin };
         for id in ["test", "prod"] {
@@ -131,7 +131,7 @@ fn with(mut object: Value, more: Value) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn history_and_audit_have_the_id_of_a_release_of_several_entries() {
+async fn history_and_audit_record_id_of_multi_entry_release() {
     let site = Site::open().await;
     let first = site
         .release(json!({"changes": [change("prod", "a", Some("1"))]}))
@@ -159,7 +159,7 @@ async fn history_and_audit_have_the_id_of_a_release_of_several_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_is_unclear_is_refused() {
+async fn ambiguous_request_is_rejected() {
     let site = Site::open().await;
     let changes = json!({"changes": [change("prod", "a", Some("1"))]});
     for more in [
@@ -202,7 +202,7 @@ async fn a_request_that_is_unclear_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_can_propose_to_clone_configs() {
+async fn reader_can_propose_cloning_configs() {
     let site = Site::open().await;
     let reader = site.user("rita", "*:*:*", "r").await;
     let changes = ["a", "b"].map(|name| change("test", name, Some("new")));
@@ -238,7 +238,7 @@ async fn a_reader_can_propose_to_clone_configs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_cannot_outdate_the_timed_proposal_of_another() {
+async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
     let site = Site::open().await;
     let tess = site.user("tess", "test:*:*", "rw").await;
     site.ask(

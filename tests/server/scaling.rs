@@ -5,7 +5,7 @@
 //! The tests wait for states, never for fixed times. The timeouts expire only if there is a bug.
 
 mod console;
-mod differing;
+mod divergence;
 mod naming;
 mod operators;
 mod reading;
@@ -20,20 +20,20 @@ use engine::consensus::NodeStatus;
 use rnacos::server::Tuning;
 
 use self::writers::Writers;
-use support::cluster::{Cluster, Node, small};
+use support::cluster::{Cluster, Node, small_log_tuning};
 use support::wait::within;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_three_five_three_nodes_under_writes() {
+async fn cluster_scales_1_3_5_3_under_writes() {
     let mut cluster = Cluster::of(1, Tuning::default()).await;
     let writers = Writers::start(3, cluster.http());
     writers.progress(5).await;
     for id in 2..=5 {
         cluster.join(id).await;
-        writers.reach(cluster.http());
+        writers.set_addresses(cluster.http());
         writers.progress(5).await;
     }
-    cluster.has_voters(&[1, 2, 3, 4, 5]).await;
+    cluster.wait_for_voters(&[1, 2, 3, 4, 5]).await;
     for id in [5, 4] {
         let out = cluster.done(ClusterAction::Remove { id }).await;
         assert!(out.contains("from the cluster (members: "), "{out}");
@@ -43,10 +43,10 @@ async fn one_three_five_three_nodes_under_writes() {
         let sentence = within("it finds out", gone.server().failed()).await;
         assert!(sentence.contains("was removed from the cluster"), "{sentence}");
         gone.stop().await;
-        writers.reach(cluster.http());
+        writers.set_addresses(cluster.http());
         writers.progress(5).await;
     }
-    cluster.has_voters(&[1, 2, 3]).await;
+    cluster.wait_for_voters(&[1, 2, 3]).await;
     let record = writers.stop().await;
     cluster.settle().await;
     record.check(&cluster.http()).await;
@@ -54,7 +54,7 @@ async fn one_three_five_three_nodes_under_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_removed_hands_over_and_ends() {
+async fn removed_leader_transfers_leadership_and_exits() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http());
     writers.progress(3).await;
@@ -64,7 +64,7 @@ async fn a_leader_that_is_removed_hands_over_and_ends() {
     let sentence = within("it finds out", gone.server().failed()).await;
     assert!(sentence.contains("was removed from the cluster"), "{sentence}");
     gone.stop().await;
-    writers.reach(cluster.http());
+    writers.set_addresses(cluster.http());
     writers.progress(3).await;
     let next = cluster.leader().await;
     assert_ne!(next, leader);
@@ -75,25 +75,25 @@ async fn a_leader_that_is_removed_hands_over_and_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dead_node_is_removed_and_comes_back_wiped() {
+async fn dead_node_is_removed_and_rejoins_wiped() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http());
     writers.progress(3).await;
     let dead = cluster.take(3);
     let port = dead.grpc_port();
     dead.stop().await;
-    writers.reach(cluster.http());
+    writers.set_addresses(cluster.http());
     writers.progress(3).await;
 
     let view = cluster.view().await;
-    assert!(!view.is_well(), "{view}");
+    assert!(!view.is_healthy(), "{view}");
     assert!(view.to_string().contains("rnacos cluster remove 3"), "{view}");
     // Node 3 is down. If node 2 were removed as well, there would be no majority.
     let refusal = cluster.refused(ClusterAction::Remove { id: 2 }).await;
     assert!(refusal.contains("without a majority"), "{refusal}");
 
     // The ID belongs to the lost data directory, so the new node is rejected with a message that says what to do.
-    let wiped = Node::fresh(3).at_port(port).joining(cluster.door());
+    let wiped = Node::fresh(3).at_port(port).joining(cluster.peer_address());
     let error = wiped.try_start().await.err().expect("the id is still a member's");
     assert!(
         format!("{error:#}").contains("rnacos cluster remove 3"),
@@ -105,19 +105,19 @@ async fn a_dead_node_is_removed_and_comes_back_wiped() {
     assert!(again.contains("not a member"), "{again}");
     let back = wiped.try_start().await.expect("it joins after the removal");
     cluster.add(back);
-    cluster.has_voters(&[1, 2, 3]).await;
-    writers.reach(cluster.http());
+    cluster.wait_for_voters(&[1, 2, 3]).await;
+    writers.set_addresses(cluster.http());
     writers.progress(3).await;
     let record = writers.stop().await;
     cluster.settle().await;
     record.check(&cluster.http()).await;
     let view = cluster.view().await;
-    assert!(view.is_well(), "{view}");
+    assert!(view.is_healthy(), "{view}");
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_come_back_at_other_addresses_are_found() {
+async fn nodes_restarted_at_new_addresses_are_found() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http());
     writers.progress(3).await;
@@ -137,12 +137,12 @@ async fn nodes_that_come_back_at_other_addresses_are_found() {
         }
         for node in stopped {
             let before = node.grpc_port();
-            let node = node.anywhere().try_start().await.expect("it starts elsewhere");
+            let node = node.on_new_port().try_start().await.expect("it starts elsewhere");
             assert_ne!(node.grpc_port(), before);
             cluster.add(node);
         }
-        cluster.has_addresses().await;
-        writers.reach(cluster.http());
+        cluster.wait_for_addresses().await;
+        writers.set_addresses(cluster.http());
         writers.progress(3).await;
     }
     let record = writers.stop().await;
@@ -153,7 +153,7 @@ async fn nodes_that_come_back_at_other_addresses_are_found() {
 
 /// The leader cannot reach the node at the wrong address, so the node's own log does not contain that address change.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_corrected_address_replaces_the_wrong_one() {
+async fn corrected_address_replaces_wrong_one() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let mut node = cluster.take(3).halt().await;
     let wrong = support::ports::free();
@@ -169,17 +169,17 @@ async fn a_corrected_address_replaces_the_wrong_one() {
     let mut node = running.halt().await;
     node.wrong_port = None;
     cluster.add(node.try_start().await.expect("it starts again"));
-    cluster.has_addresses().await;
+    cluster.wait_for_addresses().await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_far_behind_gets_a_snapshot_while_writes_go_on() {
-    let mut cluster = Cluster::of(3, small()).await;
+async fn lagging_node_gets_snapshot_under_writes() {
+    let mut cluster = Cluster::of(3, small_log_tuning()).await;
     let writers = Writers::start(2, cluster.http());
     writers.progress(3).await;
     let behind = cluster.take(3).halt().await;
-    writers.reach(cluster.http());
+    writers.set_addresses(cluster.http());
     let end = behind.last();
     // Afterwards the logs of both other nodes begin after the end of this node's log, so it needs a snapshot.
     for id in [1, 2] {
@@ -194,7 +194,7 @@ async fn a_node_far_behind_gets_a_snapshot_while_writes_go_on() {
     })
     .await;
     cluster.add(node);
-    writers.reach(cluster.http());
+    writers.set_addresses(cluster.http());
     writers.progress(10).await;
     let record = writers.stop().await;
     cluster.settle().await;
@@ -203,17 +203,17 @@ async fn a_node_far_behind_gets_a_snapshot_while_writes_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_restart_loses_nothing_and_writes_go_on() {
+async fn rolling_restart_under_writes_loses_nothing() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let writers = Writers::start(3, cluster.http());
     for id in 1..=3 {
         writers.progress(5).await;
         let stopped = cluster.take(id).halt().await;
-        writers.reach(cluster.http());
+        writers.set_addresses(cluster.http());
         writers.progress(5).await;
         cluster.add(stopped.try_start().await.expect("it starts again"));
-        cluster.settle_at_least(id).await;
-        writers.reach(cluster.http());
+        cluster.settle_node(id).await;
+        writers.set_addresses(cluster.http());
     }
     writers.progress(5).await;
     let record = writers.stop().await;
@@ -223,7 +223,7 @@ async fn a_rolling_restart_loses_nothing_and_writes_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_idle_leader_stops_at_once() {
+async fn idle_leader_stops_immediately() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let leader = cluster.leader().await;
     let began = std::time::Instant::now();
@@ -236,7 +236,7 @@ async fn an_idle_leader_stops_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_goes_where_it_is_sent() {
+async fn leadership_transfers_to_requested_node() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     let leader = cluster.leader().await;
     let to = (1..=3).find(|id| *id != leader).expect("another one");
@@ -257,9 +257,9 @@ async fn leadership_goes_where_it_is_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn add_says_how_a_node_joins_and_does_not_invent_members() {
+async fn add_explains_joining_and_creates_no_member() {
     let cluster = Cluster::of(1, Tuning::default()).await;
-    let address = cluster.door();
+    let address = cluster.peer_address();
     let add = |id, address: &str| ClusterAction::Add {
         id,
         address: address.to_owned(),
@@ -281,10 +281,10 @@ async fn add_says_how_a_node_joins_and_does_not_invent_members() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_command_tells_people_and_programs() {
+async fn cluster_command_prints_text_and_json() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     cluster.settle().await;
-    let door = cluster.door();
+    let door = cluster.peer_address();
     let (code, out, err) = command(&["cluster", "status", "--at", &door]).await;
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("ID  ADDRESS"), "{out}");

@@ -1,7 +1,7 @@
 //! The syntax check of a namespace applies to every way to write a config.
 
-use support::door::{Answer, Door};
 use support::grpc_node::Client;
+use support::test_server::{HttpResponse, TestServer};
 use support::wait::until;
 
 use std::io::{Cursor, Write as _};
@@ -9,16 +9,16 @@ use std::io::{Cursor, Write as _};
 use proto::nacos::config::ConfigPublishRequest;
 use serde_json::{Value, json};
 
-const BROKEN: &str = "a%3A%20b%3A%20c";
+const INVALID_YAML: &str = "a%3A%20b%3A%20c";
 const REASON: &str = "no valid YAML, line 1, column 5";
 
-async fn open(mode: &str) -> Door {
-    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+async fn open(mode: &str) -> TestServer {
+    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     set(&door, mode, "").await;
     door
 }
 
-async fn set(door: &Door, mode: &str, patterns: &str) {
+async fn set(door: &TestServer, mode: &str, patterns: &str) {
     let target =
         format!("/nacos/v3/console/rnacos/syntax?namespaceId=public&mode={mode}&patterns={patterns}");
     let put = format!("PUT {target} HTTP/1.1\r\nhost: x\r\n\r\n");
@@ -27,13 +27,13 @@ async fn set(door: &Door, mode: &str, patterns: &str) {
 }
 
 /// Publishes through one of the routes.
-async fn publish(door: &Door, path: &str, data_id: &str, more: &str) -> Answer {
+async fn publish(door: &TestServer, path: &str, data_id: &str, more: &str) -> HttpResponse {
     let form = format!("dataId={data_id}&group=g&groupName=g{more}");
     door.post(&format!("/nacos{path}"), &form).await
 }
 
 /// Imports a zip file with one config.
-async fn import(door: &Door, data_id: &str, content: &str) -> Value {
+async fn import(door: &TestServer, data_id: &str, content: &str) -> Value {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let options = zip::write::SimpleFileOptions::default();
     zip.start_file(format!("g/{data_id}"), options).expect("an entry");
@@ -51,7 +51,7 @@ async fn import(door: &Door, data_id: &str, content: &str) -> Value {
     answer["data"].clone()
 }
 
-async fn ask(door: &Door, target: &str) -> Value {
+async fn ask(door: &TestServer, target: &str) -> Value {
     let answer = door.get(&format!("/nacos{target}")).await;
     assert_eq!(answer.status, 200, "{target}: {}", answer.body);
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
@@ -59,7 +59,7 @@ async fn ask(door: &Door, target: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broken_text_is_refused_whatever_the_way() {
+async fn invalid_content_is_rejected_on_every_write_path() {
     let door = open("refuse").await;
     for (path, more) in [
         ("/v1/cs/configs", ""),
@@ -73,7 +73,7 @@ async fn a_broken_text_is_refused_whatever_the_way() {
             "&grayName=n&grayType=beta&grayRuleExp=10.0.0.1",
         ),
     ] {
-        let answer = publish(&door, path, "a.yaml", &format!("&content={BROKEN}{more}")).await;
+        let answer = publish(&door, path, "a.yaml", &format!("&content={INVALID_YAML}{more}")).await;
         assert_eq!(answer.status, 400, "{path}{more}: {}", answer.body);
         assert!(answer.body.contains(REASON), "{path}{more}: {}", answer.body);
     }
@@ -98,7 +98,7 @@ async fn a_broken_text_is_refused_whatever_the_way() {
         )
         .await;
     assert_eq!(made.status, 200, "{}", made.body);
-    let free = format!("&namespaceId=free&content={BROKEN}");
+    let free = format!("&namespaceId=free&content={INVALID_YAML}");
     assert_eq!(
         publish(&door, "/v3/admin/cs/config", "a.yaml", &free)
             .await
@@ -140,7 +140,7 @@ async fn a_broken_text_is_refused_whatever_the_way() {
         &door,
         "/v3/admin/cs/config",
         "free.yaml",
-        &format!("&content={BROKEN}"),
+        &format!("&content={INVALID_YAML}"),
     )
     .await;
     assert_eq!(exempt.status, 200, "{}", exempt.body);
@@ -148,9 +148,9 @@ async fn a_broken_text_is_refused_whatever_the_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_warning_reaches_the_publisher_the_history_and_the_audit() {
+async fn warning_appears_in_response_history_and_audit_log() {
     let door = open("warn").await;
-    let more = format!("&content={BROKEN}&message=why");
+    let more = format!("&content={INVALID_YAML}&message=why");
     let answer = publish(&door, "/v3/admin/cs/config", "a.yaml", &more).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let warning = answer.header("x-rnacos-warning").expect("a warning");
@@ -184,7 +184,7 @@ async fn a_warning_reaches_the_publisher_the_history_and_the_audit() {
         &door,
         "/v3/admin/cs/config",
         "a.yaml",
-        &format!("&content={BROKEN}"),
+        &format!("&content={INVALID_YAML}"),
     )
     .await;
     assert_eq!(back.status, 200, "{}", back.body);
@@ -193,12 +193,12 @@ async fn a_warning_reaches_the_publisher_the_history_and_the_audit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_with_older_nodes_says_that_it_cannot_do_this_yet() {
+async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_FEATURE_LEVEL_MAX", "2"),
     ];
-    let door = Door::start(&settings).await;
+    let door = TestServer::start(&settings).await;
     for request in [
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn",
         "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",

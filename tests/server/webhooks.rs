@@ -1,6 +1,6 @@
 //! Webhooks against an in-process receiver: the messages that it gets, and what happens while it rejects them.
 
-use support::door::Door;
+use support::test_server::TestServer;
 use support::wait::until;
 
 use std::sync::{Arc, Mutex};
@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 
 /// How the receiver responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mood {
+enum ReceiverBehavior {
     Accepts,
     Refuses,
     /// Responds with a 10 MB body.
@@ -29,7 +29,7 @@ enum Mood {
 struct Received {
     head: String,
     body: Value,
-    mood: Mood,
+    mood: ReceiverBehavior,
 }
 
 impl Received {
@@ -48,7 +48,7 @@ impl Received {
 #[derive(Clone)]
 struct Receiver {
     url: String,
-    mood: Arc<Mutex<Mood>>,
+    mood: Arc<Mutex<ReceiverBehavior>>,
     received: Arc<Mutex<Vec<Received>>>,
 }
 
@@ -58,7 +58,7 @@ impl Receiver {
         let address = listener.local_addr().expect("its address");
         let receiver = Receiver {
             url: format!("http://{address}/hook?token=hidden"),
-            mood: Arc::new(Mutex::new(Mood::Accepts)),
+            mood: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
             received: Arc::default(),
         };
         let here = receiver.clone();
@@ -81,12 +81,12 @@ impl Receiver {
                 let count = received.targets().len();
                 here.received.lock().expect("the messages").push(received);
                 let (status, length) = match mood {
-                    Mood::Small(most) if count > most => ("413 Content Too Large", 2),
-                    Mood::Accepts | Mood::Small(_) => ("200 OK", 2),
-                    Mood::Refuses => ("500 Internal Server Error", 2),
-                    Mood::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
-                    Mood::Gone => ("410 Gone", 2),
-                    Mood::Talks => ("200 OK", 10 << 20),
+                    ReceiverBehavior::Small(most) if count > most => ("413 Content Too Large", 2),
+                    ReceiverBehavior::Accepts | ReceiverBehavior::Small(_) => ("200 OK", 2),
+                    ReceiverBehavior::Refuses => ("500 Internal Server Error", 2),
+                    ReceiverBehavior::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
+                    ReceiverBehavior::Gone => ("410 Gone", 2),
+                    ReceiverBehavior::Talks => ("200 OK", 10 << 20),
                 };
                 let head =
                     format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
@@ -109,7 +109,7 @@ impl Receiver {
     }
 }
 
-async fn add(door: &Door, url: &str, more: &str) -> Value {
+async fn add(door: &TestServer, url: &str, more: &str) -> Value {
     let url = url.replace(':', "%3A").replace('?', "%3F").replace('=', "%3D");
     let answer = door
         .post("/nacos/v3/console/rnacos/webhooks", &format!("url={url}{more}"))
@@ -119,14 +119,14 @@ async fn add(door: &Door, url: &str, more: &str) -> Value {
     body["data"].clone()
 }
 
-async fn publish(door: &Door, data_id: &str, content: &str) {
+async fn publish(door: &TestServer, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&content={content}&message=why");
     let answer = door.post("/nacos/v3/admin/cs/config", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
 /// Imports configs named `c0`, `c1` and so on from a zip file.
-async fn import(door: &Door, count: usize) {
+async fn import(door: &TestServer, count: usize) {
     let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     for number in 0..count {
         let options = zip::write::SimpleFileOptions::default();
@@ -146,7 +146,7 @@ async fn import(door: &Door, count: usize) {
     assert!(imported.body.contains(&done), "{}", imported.body);
 }
 
-async fn test(door: &Door) -> Value {
+async fn test(door: &TestServer) -> Value {
     let answer = door
         .post("/nacos/v3/console/rnacos/webhooks/test", "number=1")
         .await;
@@ -155,12 +155,12 @@ async fn test(door: &Door) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
+async fn changes_are_delivered_in_order_regardless_of_responses() {
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let door = Door::open(&settings).await;
+    let door = TestServer::open(&settings).await;
     let receiver = Receiver::open().await;
     publish(&door, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
@@ -191,14 +191,16 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
     );
 
     // Rejected changes are resent, together with the changes since then.
-    *receiver.mood.lock().expect("the mood") = Mood::Refuses;
+    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Refuses;
     publish(&door, "a2", "1").await;
-    receiver.message(|one| one.mood == Mood::Refuses).await;
+    receiver
+        .message(|one| one.mood == ReceiverBehavior::Refuses)
+        .await;
     publish(&door, "a3", "1").await;
-    *receiver.mood.lock().expect("the mood") = Mood::Talks;
-    let again = receiver.message(|one| one.mood == Mood::Talks).await;
+    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Talks;
+    let again = receiver.message(|one| one.mood == ReceiverBehavior::Talks).await;
     assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
-    *receiver.mood.lock().expect("the mood") = Mood::Accepts;
+    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Accepts;
     publish(&door, "a4", "1").await;
     let last = receiver
         .message(|one| one.targets().contains(&"public:g:config/a4"))
@@ -238,15 +240,15 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_receiver_that_limits_the_size_of_messages_gets_more_of_them() {
+async fn size_limited_receiver_gets_smaller_messages() {
     const COUNT: usize = 100;
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let door = Door::open(&settings).await;
+    let door = TestServer::open(&settings).await;
     let receiver = Receiver::open().await;
-    *receiver.mood.lock().expect("the mood") = Mood::Small(30);
+    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Small(30);
     publish(&door, "before", "0").await;
     add(
         &door,
@@ -270,14 +272,14 @@ async fn a_receiver_that_limits_the_size_of_messages_gets_more_of_them() {
 
 /// A new leader resumes where its predecessor stopped. Here it is the same server after a restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
+async fn import_is_delivered_completely_across_leader_restart() {
     const COUNT: usize = 1_000;
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let door = Door::open_in(Arc::clone(&folder), &settings).await;
+    let door = TestServer::open_in(Arc::clone(&folder), &settings).await;
     let receiver = Receiver::open().await;
     door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
@@ -285,7 +287,7 @@ async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
     import(&door, COUNT).await;
     door.close().await;
 
-    let door = Door::open_in(folder, &settings).await;
+    let door = TestServer::open_in(folder, &settings).await;
     receiver
         .message(|one| one.targets().contains(&"public:g:config/c999"))
         .await;
@@ -318,8 +320,8 @@ const SETTINGS: [(&str, &str); 2] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chat_gets_sentences_in_its_language_and_no_part_of_a_text() {
-    let door = Door::open(&SETTINGS).await;
+async fn chat_messages_are_localized_and_omit_config_content() {
+    let door = TestServer::open(&SETTINGS).await;
     let warn =
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
     assert_eq!(door.raw(warn).await.status, 200);
@@ -346,9 +348,9 @@ async fn a_chat_gets_sentences_in_its_language_and_no_part_of_a_text() {
 
 /// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
-async fn numbers_do_not_repeat_after_a_restore() {
+async fn sequence_numbers_do_not_repeat_after_restore() {
     let (files, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::open().await);
-    let number_of_a_change = async |door: &Door, data_id: &str| {
+    let number_of_a_change = async |door: &TestServer, data_id: &str| {
         add(
             door,
             &receiver.url,
@@ -360,7 +362,7 @@ async fn numbers_do_not_repeat_after_a_restore() {
         let message = receiver.message(|one| one.targets() == [&target]).await;
         message.body["changes"][0]["number"].as_u64().expect("a number")
     };
-    let door = Door::open(&SETTINGS).await;
+    let door = TestServer::open(&SETTINGS).await;
     let file = files.path().join("backup");
     let mut backup = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     backup
@@ -380,7 +382,7 @@ async fn numbers_do_not_repeat_after_a_restore() {
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
     let backup = engine::backup::Backup::open(&file).expect("a backup");
     backup.restore(folder.path(), 1, "127.0.0.1:0").expect("restored");
-    let door = Door::open_in(folder, &SETTINGS).await;
+    let door = TestServer::open_in(folder, &SETTINGS).await;
     door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
     let after = number_of_a_change(&door, "after").await;
@@ -389,9 +391,9 @@ async fn numbers_do_not_repeat_after_a_restore() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_receiver_gets_its_login_and_can_ask_for_a_pause_or_an_end() {
-    let (door, receiver) = (Door::open(&SETTINGS).await, Receiver::open().await);
-    *receiver.mood.lock().expect("the mood") = Mood::Busy;
+async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
+    let (door, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
+    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Busy;
     // The form escapes the `%` of `%23` once more.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");
     add(&door, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
@@ -399,8 +401,8 @@ async fn a_receiver_gets_its_login_and_can_ask_for_a_pause_or_an_end() {
     let first = receiver.message(|_| true).await;
     // "ci:hidden#"
     assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
-    *receiver.mood.lock().expect("the mood") = Mood::Gone;
-    let second = receiver.message(|one| one.mood == Mood::Gone).await;
+    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Gone;
+    let second = receiver.message(|one| one.mood == ReceiverBehavior::Gone).await;
     let sent_ms = |one: &Received| one.body["sentMs"].as_i64().expect("a time");
     assert!(sent_ms(&second) - sent_ms(&first) >= 7_000);
     assert_eq!(second.header("webhook-id"), first.header("webhook-id"));

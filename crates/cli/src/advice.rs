@@ -21,7 +21,7 @@ const LOGIN_ERRORS: [(&str, &str); 7] = [
 ];
 
 /// Formats an error, and mentions the flags that may fix it.
-pub(crate) fn advised(error: &ClientError) -> String {
+pub(crate) fn error_with_hint(error: &ClientError) -> String {
     let text = error.to_string();
     let has = |part: &str| text.contains(part);
     if let (ClientError::NotAllowed(_), Some((_, why))) =
@@ -29,7 +29,7 @@ pub(crate) fn advised(error: &ClientError) -> String {
     {
         return (*why).to_owned();
     }
-    let text = without_codes(&text);
+    let text = strip_error_codes(&text);
     let advice = match error {
         // Other credentials do not help: the change itself requires approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
@@ -67,12 +67,12 @@ pub(crate) fn advised(error: &ClientError) -> String {
 }
 
 /// Strips the error code prefix that API v3 adds for SDKs.
-fn without_codes(text: &str) -> String {
+fn strip_error_codes(text: &str) -> String {
     text.replace("Code: 403, Message: ", "")
 }
 
 /// Replaces the server's advice to propose a change. For commands that have no `--propose`.
-pub(crate) fn instead_of_proposing(failure: Failure, advice: &str) -> Failure {
+pub(crate) fn replace_propose_hint(failure: Failure, advice: &str) -> Failure {
     match failure {
         Failure::Client(ClientError::NotAllowed(why)) if why.contains("others must approve") => {
             ClientError::NotAllowed(format!("others must approve changes in this namespace: {advice}")).into()

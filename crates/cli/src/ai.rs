@@ -1,7 +1,7 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
+mod directory;
 mod documents;
-mod folder;
 mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
@@ -12,15 +12,15 @@ use std::path::Path;
 use http::Method;
 use serde_json::Value;
 
-use self::publishing::{Change, NewVersion, Published, sentence};
+use self::publishing::{Change, NewVersion, Published, outcome_message};
 use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
 use crate::config::text_file::read_text;
 use crate::output::{counted, field};
 use crate::{CommandResult, Context, Failure, Output, release};
-use client::{ClientError, Route};
+use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
 use engine::settings::Settings;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Kind of entry in the AI registry that a command reads or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +100,7 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
     ];
     let found = context
         .client
-        .own_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
+        .extension_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
         let description = field(row, "description")
@@ -137,7 +137,7 @@ async fn latest(
         (kind.parameter(), name),
     ];
     let path = format!("/v3/admin/ai{}/list", kind.path());
-    match context.client.own_list(&path, &params).await {
+    match context.client.extension_list(&path, &params).await {
         Ok(rows) => Ok(rows
             .iter()
             .find(|row| kind.name(row) == name)
@@ -148,12 +148,12 @@ async fn latest(
 }
 
 /// Message suffix for a published version that did not become the latest.
-fn served(latest: &str) -> String {
+fn still_latest_note(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
 /// Returns the server's error message if the entry or version does not exist.
-async fn missing(
+async fn not_found_message(
     context: &mut Context,
     kind: Kind,
     name: &str,
@@ -179,8 +179,8 @@ async fn missing(
 }
 
 /// Asks for confirmation before changing a protected server.
-fn confirm(context: &Context, verb: &str, what: &str, route: &Route) -> Result<(), Failure> {
-    match (route.is_dry_run, route.is_later()) {
+fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
+    match (route.is_dry_run, route.becomes_proposal()) {
         (true, _) => Ok(()),
         (false, true) => context.confirm_write(&format!("propose to {verb} {what}")),
         (false, false) => context.confirm_write(&format!("{verb} {what}")),
@@ -211,7 +211,8 @@ async fn remove(
     // Except for MCP servers, the server responds "ok" even if the entry does not exist. An unreadable entry can still
     // be deleted.
     if kind != Kind::Mcp
-        && let Ok(Some(why)) = missing(&mut context, kind, name, deleted.release.as_deref(), place).await
+        && let Ok(Some(why)) =
+            not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
         return Output::already_gone(context.json, deleted.existence.must_exist, why);
     }
@@ -239,7 +240,7 @@ async fn remove(
     }
     Ok(release::output(
         &context,
-        sentence(["delete", "deleted"], &what, &released, &route),
+        outcome_message(["delete", "deleted"], &what, &released, &route),
         &released,
     ))
 }
@@ -339,7 +340,9 @@ async fn put_prompt(
         Ok(variables) => variables,
         Err(ClientError::NotFound(_)) => None,
         Err(ClientError::NotAllowed(_)) => {
-            complain("warning: cannot preserve the prompt's variables without permission to read the prompt");
+            print_error(
+                "warning: cannot preserve the prompt's variables without permission to read the prompt",
+            );
             None
         }
         Err(error) => return Err(error.into()),
@@ -354,7 +357,7 @@ async fn put_prompt(
     let mut made = publish(&mut context, name, params, None, way, place).await?;
     let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&made.version);
     made.said
-        .extend(before.filter(is_greater).map(|before| served(&before)));
+        .extend(before.filter(is_greater).map(|before| still_latest_note(&before)));
     Ok(release::output(&context, made.said, &made.released))
 }
 

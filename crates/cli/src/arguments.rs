@@ -356,7 +356,7 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
             "`rnacos dev` does not read a settings file; pass the settings as flags",
         ));
     }
-    let flags = crate::dev::completed(&command, flags).map_err(|why| conflict(&why))?;
+    let flags = crate::dev::with_dev_defaults(&command, flags).map_err(|why| conflict(&why))?;
     let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
     let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(Refusal::Mistakes)?;
     let action = Action::Dev(command, flags);

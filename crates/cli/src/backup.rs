@@ -4,25 +4,25 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::arguments::backup::{BackupCommand, BackupQuery, RestoreCommand};
-use crate::config::plan::{Desired, How, publish};
+use crate::config::plan::{DesiredConfig, PlanOptions, publish};
 use crate::output::counted;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, Streamed};
+use client::{Client, StreamedResponse};
 use domain::model::{ConfigKey, NamespaceId, date_time};
-use engine::backup::{Backup, BackupError, Counts, Detail, Manifest, Unfinished};
+use engine::backup::{Backup, BackupError, Counts, EntryWithAuthor, Manifest, PartialBackup};
 use engine::settings::Settings;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Path at which administrators can download a backup.
 const ROUTE: &str = "/v3/console/rnacos/backup";
 
 /// Warnings about the secrets that a backup contains.
-const SECRETS: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
+const ALL_SECRETS_WARNING: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
      and the password of the remote registry used for sync.";
-const SOME_SECRETS: &str = "The backup contains password hashes, API token hashes, webhooks or the password of the remote registry used for \
+const SOME_SECRETS_WARNING: &str = "The backup contains password hashes, API token hashes, webhooks or the password of the remote registry used for \
      sync; store it securely.";
-const NO_SECRETS: &str =
+const NO_SECRETS_WARNING: &str =
     "The backup includes any passwords stored in configs, config history or service settings.";
 
 pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> CommandResult {
@@ -50,12 +50,12 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
                 false => Output::text(content),
             })
         }
-        (None, Some(file)) => make(command, file, settings).await,
+        (None, Some(file)) => create_backup(command, file, settings).await,
         (None, None) => Err(Failure::NotDone("a backup file is required".to_owned())),
     }
 }
 
-async fn make(command: &BackupCommand, file: &Path, settings: &Settings) -> CommandResult {
+async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings) -> CommandResult {
     let mut context = Context::read_only(&command.server, settings)?;
     let is_for_others = command.without_users || command.without_secrets;
     let is_included = |is_left_out: bool| if is_left_out { "false" } else { "true" };
@@ -68,13 +68,17 @@ async fn make(command: &BackupCommand, file: &Path, settings: &Settings) -> Comm
         let streamed = context.client.stream(ROUTE, &params).await?;
         let mut out = io::stdout().lock();
         receive(streamed, &mut out).await?;
-        complain(if is_for_others { NO_SECRETS } else { SECRETS });
+        print_error(if is_for_others {
+            NO_SECRETS_WARNING
+        } else {
+            ALL_SECRETS_WARNING
+        });
         return Ok(Output::default());
     }
     let mut unfinished = file.as_os_str().to_owned();
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;
-    let (manifest, counts, _) = unfinished.keep_as(|_| file.to_owned())?;
+    let (manifest, counts, _) = unfinished.persist_as(|_| file.to_owned())?;
     Ok(summary(command.server.json, &manifest, counts))
 }
 
@@ -83,20 +87,20 @@ pub(crate) async fn download(
     client: &mut Client,
     params: &[(&str, &str)],
     file: PathBuf,
-) -> Result<Unfinished, Failure> {
+) -> Result<PartialBackup, Failure> {
     let streamed = client.stream(ROUTE, params).await?;
     let folder = file
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    check_room(&streamed, folder)?;
-    let mut unfinished = Unfinished::create(file)?;
+    check_free_space(&streamed, folder)?;
+    let mut unfinished = PartialBackup::create(file)?;
     receive(streamed, &mut unfinished).await?;
     Ok(unfinished)
 }
 
 /// Checks the free space before the download, so that a large backup does not fill the disk.
-fn check_room(streamed: &Streamed, folder: &Path) -> Result<(), Failure> {
+fn check_free_space(streamed: &StreamedResponse, folder: &Path) -> Result<(), Failure> {
     let header = streamed
         .headers
         .get("x-rnacos-bytes-max")
@@ -118,11 +122,11 @@ fn check_room(streamed: &Streamed, folder: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn receive(mut streamed: Streamed, out: &mut impl Write) -> Result<(), Failure> {
+async fn receive(mut streamed: StreamedResponse, out: &mut impl Write) -> Result<(), Failure> {
     let (progress, mut received) = (Progress::new(None, Unit::Bytes), 0);
     while let Some(bytes) = streamed.next().await? {
         received += bytes.len() as u64;
-        progress.is_at(received);
+        progress.set_position(received);
         out.write_all(&bytes)
             .map_err(|error| Failure::NotDone(error.to_string()))?;
     }
@@ -131,10 +135,10 @@ async fn receive(mut streamed: Streamed, out: &mut impl Write) -> Result<(), Fai
 
 /// Reads a backup file, and shows the progress.
 fn read<T>(backup: &Backup, work: impl FnOnce(&Backup) -> T) -> T {
-    Progress::beside(backup.size_bytes(), &backup.read_bytes(), || work(backup))
+    Progress::track_bytes_read(backup.size_bytes(), &backup.read_bytes(), || work(backup))
 }
 
-fn each_config(backup: &Backup, found: impl FnMut(Detail)) -> Result<(), BackupError> {
+fn each_config(backup: &Backup, found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {
     read(backup, |backup| backup.configs(found))
 }
 
@@ -165,9 +169,9 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
         counted(counts.users, "user"),
     );
     text.push_str(match (counts.secrets, manifest.with_secrets) {
-        (0, _) => NO_SECRETS,
-        (_, Some(true)) => SECRETS,
-        _ => SOME_SECRETS,
+        (0, _) => NO_SECRETS_WARNING,
+        (_, Some(true)) => ALL_SECRETS_WARNING,
+        _ => SOME_SECRETS_WARNING,
     });
     text.push('\n');
     if !manifest.is_current {
@@ -234,13 +238,13 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     let manifest = &backup.manifest;
     if counts.users > 0 || manifest.with_users && manifest.with_secrets.is_none() {
         let has_own_secret = settings.access.token_keys.is_some();
-        report.push_str(about_logins(manifest.with_secrets, has_own_secret));
+        report.push_str(credentials_hint(manifest.with_secrets, has_own_secret));
     }
     Ok(Output::done(command.server.json, report))
 }
 
 /// Tells users and applications what to do after restoring a backup without secrets.
-fn about_logins(with_secrets: Option<bool>, has_own_secret: bool) -> &'static str {
+fn credentials_hint(with_secrets: Option<bool>, has_own_secret: bool) -> &'static str {
     match (with_secrets, has_own_secret) {
         (Some(true), _) | (None, true) => "",
         (None, false) => {
@@ -277,7 +281,7 @@ async fn restore_configs(
             return;
         }
         match String::from_utf8(config.entry.content.to_vec()) {
-            Ok(content) => wanted.push(Desired {
+            Ok(content) => wanted.push(DesiredConfig {
                 group: key.group().to_owned(),
                 data_id: key.data_id().to_owned(),
                 content,
@@ -299,9 +303,9 @@ async fn restore_configs(
     let context = Context::open(&command.server, settings)?
         .in_namespaces(&[target])
         .await?;
-    complain("gray versions, prompts and skills are not restored; only a full restore includes them");
+    print_error("gray versions, prompts and skills are not restored; only a full restore includes them");
     let message = format!("from the backup of {} UTC", date_time(backup.manifest.made_ms));
-    let how = How {
+    let how = PlanOptions {
         message: &message,
         prune: None,
         route: &command.approval.route(command.dry_run),

@@ -52,7 +52,8 @@ pub(super) async fn callers(
     if rows.is_empty() {
         let like = context.client.services(namespace, service).await?;
         if !like.iter().any(|it| it.name == service && it.group == group) {
-            let why = crate::hints::missing_service(&mut context.client, (namespace, group, service)).await;
+            let why =
+                crate::hints::missing_service_message(&mut context.client, (namespace, group, service)).await;
             if must_exist {
                 return Err(Failure::NotDone(why));
             }

@@ -21,7 +21,7 @@ pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> Comman
         return Ok(Output::json(&found));
     }
     let mut shown = if command.refused {
-        refusals(&found)
+        rejected_clients(&found)
     } else {
         busiest(&found)
     };
@@ -65,7 +65,7 @@ fn busiest(found: &Value) -> Output {
     Output::table(false, &(), head, &rows)
 }
 
-fn refusals(found: &Value) -> Output {
+fn rejected_clients(found: &Value) -> Output {
     let rows: Vec<_> = rows(found, "requests")
         .map(|row| {
             let number = |name| row.get(name).and_then(Value::as_i64).unwrap_or_default();

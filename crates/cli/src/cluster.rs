@@ -2,15 +2,15 @@
 //! any member and authenticates with the cluster token. Without a token, this only works on the same machine.
 
 mod advice;
-mod ask;
-mod obstacle;
 mod report;
+mod rpc;
+mod status_error;
 mod steps;
 
 use serde::Serialize;
 
-use self::ask::Operator;
 pub use self::report::{MemberView, View};
+use self::rpc::Operator;
 pub use crate::arguments::cluster::{ClusterAction, ClusterCommand};
 use crate::{CommandResult, Exit, Output};
 use engine::cluster::ClusterToken;
@@ -18,7 +18,7 @@ use engine::settings::Cluster;
 
 /// Result of a successful command.
 #[derive(Debug)]
-pub enum ClusterAnswer {
+pub enum ClusterOutcome {
     /// Result of `status`.
     View(Box<View>),
     /// The change was applied. Contains a message for the user.
@@ -38,12 +38,12 @@ pub enum Failure {
 
 /// Runs `rnacos cluster …`.
 pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> CommandResult {
-    let answer = carry_out(command, settings).await;
+    let answer = execute(command, settings).await;
     let exit = exit(&answer);
     let text = match answer {
         answer if command.json => to_json(&answer) + "\n",
-        Ok(ClusterAnswer::View(view)) => view.to_string(),
-        Ok(ClusterAnswer::Done(sentence)) => sentence + "\n",
+        Ok(ClusterOutcome::View(view)) => view.to_string(),
+        Ok(ClusterOutcome::Done(sentence)) => sentence + "\n",
         Err(Failure::NotDone(sentence)) => return Err(crate::Failure::NotDone(sentence)),
         Err(Failure::Unknown(sentence)) => return Err(crate::Failure::Unknown(sentence)),
     };
@@ -57,15 +57,17 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
 ///
 /// # Errors
 /// See [`Failure`].
-pub async fn carry_out(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterAnswer, Failure> {
+pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterOutcome, Failure> {
     let operator = operator(command, settings);
     match &command.action {
-        ClusterAction::Status => Ok(ClusterAnswer::View(Box::new(report::gather(&operator).await?))),
-        ClusterAction::Add { id, address } => {
-            steps::add(&operator, *id, address).await.map(ClusterAnswer::Done)
-        }
-        ClusterAction::Remove { id } => steps::remove(&operator, *id).await.map(ClusterAnswer::Done),
-        ClusterAction::Transfer { id } => steps::transfer(&operator, *id).await.map(ClusterAnswer::Done),
+        ClusterAction::Status => Ok(ClusterOutcome::View(Box::new(
+            report::collect_view(&operator).await?,
+        ))),
+        ClusterAction::Add { id, address } => steps::add(&operator, *id, address)
+            .await
+            .map(ClusterOutcome::Done),
+        ClusterAction::Remove { id } => steps::remove(&operator, *id).await.map(ClusterOutcome::Done),
+        ClusterAction::Transfer { id } => steps::transfer(&operator, *id).await.map(ClusterOutcome::Done),
     }
 }
 
@@ -78,13 +80,13 @@ fn operator(command: &ClusterCommand, settings: &Cluster) -> Operator {
             .cloned()
             .collect(),
     };
-    Operator::new(ClusterToken::of_command(settings), doors)
+    Operator::new(ClusterToken::for_command(settings), doors)
 }
 
 /// Returns the exit code for a result.
-pub fn exit(answer: &Result<ClusterAnswer, Failure>) -> Exit {
+pub fn exit(answer: &Result<ClusterOutcome, Failure>) -> Exit {
     match answer {
-        Ok(ClusterAnswer::View(view)) if !view.is_well() => Exit::NeedsAttention,
+        Ok(ClusterOutcome::View(view)) if !view.is_healthy() => Exit::NeedsAttention,
         Ok(_) => Exit::Done,
         Err(Failure::NotDone(_)) => Exit::NotDone,
         Err(Failure::Unknown(_)) => Exit::Unknown,
@@ -92,7 +94,7 @@ pub fn exit(answer: &Result<ClusterAnswer, Failure>) -> Exit {
 }
 
 /// The result as JSON: `{"outcome": "done" | "not-done" | "unknown", "message": …}`, or the whole [`View`].
-fn to_json(answer: &Result<ClusterAnswer, Failure>) -> String {
+fn to_json(answer: &Result<ClusterOutcome, Failure>) -> String {
     #[derive(Serialize)]
     struct OutcomeJson<'a> {
         outcome: &'a str,
@@ -100,8 +102,8 @@ fn to_json(answer: &Result<ClusterAnswer, Failure>) -> String {
     }
     let outcome = |outcome, message| serde_json::to_string(&OutcomeJson { outcome, message });
     match answer {
-        Ok(ClusterAnswer::View(view)) => serde_json::to_string(view),
-        Ok(ClusterAnswer::Done(sentence)) => outcome("done", sentence),
+        Ok(ClusterOutcome::View(view)) => serde_json::to_string(view),
+        Ok(ClusterOutcome::Done(sentence)) => outcome("done", sentence),
         Err(Failure::NotDone(sentence)) => outcome("not-done", sentence),
         Err(Failure::Unknown(sentence)) => outcome("unknown", sentence),
     }

@@ -1,8 +1,8 @@
 //! `rnacos config …`
 
-mod arrival;
+mod delivery;
+mod directory;
 mod edit;
-mod folder;
 pub(crate) mod plan;
 pub(crate) mod proposals;
 mod stages;
@@ -13,22 +13,22 @@ mod write;
 
 use std::path::Path;
 
+pub(crate) use self::directory::load;
 use self::edit::edit;
-pub(crate) use self::folder::load;
-use self::plan::{Desired, How, is_known, publish_noted};
+use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
 use self::text_file::read_text;
-use self::write::{Way, put_file, remove, rollback};
+use self::write::{ChangeOptions, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, content_for};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::Server;
-use crate::hints::missing_config;
+use crate::hints::missing_config_message;
 use crate::output::{table_of, warn};
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Config, Route};
+use client::{Config, ReleaseOptions};
 use domain::model::date_time;
 use engine::settings::Settings;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let namespaces = command.namespaces();
@@ -50,12 +50,12 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             at,
             server,
         } => {
-            let route = Route {
+            let route = ReleaseOptions {
                 is_proposed: true,
                 at_ms: *at,
-                ..Route::default()
+                ..ReleaseOptions::default()
             };
-            let how = Way::new(message, &route);
+            let how = ChangeOptions::new(message, &route);
             match delete {
                 true => remove(open(server).await?, name, how).await,
                 false => write::propose_file(open(server).await?, name, file, how).await,
@@ -92,7 +92,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             edit(
                 open(server).await?,
                 name,
-                Way::new(&text(message), &route.route()),
+                ChangeOptions::new(&text(message), &route.route()),
             )
             .await
         }
@@ -114,7 +114,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             remove(
                 open(server).await?,
                 name,
-                Way::new(&text(message), &route.route()),
+                ChangeOptions::new(&text(message), &route.route()),
             )
             .await
         }
@@ -155,16 +155,16 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 open(server).await?,
                 name,
                 *version,
-                Way::new(&message, &route.route()),
+                ChangeOptions::new(&message, &route.route()),
             )
             .await
         }
         // `--prune` deletes files, so it must not act on stale data.
         ConfigCommand::Pull { dir, options } if options.prune => {
-            folder::pull(open(&options.server).await?, dir, options).await
+            directory::pull(open(&options.server).await?, dir, options).await
         }
         ConfigCommand::Pull { dir, options } => {
-            folder::pull(read(&options.server).await?, dir, options).await
+            directory::pull(read(&options.server).await?, dir, options).await
         }
         ConfigCommand::Push {
             dir,
@@ -173,7 +173,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             options,
         } => {
             let route = approval.route(options.dry_run);
-            folder::push(open(&options.server).await?, dir, &text(message), &route, options).await
+            directory::push(open(&options.server).await?, dir, &text(message), &route, options).await
         }
     }
 }
@@ -182,8 +182,8 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let (from, pattern) = (&command.from, &command.pattern);
     let listed = context.client.configs(from, "", pattern).await?;
     let ai = Promotion::plan(&mut context, from, &command.to, pattern).await?;
-    if listed.is_empty() && !ai.has_found() {
-        if !is_known(&mut context, from).await? {
+    if listed.is_empty() && !ai.has_matches() {
+        if !namespace_exists(&mut context, from).await? {
             return Err(Failure::NotDone(format!("namespace {from} not found")));
         }
         if !pattern.is_empty() {
@@ -198,7 +198,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         if let Some(config) = context.client.config((from, &one.group, &one.data_id)).await? {
             let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
             let content = content_for(&mut context, from, copy, config.content).await?;
-            wanted.push(Desired {
+            wanted.push(DesiredConfig {
                 group: one.group.to_string(),
                 data_id: one.data_id.into(),
                 content,
@@ -208,7 +208,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         }
     }
     let message = command.message.clone().unwrap_or_else(|| format!("from {from}"));
-    let how = How {
+    let how = PlanOptions {
         message: &message,
         prune: None,
         route: &command.route.route(),
@@ -223,19 +223,19 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         client: context.client.clone(),
         ..context
     };
-    let output = publish_noted(context, &command.to, wanted, how, &ai.describe()).await?;
+    let output = publish_with_notes(context, &command.to, wanted, how, &ai.describe()).await?;
     if has_more {
-        if !is_known(&mut second, &command.to).await? {
+        if !namespace_exists(&mut second, &command.to).await? {
             second.client.add_namespace(&command.to, &command.to, "").await?;
         }
-        let route = client::Route {
+        let route = client::ReleaseOptions {
             part_of: output.release,
             ..how.route.clone()
         };
-        ai.carry_out(&mut second, &message, &route)
+        ai.execute(&mut second, &message, &route)
             .await?
             .into_iter()
-            .for_each(complain);
+            .for_each(print_error);
     }
     Ok(output)
 }
@@ -250,12 +250,12 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
             find(&mut context, &name).await?.content
         }
     };
-    let diff = difference(&there, &other);
+    let diff = unified_diff(&there, &other);
     let output = match context.json {
         true => Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff})),
         false => Output::text(diff),
     };
-    Ok(output.no_if(there != other))
+    Ok(output.not_done_if(there != other))
 }
 
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
@@ -272,7 +272,7 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
     } else {
         "matching "
     };
-    Ok(output.noting(
+    Ok(output.with_note(
         found
             .is_empty()
             .then(|| format!("no {matching}configs found in namespace {namespace}")),
@@ -292,7 +292,7 @@ async fn find(context: &mut Context, name: &ConfigName) -> Result<Config, Failur
     match context.client.config(key(name)).await? {
         Some(config) => Ok(config),
         None => Err(Failure::NotDone(
-            missing_config(&mut context.client, key(name)).await,
+            missing_config_message(&mut context.client, key(name)).await,
         )),
     }
 }
@@ -306,7 +306,7 @@ async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
 }
 
 /// Returns the diff in the format of `diff -u`; empty if the contents are equal.
-pub(super) fn difference(before: &str, after: &str) -> String {
+pub(super) fn unified_diff(before: &str, after: &str) -> String {
     if before == after {
         return String::new();
     }
@@ -316,7 +316,7 @@ pub(super) fn difference(before: &str, after: &str) -> String {
 async fn search(mut context: Context, text: &str, namespace: &str) -> CommandResult {
     let params = [("content", text), ("namespaceId", namespace), ("order", "name")];
     let path = "/v3/console/rnacos/configs";
-    let items = context.client.own_list(path, &params).await?;
+    let items = context.client.extension_list(path, &params).await?;
     let field = |item: &serde_json::Value, path: &str| match item.pointer(path) {
         Some(serde_json::Value::String(text)) => text.clone(),
         Some(serde_json::Value::Null) | None => String::new(),
@@ -336,8 +336,8 @@ async fn search(mut context: Context, text: &str, namespace: &str) -> CommandRes
         .collect();
     let output = Output::table(context.json, &items, ["CONFIG", "LINE", "TEXT"], &rows);
     Ok(output
-        .noting(items.is_empty().then(|| format!("no config contains {text:?}")))
-        .no_if(items.is_empty()))
+        .with_note(items.is_empty().then(|| format!("no config contains {text:?}")))
+        .not_done_if(items.is_empty()))
 }
 
 async fn history(
@@ -355,7 +355,7 @@ async fn history(
     }
     let versions = context.client.history(key(name)).await?;
     if versions.is_empty() && context.client.config(key(name)).await?.is_none() {
-        let why = missing_config(&mut context.client, key(name)).await;
+        let why = missing_config_message(&mut context.client, key(name)).await;
         if must_exist {
             return Err(Failure::NotDone(why));
         }

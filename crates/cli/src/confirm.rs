@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal as _, Write as _};
 
 use crate::Failure;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Who can confirm a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(crate) enum Confirmer {
 
 /// Shows what would be done and asks for confirmation. Both go to standard error, because standard output may be a file.
 pub(crate) fn confirm(shown: &str, by: Confirmer) -> Result<(), Failure> {
-    complain(shown.trim_end());
+    print_error(shown.trim_end());
     if by == Confirmer::Terminal && !io::stdin().is_terminal() {
         return Err(Failure::NotDone(
             "nothing was changed: confirmation requires a terminal; run the command interactively, or pass --yes \

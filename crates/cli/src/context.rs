@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use crate::arguments::server::Server;
 use crate::confirm::{Confirmer, confirm};
 use crate::output::warn;
-use crate::selection::reachable;
+use crate::selection::connect_address;
 use crate::{Failure, profile, users};
-use client::{Client, Login, Reads, TlsFiles, Transport};
+use client::{Client, Credentials, ReadConsistency, TlsFiles, Transport};
 use domain::model::address;
 use engine::settings::{self, Settings};
 
@@ -28,15 +28,15 @@ impl Context {
     /// Creates the context for a command that may write. Its reads are never stale, so it cannot wrongly conclude that
     /// there is nothing to do.
     pub(crate) fn open(server: &Server, settings: &Settings) -> Result<Context, Failure> {
-        Context::with_reads(server, settings, Reads::Linearizable)
+        Context::with_reads(server, settings, ReadConsistency::Linearizable)
     }
 
     /// Creates the context for a read-only command. It also works without a leader, with a warning.
     pub(crate) fn read_only(server: &Server, settings: &Settings) -> Result<Context, Failure> {
-        Context::with_reads(server, settings, Reads::PreferLinearizable)
+        Context::with_reads(server, settings, ReadConsistency::PreferLinearizable)
     }
 
-    fn with_reads(server: &Server, settings: &Settings, reads: Reads) -> Result<Context, Failure> {
+    fn with_reads(server: &Server, settings: &Settings, reads: ReadConsistency) -> Result<Context, Failure> {
         // RNACOS_URL in the environment may be left over from working with another server.
         let has_url_flag = server.url.is_some() && server.url != profile::url_variable();
         let known = server
@@ -47,7 +47,7 @@ impl Context {
             .map_err(Failure::NotDone)?
             .unwrap_or_default();
         let login = login(server, &known)?;
-        let url = given_or(&server.url, known.get("RNACOS_URL"));
+        let url = flag_or_profile(&server.url, known.get("RNACOS_URL"));
         if known
             .get("RNACOS_URL")
             .is_some_and(|own| Some(own) != url.as_ref())
@@ -56,11 +56,13 @@ impl Context {
         }
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
-            Login::None if url.is_none() => Login::Machine(settings.storage.dir.clone(), users::ticket),
+            Credentials::None if url.is_none() => {
+                Credentials::Machine(settings.storage.dir.clone(), users::local_admin_token)
+            }
             login => login,
         };
         let own = || {
-            let host = reachable(settings.network.host).to_string();
+            let host = connect_address(settings.network.host).to_string();
             format!("http://{}", address::join(&host, settings.network.http_port))
         };
         let url = url.unwrap_or_else(own);
@@ -111,25 +113,25 @@ impl Context {
 }
 
 /// The value of a flag or variable, or else that of the profile.
-fn given_or(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
+fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
     // In a container environment, the value may be wrapped in quotes.
     let plain = |given: &String| settings::unquoted(given).unwrap_or_else(|| given.clone());
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
 }
 
-fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Login, Failure> {
+fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (
-        given_or(&server.token, token_of_profile),
-        given_or(&server.user, profile.get("RNACOS_USER")),
-        given_or(&server.password, profile.get("RNACOS_PASSWORD")),
+        flag_or_profile(&server.token, token_of_profile),
+        flag_or_profile(&server.user, profile.get("RNACOS_USER")),
+        flag_or_profile(&server.password, profile.get("RNACOS_PASSWORD")),
     ) {
-        (Some(token), ..) => Ok(Login::Token(token)),
+        (Some(token), ..) => Ok(Credentials::Token(token)),
         (None, Some(user), Some(password)) => {
             // Older servers treated the quotes as part of the password.
             let quoted = server.password.clone().filter(|given| *given != password);
-            Ok(Login::Password(
+            Ok(Credentials::Password(
                 user,
                 std::iter::once(password).chain(quoted).collect(),
             ))
@@ -137,6 +139,6 @@ fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Login, F
         (None, Some(user), None) => Err(Failure::NotDone(format!(
             "no password for user {user}; set RNACOS_PASSWORD"
         ))),
-        (None, None, _) => Ok(Login::None),
+        (None, None, _) => Ok(Credentials::None),
     }
 }

@@ -18,9 +18,9 @@ use crate::selection::Selection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
-use engine::platform::{Hangups, StopSignals};
+use engine::platform::{HangupSignal, StopSignals};
 use engine::settings::{self, Settings};
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
 /// Defaults that differ from those of a normal server. Flags override them.
 const DEFAULTS: [(&str, &str); 5] = [
@@ -32,7 +32,7 @@ const DEFAULTS: [(&str, &str); 5] = [
 ];
 
 /// Settings that would make the server use files or nodes that outlive it.
-const LASTING: [&str; 5] = [
+const PERSISTENT_SETTINGS: [&str; 5] = [
     "RNACOS_DATA_DIR",
     "RNACOS_CONFIG_DB_DIR",
     "RNACOS_BACKUP_DIR",
@@ -47,11 +47,11 @@ const PORTS: std::ops::Range<u16> = 11_000..19_000;
 const ATTEMPTS_MAX: usize = 100;
 
 /// Timeout for the started server to accept writes, in seconds.
-const READY_WITHIN_S: u64 = 60;
+const READY_TIMEOUT_S: u64 = 60;
 
 /// How long deletion of the data directory is retried. Database threads can still write briefly after shutdown, and on
 /// Windows a virus scanner can keep a file open.
-const DELETED_WITHIN: Duration = Duration::from_secs(5);
+const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Values of settings, by their names.
 pub(crate) type Flags = BTreeMap<String, String>;
@@ -60,7 +60,7 @@ pub(crate) type Flags = BTreeMap<String, String>;
 ///
 /// # Errors
 /// A flag contradicts the purpose of the command.
-pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
+pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
     // An empty value would select the default of a normal server.
     flags.retain(|_, value| !value.trim().is_empty());
     for (name, value) in &flags {
@@ -72,7 +72,7 @@ pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags,
                  accept remote connections, run `rnacos` without `dev`"
             ));
         }
-        if LASTING.contains(&name.as_str()) {
+        if PERSISTENT_SETTINGS.contains(&name.as_str()) {
             return Err(format!(
                 "`rnacos dev` runs a single node without persistent data and does not support --{flag}. Run `rnacos` \
                  without `dev`"
@@ -126,7 +126,7 @@ impl Dev {
                 Err(error) => error,
             };
             let why = with_causes(error.as_ref());
-            match (is_about_port(error.as_ref()), self.command.free_ports) {
+            match (is_port_unavailable(error.as_ref()), self.command.free_ports) {
                 (true, true) if attempts < ATTEMPTS_MAX => {}
                 (true, false) => {
                     return Err(format!(
@@ -175,7 +175,7 @@ impl Dev {
     async fn load(&self, settings: &Settings) -> Result<(), Failure> {
         let ready = HealthCommand {
             ready: false,
-            wait: READY_WITHIN_S,
+            wait: READY_TIMEOUT_S,
             server: Server::default(),
         };
         health::run(&ready, settings, &Selection::default()).await?;
@@ -190,14 +190,14 @@ impl Dev {
     ///
     /// # Errors
     /// A signal handler cannot be installed, or a thread cannot be spawned.
-    pub fn endings(&self) -> io::Result<Endings> {
+    pub fn shutdown_triggers(&self) -> io::Result<ShutdownTriggers> {
         // Under `nohup`, standard input is not a terminal, and the hangup signal must be ignored.
         let is_attached = self.command.json || io::stdin().is_terminal();
-        let hangups = is_attached.then(Hangups::listen).transpose()?;
-        Ok(Endings {
+        let hangups = is_attached.then(HangupSignal::listen).transpose()?;
+        Ok(ShutdownTriggers {
             signals: StopSignals::listen()?,
             hangups,
-            input: self.command.json.then(end_of_input).transpose()?,
+            input: self.command.json.then(watch_stdin_eof).transpose()?,
         })
     }
 
@@ -206,7 +206,7 @@ impl Dev {
     /// # Errors
     /// The directory could not be deleted.
     pub fn delete(self) -> Result<(), String> {
-        let (folder, until) = (self.folder.keep(), clock::now() + DELETED_WITHIN);
+        let (folder, until) = (self.folder.keep(), clock::now() + DELETE_TIMEOUT);
         loop {
             match std::fs::remove_dir_all(&folder) {
                 Ok(()) => return Ok(()),
@@ -214,14 +214,14 @@ impl Dev {
                 Err(error) if clock::now() >= until => {
                     return Err(format!("failed to delete {}: {error}", folder.display()));
                 }
-                Err(_) => std::thread::sleep(DELETED_WITHIN / 100),
+                Err(_) => std::thread::sleep(DELETE_TIMEOUT / 100),
             }
         }
     }
 }
 
 /// Whether the start failed because a port is in use. Windows also denies binding to reserved ports.
-fn is_about_port(error: &(dyn Error + 'static)) -> bool {
+fn is_port_unavailable(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |&error| error.source());
     let kind = causes.find_map(|cause| cause.downcast_ref().map(io::Error::kind));
     let is_refused = matches!(kind, Some(ErrorKind::AddrInUse | ErrorKind::PermissionDenied));
@@ -230,14 +230,14 @@ fn is_about_port(error: &(dyn Error + 'static)) -> bool {
 
 /// The events that stop `rnacos dev`: a signal, a terminal hangup, or, with `--json`, EOF on standard input.
 #[derive(Debug)]
-pub struct Endings {
+pub struct ShutdownTriggers {
     signals: StopSignals,
-    hangups: Option<Hangups>,
+    hangups: Option<HangupSignal>,
     /// Closed on EOF of standard input.
     input: Option<oneshot::Receiver<()>>,
 }
 
-impl Endings {
+impl ShutdownTriggers {
     /// Completes when the server must shut down. Must not be called again after that.
     ///
     /// # Errors
@@ -249,7 +249,7 @@ impl Endings {
     pub async fn next(&mut self, is_starting: bool) -> Result<(), String> {
         tokio::select! {
             () = self.signals.next() => Ok(()),
-            Some(()) = optional(self.hangups.as_mut().map(Hangups::next)) => Ok(()),
+            Some(()) = optional(self.hangups.as_mut().map(HangupSignal::next)) => Ok(()),
             Some(_) = optional(self.input.as_mut()) => match is_starting {
                 true => Err("with --json, the server exits when stdin is closed; connect stdin to a pipe and keep it open".to_owned()),
                 false => Ok(()),
@@ -263,11 +263,11 @@ async fn optional<F: Future>(future: Option<F>) -> Option<F::Output> {
 }
 
 /// Reads standard input until EOF on a dedicated thread. A blocking task would stall the shutdown of the runtime.
-fn end_of_input() -> io::Result<oneshot::Receiver<()>> {
+fn watch_stdin_eof() -> io::Result<oneshot::Receiver<()>> {
     let (open, closed) = oneshot::channel();
     let read = move || {
         if let Err(error) = io::copy(&mut io::stdin().lock(), &mut io::sink()) {
-            complain(format_args!("rnacos: failed to read stdin: {error}"));
+            print_error(format_args!("rnacos: failed to read stdin: {error}"));
         }
         drop(open);
     };

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::process::ExitCode;
 
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Exit status of a command. The discriminant is the exit code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,12 +55,12 @@ impl From<Exit> for ExitCode {
 }
 
 /// Prints an error message and returns the failure exit code.
-pub fn refuse(reason: impl Display) -> ExitCode {
+pub fn report_failure(reason: impl Display) -> ExitCode {
     fail(Exit::NotDone, reason)
 }
 
-/// Like [`refuse`], but with the given exit code.
+/// Like [`report_failure`], but with the given exit code.
 pub(crate) fn fail(exit: Exit, reason: impl Display) -> ExitCode {
-    complain(format_args!("rnacos: {reason}"));
+    print_error(format_args!("rnacos: {reason}"));
     exit.into()
 }

@@ -3,8 +3,8 @@
 mod accounts;
 mod contents;
 mod instances;
+mod remote_only;
 mod resources;
-mod surplus;
 mod target;
 mod transfer;
 
@@ -14,27 +14,27 @@ use std::path::Path;
 
 use tokio::sync::mpsc::{self, Receiver};
 
-use self::surplus::{Ours, Search};
+use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::target::Target;
 use crate::arguments::import::{ExportCommand, How, Policy, Remote};
-use crate::base::ExportBase;
 use crate::import::report::output;
 use crate::import::sources::{login, route};
-use crate::import::{configs_of, stopped, with_end_of};
+use crate::import::{config_md5s, finish_report, ignore_stopped};
 use crate::progress::{Progress, Unit};
+use crate::sync_base::ExportBase;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, ClientError, Streamed, Transport, is_cipher};
-use domain::kinds::{Copier, Copying, Place, StoredKind};
+use client::{Client, ClientError, StreamedResponse, Transport, is_cipher};
+use domain::kinds::{Copier, CopyPolicy, StorageLocation, StoredKind};
 use engine::settings::Settings;
-use engine::terminal::complain;
-use migration::intake::Wanted;
-use migration::item::{Found, Item, Left};
-use migration::left_behind;
+use engine::terminal::print_error;
+use migration::batcher::ImportFilter;
+use migration::item::{Item, SkippedItem, SourceEvent};
+use migration::live_server::{self, Kind};
 use migration::report::{Outcome, Report};
-use migration::running::{self, Kind};
+use migration::skipped;
 
 /// Number of items that are read ahead.
-const AHEAD: usize = 64;
+const READ_AHEAD_ITEMS: usize = 64;
 
 pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandResult {
     match command {
@@ -64,19 +64,19 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 .map(Path::new)
                 .contains(&file.as_path())
             {
-                complain(sentence);
+                print_error(sentence);
                 return Ok(Output::default());
             }
             Ok(Output::done(server.json, sentence))
         }
         ExportCommand::Nacos { remote, prune, how } => {
-            into_running(&remote, &how, Kind::Nacos, prune, settings).await
+            export_to_registry(&remote, &how, Kind::Nacos, prune, settings).await
         }
         ExportCommand::RNacos { remote, how } if !is_address(&remote.at) => {
-            transfer::into_file(Path::new(&remote.at), &how, settings).await
+            transfer::export_to_file(Path::new(&remote.at), &how, settings).await
         }
         ExportCommand::RNacos { remote, how } => {
-            into_running(&remote, &how, Kind::RNacos, false, settings).await
+            export_to_registry(&remote, &how, Kind::RNacos, false, settings).await
         }
     }
 }
@@ -89,7 +89,7 @@ fn is_address(at: &str) -> bool {
 }
 
 /// Saves a download. An existing file is replaced only when the new one is complete.
-async fn save(mut streamed: Streamed, file: &Path) -> Result<(), Failure> {
+async fn save(mut streamed: StreamedResponse, file: &Path) -> Result<(), Failure> {
     let is_plain = file.symlink_metadata().is_ok_and(|about| about.is_file());
     let beside = file
         .parent()
@@ -115,19 +115,20 @@ async fn save(mut streamed: Streamed, file: &Path) -> Result<(), Failure> {
 }
 
 /// Lists the contents of a namespace other than configs, which a zip file does not include.
-async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<Left>, Failure> {
+async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<SkippedItem>, Failure> {
     let is_lost = |kind: &StoredKind| {
-        let is_config = *kind == StoredKind::Config || matches!(kind.place(), Place::Groups(_));
-        kind.is_in_namespace() && !is_config && kind.copying(Copier::Export) == Copying::Copied
+        let is_config =
+            *kind == StoredKind::Config || matches!(kind.storage_location(), StorageLocation::Groups(_));
+        kind.is_namespaced() && !is_config && kind.copy_policy(Copier::Export) == CopyPolicy::Copied
     };
     let lost = StoredKind::ALL.iter().copied().filter(is_lost);
     let lost: Vec<_> = lost
         .map(|kind| (kind, "a zip file can contain only configs"))
         .collect();
-    Ok(left_behind::of_namespace(client, namespace, Copier::Export, &lost).await?)
+    Ok(skipped::of_namespace(client, namespace, Copier::Export, &lost).await?)
 }
 
-async fn into_running(
+async fn export_to_registry(
     remote: &Remote,
     how: &How,
     kind: Kind,
@@ -137,35 +138,37 @@ async fn into_running(
     // Pruning from a stale node would delete its missing configs on the target.
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
-    let mut client =
-        Client::new(Transport::by(route(remote)?, login(remote)?)?.with_reads(client::Reads::Linearizable));
+    let mut client = Client::new(
+        Transport::with_route(route(remote)?, login(remote)?)?
+            .with_reads(client::ReadConsistency::Linearizable),
+    );
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
     if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
-        complain(
+        print_error(
             "warning: there is no sync base for the remote registry, so all remote items that differ are \
              overwritten, even if they are newer",
         );
     }
     let mut target = Target::open(client, context.client.clone(), kind, base).await?;
     if how.policy == Policy::Abort {
-        let planned = pass(&mut context.client, &mut target, how, prunes, true).await?;
-        if how.dry_run || planned.has_obstacles() || planned.is_incomplete() {
-            let is_no = planned.has_obstacles() || planned.is_incomplete();
-            return Ok(output(&planned, context.json, true).no_if(is_no));
+        let planned = copy_items(&mut context.client, &mut target, how, prunes, true).await?;
+        if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
+            let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
+            return Ok(output(&planned, context.json, true).not_done_if(is_no));
         }
     }
-    let mut report = pass(&mut context.client, &mut target, how, prunes, how.dry_run).await?;
+    let mut report = copy_items(&mut context.client, &mut target, how, prunes, how.dry_run).await?;
     if !how.dry_run {
         target.base.store(&mut context.client).await;
         compare(&mut target.client, &mut report).await?;
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))
+    Ok(output(&report, context.json, how.dry_run).not_done_if(is_incomplete))
 }
 
 /// Compares the configs of a report with those of the other registry.
 async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
-    let mut there = configs_of(client, report).await?;
+    let mut there = config_md5s(client, report).await?;
     // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.
     for (name, md5) in report.md5s.iter().filter(|(name, _)| is_cipher(&name.name)) {
         match client.config(name.key()).await {
@@ -179,34 +182,34 @@ async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure
 }
 
 /// Reads all items from the rnacos server and writes them to the other registry.
-async fn pass(
+async fn copy_items(
     own: &mut Client,
     target: &mut Target,
     how: &How,
     prunes: bool,
     dry_run: bool,
 ) -> Result<Report, Failure> {
-    let (sender, receiver) = mpsc::channel(AHEAD);
-    let wanted = Wanted::new([], how.without_users);
+    let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+    let wanted = ImportFilter::new([], how.without_users);
     let reading = async {
-        let read = running::read(own, Kind::Nacos, &wanted, &sender).await;
+        let read = live_server::read(own, Kind::Nacos, &wanted, &sender).await;
         drop(sender);
-        stopped(read)
+        ignore_stopped(read)
     };
-    let mut ours = Ours::default();
-    let taking = take(receiver, target, &mut ours, how, dry_run);
+    let mut ours = LocalItems::default();
+    let taking = write_items(receiver, target, &mut ours, how, dry_run);
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
-    let mut report = with_end_of(read, taken?)?;
+    let mut report = finish_report(read, taken?)?;
     for (label, done) in report.items() {
         if let Some((about, md5)) = ours
-            .subject(label)
+            .base_entry(label)
             .filter(|_| !matches!(done.outcome, Outcome::Kept | Outcome::Refused))
         {
             target.base.update(about.clone(), Some(*md5));
         }
     }
     if report.broken_off.is_none() {
-        let search = Search {
+        let search = RemoteOnlyScan {
             own,
             other: &mut target.client,
             base: &mut target.base,
@@ -219,10 +222,10 @@ async fn pass(
     Ok(report)
 }
 
-async fn take(
-    mut found: Receiver<Found>,
+async fn write_items(
+    mut found: Receiver<SourceEvent>,
     target: &mut Target,
-    ours: &mut Ours,
+    ours: &mut LocalItems,
     how: &How,
     dry_run: bool,
 ) -> Result<Report, Failure> {
@@ -230,12 +233,12 @@ async fn take(
     let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {
-            Found::Left(left) => report.leave(left),
-            Found::Configs(_) | Found::Notice(..) => continue,
-            Found::Item(item) => {
+            SourceEvent::Left(left) => report.add_skipped(left),
+            SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
+            SourceEvent::Item(item) => {
                 ours.add(&item);
-                if let Some(why) = target.cannot_hold(&item) {
-                    report.leave(Left {
+                if let Some(why) = target.unsupported_reason(&item) {
+                    report.add_skipped(SkippedItem {
                         what: item.label(),
                         why: why.to_owned(),
                         is_failure: false,
@@ -265,7 +268,7 @@ mod tests {
     use super::is_address;
 
     #[test]
-    fn a_file_may_have_a_colon_in_its_name() {
+    fn file_name_may_contain_colon() {
         for address in [
             "http://old",
             "old:8848",

@@ -10,7 +10,7 @@ use crate::output::{one_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::address_to_store;
 use engine::settings::Settings;
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
 /// The API route for all `follow` subcommands.
 const ROUTE: &str = "/v3/console/rnacos/follow";
@@ -49,19 +49,19 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             let mut context = Context::read_only(server, settings)?;
             if *dismiss {
                 context.confirm_write("dismiss the conflicts")?;
-                turn(&mut context, "dismiss").await?;
+                send_action(&mut context, "dismiss").await?;
             }
             let status = context.client.own(Method::GET, ROUTE, &[]).await?;
             if context.json {
                 return Ok(Output::json(&status));
             }
             let is_nothing = status.is_null();
-            Ok(Output::text(status_text(&status)).no_if(is_nothing))
+            Ok(Output::text(status_text(&status)).not_done_if(is_nothing))
         }
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write("pause sync")?;
-            turn(&mut context, "pause").await?;
+            send_action(&mut context, "pause").await?;
             Ok(Output::done(
                 context.json,
                 "sync paused: copying stops within a second, and existing copies are kept",
@@ -71,9 +71,9 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             let mut context = Context::open(server, settings)?;
             context.confirm_write("resume sync between the registries")?;
             if *remove {
-                turn(&mut context, "confirm").await?;
+                send_action(&mut context, "confirm").await?;
             }
-            turn(&mut context, "resume").await?;
+            send_action(&mut context, "resume").await?;
             Ok(Output::done(context.json, "sync resumed"))
         }
         FollowCommand::Finish { force, server } => {
@@ -87,7 +87,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
 async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
     let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
-        complain("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
+        print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
     let login = [
         ("url", registry.as_str()),
@@ -101,7 +101,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
         .await
     {
         Err(error) if error.is_unsupported() && !remote.dry_run => {
-            complain(
+            print_error(
                 "warning: the server is older than 0.5 and cannot preview its writes to the remote registry",
             );
             Value::Null
@@ -126,7 +126,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     }
     // The plan is printed before the first write, so that the user has it even if the command fails.
     match context.json {
-        true => complain(listed.trim_end()),
+        true => print_error(listed.trim_end()),
         false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
     }
     context.confirm_write(&format!("start sync with {registry}"))?;
@@ -153,7 +153,7 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
             "finishing sync: the copies are being removed",
         ));
     }
-    complain("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
+    print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining
         .iter()
         .map(|user| ["service", "kind", "who"].map(|name| text(user, name)))
@@ -162,10 +162,10 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
         true => ["NOT EQUAL", "AS", "REASON"],
         false => ["STILL USED THERE", "AS", "BY"],
     };
-    Ok(Output::table(context.json, &remaining, head, &rows).no_if(true))
+    Ok(Output::table(context.json, &remaining, head, &rows).not_done_if(true))
 }
 
-async fn turn(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
+async fn send_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
     context
         .client
         .own(Method::PUT, ROUTE, &[("action", action)])
@@ -204,8 +204,8 @@ fn status_text(status: &Value) -> String {
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
         lines.push(("instances copied from remote", number("/copiesHere").to_string()));
         lines.extend(problems(status));
-        lines.extend(named(status));
-        return rendered(&lines);
+        lines.extend(problem_items(status));
+        return render_lines(&lines);
     }
     lines.extend([
         (
@@ -226,11 +226,11 @@ fn status_text(status: &Value) -> String {
         ),
     ]);
     lines.extend(problems(status));
-    lines.extend(named(status));
-    rendered(&lines)
+    lines.extend(problem_items(status));
+    render_lines(&lines)
 }
 
-fn rendered(lines: &[(&str, String)]) -> String {
+fn render_lines(lines: &[(&str, String)]) -> String {
     let lines = lines.iter().map(|(name, value)| format!("{name}: {value}\n"));
     lines.collect()
 }
@@ -285,7 +285,7 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the individual services, configs and other items that need attention.
-fn named(status: &Value) -> Vec<(&'static str, String)> {
+fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
     let mut lines = Vec::new();
     let list = |name: &str| {
         status

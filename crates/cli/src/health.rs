@@ -9,7 +9,7 @@ use engine::clock;
 use engine::settings::Settings;
 
 /// Polling interval.
-const POLL_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Polls the server until it is healthy or the timeout expires.
 pub(super) async fn run(
@@ -38,7 +38,7 @@ pub(super) async fn run(
                 return Ok(Output::done(command.server.json, state));
             }
             Err(error) if clock::now() >= until => return Err(error),
-            Err(_) => tokio::time::sleep(POLL_EVERY).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

@@ -54,22 +54,28 @@ async fn has_data(client: &mut Client, id: &str) -> bool {
 }
 
 /// The message for a config that does not exist.
-pub(crate) async fn missing_config(client: &mut Client, (namespace, group, data_id): Key<'_>) -> String {
+pub(crate) async fn missing_config_message(
+    client: &mut Client,
+    (namespace, group, data_id): Key<'_>,
+) -> String {
     let groups = groups_of_config(client, namespace, data_id).await;
     format!(
         "config {namespace}/{group}/{data_id} not found{}",
-        elsewhere(groups, group)
+        other_groups_hint(groups, group)
     )
 }
 
 /// The message for a service without instances.
-pub(crate) async fn missing_service(client: &mut Client, (namespace, group, name): Key<'_>) -> String {
+pub(crate) async fn missing_service_message(
+    client: &mut Client,
+    (namespace, group, name): Key<'_>,
+) -> String {
     let groups = groups_of_service(client, namespace, name).await;
     match groups.contains(group) {
         true => format!("service {namespace}/{group}/{name} has no instances"),
         false => format!(
             "service {namespace}/{group}/{name} not found{}",
-            elsewhere(groups, group)
+            other_groups_hint(groups, group)
         ),
     }
 }
@@ -147,7 +153,7 @@ async fn groups_of_service(client: &mut Client, namespace: &str, name: &str) -> 
         .collect()
 }
 
-fn elsewhere(mut groups: BTreeSet<String>, group: &str) -> String {
+fn other_groups_hint(mut groups: BTreeSet<String>, group: &str) -> String {
     groups.remove(group);
     match &*Vec::from_iter(groups.into_iter().take(GROUPS_MAX)) {
         [] => String::new(),

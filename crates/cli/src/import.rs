@@ -18,23 +18,23 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
 use engine::settings::Settings;
-use engine::terminal::complain;
-use migration::base;
-use migration::intake::{Batch, Intake, Wanted};
-use migration::item::{Found, Item, Name, default_as_public};
+use engine::terminal::print_error;
+use migration::batcher::{Batch, ImportBatcher, ImportFilter};
+use migration::item::{Item, Name, SourceEvent, default_as_public};
 use migration::notice::Topic;
-use migration::report::{Imported, Outcome, Report};
+use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
+use migration::sync_base;
 
 /// The server's import route.
 const ROUTE: &str = "/v3/console/rnacos/import";
 /// Number of items that are read ahead from the source.
-const AHEAD: usize = 64;
+const READ_AHEAD_ITEMS: usize = 64;
 /// Number of attempts for a request. A new leader is elected within two seconds.
 const ATTEMPTS: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
-    let (origin, how, wanted) = asked(command)?;
+    let (origin, how, wanted) = source_and_options(command)?;
     let mut context = Context::open(&how.server, settings)?;
     if let Origin::Zip { namespace, .. } = &origin {
         context = context.in_namespaces(&[namespace]).await?;
@@ -62,9 +62,9 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     };
     if how.policy == Policy::Abort {
         let planned = import.pass(&origin, &how, true).await?;
-        if how.dry_run || planned.has_obstacles() || planned.is_incomplete() {
-            let is_no = planned.has_obstacles() || planned.is_incomplete();
-            return Ok(output(&planned, context.json, true).no_if(is_no));
+        if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
+            let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
+            return Ok(output(&planned, context.json, true).not_done_if(is_no));
         }
     }
     let mut report = match how.dry_run || import.source.is_empty() {
@@ -73,7 +73,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     };
     let is_whole = matches!(origin, Origin::Running(..)) && report.broken_off.is_none();
     if is_whole || !how.dry_run {
-        let here = configs_of(&mut import.client, &report).await?;
+        let here = config_md5s(&mut import.client, &report).await?;
         if !how.dry_run {
             report.compare(|name| here.get(name));
         }
@@ -82,11 +82,11 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         }
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))
+    Ok(output(&report, context.json, how.dry_run).not_done_if(is_incomplete))
 }
 
 /// Extracts the source, the options and the item filter from the command.
-fn asked(command: ImportCommand) -> Result<(Origin, How, Wanted), Failure> {
+fn source_and_options(command: ImportCommand) -> Result<(Origin, How, ImportFilter), Failure> {
     let (origin, how, namespaces, decrypts) = match command {
         ImportCommand::Nacos {
             remote,
@@ -114,7 +114,7 @@ fn asked(command: ImportCommand) -> Result<(Origin, How, Wanted), Failure> {
             how,
         } => (Origin::Zip { file, namespace }, how, Vec::new(), decrypt),
     };
-    let wanted = Wanted::new(namespaces.iter().map(String::as_str), how.without_users);
+    let wanted = ImportFilter::new(namespaces.iter().map(String::as_str), how.without_users);
     Ok((origin, how, wanted.decrypted(decrypts)))
 }
 
@@ -126,14 +126,14 @@ struct Import {
     ignores_base: bool,
     /// Whether the server has recorded the sync base.
     stores_base: bool,
-    wanted: Wanted,
+    wanted: ImportFilter,
     /// Notice topics that the server's settings already satisfy.
     met: Vec<Topic>,
 }
 
 #[derive(Deserialize)]
 struct Results {
-    results: Vec<Imported>,
+    results: Vec<ItemImportResult>,
     /// A newer server may name topics that this program does not know.
     #[serde(default)]
     met: Vec<serde_json::Value>,
@@ -144,18 +144,22 @@ struct Results {
 impl Import {
     /// Imports from a registry, and adopts any sync base that was stored under its other addresses.
     async fn pass_with_base(&mut self, origin: &Origin, how: &How) -> Result<Report, Failure> {
-        let before = crate::base::read(&mut self.client).await?.unwrap_or_default();
+        let before = crate::sync_base::read(&mut self.client)
+            .await?
+            .unwrap_or_default();
         let report = self.pass(origin, how, false).await?;
-        let aliases: Vec<_> = base::aliases(&before, &report.md5s)
+        let aliases: Vec<_> = sync_base::aliases(&before, &report.md5s)
             .iter()
             .map(ToString::to_string)
             .collect();
         if report.broken_off.is_none() && !aliases.is_empty() {
             let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
-            self.client.own(http::Method::PUT, base::ROUTE, &params).await?;
+            self.client
+                .own(http::Method::PUT, sync_base::ROUTE, &params)
+                .await?;
         }
         if !self.stores_base {
-            complain(
+            print_error(
                 "warning: the cluster is below feature level 5 and does not store a sync base; repeat the import \
                  after the upgrade, or `follow` cannot detect which side has changed",
             );
@@ -165,27 +169,27 @@ impl Import {
 
     /// Runs one import pass over the entire source.
     async fn pass(&mut self, origin: &Origin, how: &How, dry_run: bool) -> Result<Report, Failure> {
-        let (sender, receiver) = mpsc::channel(AHEAD);
+        let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         let wanted = self.wanted.clone();
-        let taking = self.take(receiver, how.policy, dry_run);
+        let taking = self.import_items(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
         // If the server rejects the import, the source only sees a closed channel, so the server's error is checked
         // first.
         let advice = "import before adding an approval rule, or relax the rule first";
-        with_end_of(
+        finish_report(
             read,
-            taken.map_err(|failure| crate::advice::instead_of_proposing(failure, advice))?,
+            taken.map_err(|failure| crate::advice::replace_propose_hint(failure, advice))?,
         )
     }
 
-    async fn take(
+    async fn import_items(
         &mut self,
-        mut found: Receiver<Found>,
+        mut found: Receiver<SourceEvent>,
         policy: Policy,
         dry_run: bool,
     ) -> Result<Report, Failure> {
         let progress = Progress::new(None, Unit::Items);
-        let mut intake = Intake::new(self.wanted.clone(), Report::default());
+        let mut intake = ImportBatcher::new(self.wanted.clone(), Report::default());
         let policy = match policy {
             Policy::Overwrite => "OVERWRITE",
             Policy::Abort | Policy::Skip => "SKIP",
@@ -200,7 +204,7 @@ impl Import {
         let taken = &mut intake;
         let reading = async move {
             while let Some(found) = found.recv().await {
-                let is_item = matches!(found, Found::Item(_));
+                let is_item = matches!(found, SourceEvent::Item(_));
                 if let Some(batch) = taken.take(found)
                     && batches.send(batch).await.is_err()
                 {
@@ -218,7 +222,7 @@ impl Import {
         };
         let (written, ()) = tokio::join!(self.send_all(full, &how), reading);
         for (shown, results) in written? {
-            intake.note(shown, results);
+            intake.record_results(shown, results);
         }
         intake.report.notices.remove(&self.met);
         Ok(intake.report)
@@ -229,7 +233,7 @@ impl Import {
         &mut self,
         mut batches: Receiver<Batch>,
         how: &[(&str, &str)],
-    ) -> Result<Vec<(Vec<String>, Vec<Imported>)>, Failure> {
+    ) -> Result<Vec<(Vec<String>, Vec<ItemImportResult>)>, Failure> {
         let mut written = Vec::new();
         while let Some(batch) = batches.recv().await {
             written.push(self.send(batch, how).await?);
@@ -241,7 +245,7 @@ impl Import {
         &mut self,
         batch: Batch,
         how: &[(&str, &str)],
-    ) -> Result<(Vec<String>, Vec<Imported>), Failure> {
+    ) -> Result<(Vec<String>, Vec<ItemImportResult>), Failure> {
         let (items, shown) = batch.into_parts();
         let json = serde_json::to_vec(&items).map_err(|error| Failure::NotDone(error.to_string()))?;
         let params = [
@@ -251,13 +255,20 @@ impl Import {
         .concat();
         let mut attempt = 1;
         let answer = loop {
-            match self.client.own_json(ROUTE, &params, json.clone()).await {
+            match self
+                .client
+                .post_extension_json(ROUTE, &params, json.clone())
+                .await
+            {
                 Ok(answer) => break answer,
                 // Servers before 0.4 do not support these items, which are sent in separate batches.
                 Err(ClientError::Refused(why))
                     if attempt == ATTEMPTS && matches!(items.first(), Some(Item::Resource(_))) =>
                 {
-                    return Ok((shown, vec![Imported::new(Outcome::Refused, why); items.len()]));
+                    return Ok((
+                        shown,
+                        vec![ItemImportResult::new(Outcome::Refused, why); items.len()],
+                    ));
                 }
                 // Retrying is safe: items that were already written are now reported as equal.
                 Err(error) if attempt == ATTEMPTS || !error.is_transient() => return Err(error.into()),
@@ -280,7 +291,7 @@ impl Import {
 ///
 /// # Errors
 /// The source failed before producing any item.
-pub(crate) fn with_end_of(read: Result<(), Failure>, mut report: Report) -> Result<Report, Failure> {
+pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Result<Report, Failure> {
     match read {
         Err(error) if report.is_empty() => Err(error),
         read => {
@@ -291,7 +302,7 @@ pub(crate) fn with_end_of(read: Result<(), Failure>, mut report: Report) -> Resu
 }
 
 /// MD5s of the configs that a server has in the namespaces of a report.
-pub(crate) async fn configs_of(
+pub(crate) async fn config_md5s(
     client: &mut Client,
     report: &Report,
 ) -> Result<BTreeMap<Name, String>, Failure> {
@@ -308,7 +319,7 @@ pub(crate) async fn configs_of(
 
 /// Converts the result of reading a source. A closed channel is not an error here, because the receiver reports the
 /// cause.
-pub(crate) fn stopped(read: Result<(), SourceError>) -> Result<(), Failure> {
+pub(crate) fn ignore_stopped(read: Result<(), SourceError>) -> Result<(), Failure> {
     match read {
         Ok(()) | Err(SourceError::Stopped) => Ok(()),
         Err(SourceError::Client(error)) => Err(error.into()),

@@ -9,7 +9,6 @@ mod advice;
 mod ai;
 mod arguments;
 mod backup;
-mod base;
 mod callers;
 mod changes;
 mod clients;
@@ -36,6 +35,7 @@ mod recover;
 mod release;
 mod selection;
 mod service;
+mod sync_base;
 mod users;
 mod watch;
 mod webhook;
@@ -45,15 +45,15 @@ use std::process::ExitCode;
 
 use self::arguments::{Action, Command, Refusal};
 use self::context::Context;
-pub use self::dev::{Dev, Endings};
+pub use self::dev::{Dev, ShutdownTriggers};
 use self::exit::fail;
-pub use self::exit::{Exit, exit_codes_markdown, refuse};
+pub use self::exit::{Exit, exit_codes_markdown, report_failure};
 use self::output::Output;
 use self::selection::Selection;
 use client::ClientError;
 use engine::backup::BackupError;
 use engine::settings::{Loaded, Settings};
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]
@@ -70,18 +70,18 @@ pub enum Start {
 pub fn start() -> Start {
     let invocation = match arguments::from_process() {
         Ok(invocation) => invocation,
-        Err(refusal) => return Start::End(refused(refusal)),
+        Err(refusal) => return Start::End(report_invalid_arguments(refusal)),
     };
     let loaded = invocation.loaded;
     match invocation.action {
         Action::Serve => Start::Server(Box::new(loaded)),
         Action::Dev(command, flags) => match Dev::new(command, flags) {
             Ok(dev) => Start::Dev(Box::new(loaded), dev),
-            Err(reason) => Start::End(refuse(reason)),
+            Err(reason) => Start::End(report_failure(reason)),
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            Start::End(end(printed, Exit::NotDone, false))
+            Start::End(print_result(printed, Exit::NotDone, false))
         }
         Action::Run(command) => Start::End(run(
             command,
@@ -92,7 +92,7 @@ pub fn start() -> Start {
     }
 }
 
-fn refused(refusal: Refusal) -> ExitCode {
+fn report_invalid_arguments(refusal: Refusal) -> ExitCode {
     match refusal {
         Refusal::CommandLine(error) => {
             let is_help = !error.use_stderr();
@@ -101,14 +101,14 @@ fn refused(refusal: Refusal) -> ExitCode {
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }
-        Refusal::Mistakes(mistakes) => refuse(mistakes),
+        Refusal::Mistakes(mistakes) => report_failure(mistakes),
     }
 }
 
 /// Reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("{}", advice::advised(.0))]
+    #[error("{}", advice::error_with_hint(.0))]
     Client(#[from] ClientError),
     #[error(transparent)]
     Backup(#[from] BackupError),
@@ -131,7 +131,7 @@ type CommandResult = Result<Output, Failure>;
 fn run(mut command: Command, mut settings: Settings, selection: &Selection, json: bool) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return refuse(error),
+        Err(error) => return report_failure(error),
     };
     // If the output of a cluster change is lost, the command can safely be retried.
     let without_output = match command {
@@ -144,10 +144,10 @@ fn run(mut command: Command, mut settings: Settings, selection: &Selection, json
         _ => false,
     };
     let selected = select(&mut command, &mut settings, selection);
-    let result = selected.and_then(|()| runtime.block_on(carry_out(command, &settings, selection)));
+    let result = selected.and_then(|()| runtime.block_on(execute(command, &settings, selection)));
     // Does not wait for blocking tasks, such as the resolution of a host name.
     runtime.shutdown_background();
-    end(result, without_output, json && !is_streamed)
+    print_result(result, without_output, json && !is_streamed)
 }
 
 /// Resolves the target server of a command.
@@ -174,7 +174,7 @@ fn select(command: &mut Command, settings: &mut Settings, selection: &Selection)
     Ok(())
 }
 
-async fn carry_out(command: Command, settings: &Settings, selection: &Selection) -> CommandResult {
+async fn execute(command: Command, settings: &Settings, selection: &Selection) -> CommandResult {
     match command {
         Command::Config(command) => Box::pin(config::run(&command, settings)).await,
         Command::Service(command) => service::run(&command, settings).await,
@@ -207,7 +207,7 @@ async fn carry_out(command: Command, settings: &Settings, selection: &Selection)
 
 /// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be
 /// written. With `json`, a failure also prints a JSON document.
-fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
+fn print_result(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
     let output = result.unwrap_or_else(|failure| Output {
         exit: if matches!(failure, Failure::Unknown(_)) {
             Exit::Unknown
@@ -221,7 +221,7 @@ fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
         }
     });
     let printed = print(&output.text);
-    output.note.into_iter().for_each(complain);
+    output.note.into_iter().for_each(print_error);
     match printed {
         Ok(_) => output.exit.into(),
         Err(error) => fail(without_output, format!("failed to write output: {error}")),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::arguments::naming::MachineCommand;
 use crate::output::counted;
 use crate::{CommandResult, Context, Output};
-use client::Placed;
+use client::ServiceInstance;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> CommandResult {
@@ -19,8 +19,8 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 .is_empty()
                 .then(|| format!("no instances found at {address}"));
             Ok(Output::table(context.json, &found, head, &rows)
-                .noting(note)
-                .no_if(found.is_empty()))
+                .with_note(note)
+                .not_done_if(found.is_empty()))
         }
         MachineCommand::TakeOut {
             address,
@@ -49,7 +49,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
     }
 }
 
-fn row(it: &Placed) -> [String; 4] {
+fn row(it: &ServiceInstance) -> [String; 4] {
     let state = match (it.is_enabled, it.is_healthy) {
         (false, _) => "offline",
         (true, false) => "unhealthy",
@@ -62,18 +62,18 @@ fn row(it: &Placed) -> [String; 4] {
 async fn set(
     mut context: Context,
     address: &str,
-    found: Vec<Placed>,
+    found: Vec<ServiceInstance>,
     is_enabled: bool,
     time: Option<Duration>,
 ) -> CommandResult {
     if found.is_empty() {
         let why = format!("no instances found at {address}");
         return Ok(Output::done(context.json, &why)
-            .noting(Some(format!("rnacos: {why}")))
-            .no_if(true));
+            .with_note(Some(format!("rnacos: {why}")))
+            .not_done_if(true));
     }
     // With a new duration, instances that are already offline are included, to update their end time.
-    let differ = |it: &&Placed| it.is_taken_out == is_enabled || time.is_some();
+    let differ = |it: &&ServiceInstance| it.is_taken_out == is_enabled || time.is_some();
     let chosen: Vec<_> = found.iter().filter(differ).collect();
     let mut count = context.client.enable(&chosen, is_enabled, time).await?;
     let mut others = String::new();
@@ -119,5 +119,5 @@ async fn set(
             counted(time.as_secs(), "second")
         ),
     };
-    Ok(Output::done(context.json, format!("{address}: {done}{others}")).no_if(unchanged > 0))
+    Ok(Output::done(context.json, format!("{address}: {done}{others}")).not_done_if(unchanged > 0))
 }

@@ -3,9 +3,9 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::advice::instead_of_proposing;
+use crate::advice::replace_propose_hint;
 use crate::arguments::naming::{MoreOfRules, NamespaceCommand};
-use crate::config::plan::is_known;
+use crate::config::plan::namespace_exists;
 use crate::output::{counted, field, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::proposal::AI_GROUPS;
@@ -78,7 +78,7 @@ async fn list(mut context: Context) -> CommandResult {
 /// Rejects a namespace that is not listed and has no configs, because its ID is probably mistyped.
 pub(crate) async fn must_exist(context: &mut Context, id: &str) -> Result<(), Failure> {
     // A user who may not list namespaces can still use one.
-    if is_known(context, id).await.unwrap_or(true) || context.client.config_count(id).await? > 0 {
+    if namespace_exists(context, id).await.unwrap_or(true) || context.client.config_count(id).await? > 0 {
         return Ok(());
     }
     Err(Failure::NotDone(format!(
@@ -95,7 +95,7 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
     context.confirm_write(&format!("delete namespace {id}"))?;
     let advice = format!("remove its approval rules first; list them with `rnacos namespace approvals {id}`");
     let deleted = context.client.delete_namespace(id).await;
-    deleted.map_err(|error| instead_of_proposing(error.into(), &advice))?;
+    deleted.map_err(|error| replace_propose_hint(error.into(), &advice))?;
     let mut done = format!("deleted namespace {id}");
     if !matches!(there.configs.as_str(), "" | "0") {
         done.push_str(&format!(
@@ -162,7 +162,7 @@ async fn set_approvals(
         return Err(Failure::NotDone(format!(
             "nothing was changed: no rule has exactly this group and Data ID; {}. Select a rule with --of-group and \
              --of-name",
-            requirements(id, &rules)
+            describe_rules(id, &rules)
         )));
     }
     let listed = Value::from(rules.clone()).to_string();
@@ -170,17 +170,17 @@ async fn set_approvals(
     let meant = context.client.own(Method::GET, APPROVALS, &params).await?;
     let outlook = match count {
         0 => String::new(),
-        _ => outlook(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
+        _ => rule_effects(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
     };
     context.confirm_write(&format!(
         "set the approval rules so that {}{outlook}",
-        requirements(id, &rules)
+        describe_rules(id, &rules)
     ))?;
     if let Some(reason) = &more.propose {
         let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
         let made = context
             .client
-            .own_json("/v3/console/rnacos/proposals", &[], body.to_string())
+            .post_extension_json("/v3/console/rnacos/proposals", &[], body.to_string())
             .await?;
         let done = format!(
             "proposed new approval rules for namespace {id} (proposal {}){}",
@@ -200,11 +200,11 @@ async fn set_approvals(
         .own(Method::GET, APPROVALS, &[("namespaceId", id)])
         .await?;
     let stored = stored["rules"].as_array().map(Vec::as_slice).unwrap_or_default();
-    Ok(Output::done(context.json, requirements(id, stored) + &outlook))
+    Ok(Output::done(context.json, describe_rules(id, stored) + &outlook))
 }
 
 /// Describes all rules of a namespace.
-fn requirements(id: &str, rules: &[Value]) -> String {
+fn describe_rules(id: &str, rules: &[Value]) -> String {
     let describe = |rule: &Value| {
         let scope = match (&*field(rule, "groupName"), &*field(rule, "dataId")) {
             ("", "") => String::new(),
@@ -225,7 +225,7 @@ fn requirements(id: &str, rules: &[Value]) -> String {
 
 /// Describes the possible approvers for the rule at index `at`, the configs that no rule covers, and any warnings.
 /// Version 0.3 servers return none of this.
-fn outlook(meant: &Value, at: usize, arguments: &str) -> String {
+fn rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
     let (approvers, left_open) = (texts(&meant["approvers"][at]), texts(&meant["leftOpen"]));
     if !approvers.is_empty() {

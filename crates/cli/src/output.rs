@@ -9,7 +9,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use crate::exit::Exit;
 use crate::{CommandResult, Failure};
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Output of a successful command.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ pub(crate) fn warn(warning: impl Display) {
     let warning = one_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
     let mut printed = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
     if !printed.contains(&warning) {
-        complain(format_args!("warning: {warning}"));
+        print_error(format_args!("warning: {warning}"));
         printed.push(warning);
     }
 }
@@ -73,7 +73,7 @@ impl Output {
     }
 
     /// Sets the exit code to 1 if the result is negative.
-    pub(crate) fn no_if(self, is_no: bool) -> Output {
+    pub(crate) fn not_done_if(self, is_no: bool) -> Output {
         let exit = if is_no { Exit::NotDone } else { self.exit };
         Output { exit, ..self }
     }
@@ -89,11 +89,11 @@ impl Output {
             true => Output::json(value),
             false => Output::text(table_of(head, rows, |row| row.each_ref().map(AsRef::as_ref))),
         };
-        output.noting(rows.is_empty().then(|| "no entries found".to_owned()))
+        output.with_note(rows.is_empty().then(|| "no entries found".to_owned()))
     }
 
     /// Sets the line for standard error.
-    pub(crate) fn noting(self, note: Option<String>) -> Output {
+    pub(crate) fn with_note(self, note: Option<String>) -> Output {
         Output { note, ..self }
     }
 
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_line_up_whatever_the_script() {
+    fn columns_align_with_wide_characters() {
         let rows = [
             ["订单服务", "1"],
             ["ｶﾅ", "2"],

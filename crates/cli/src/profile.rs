@@ -10,7 +10,7 @@ use engine::platform::{self, HOME_VARIABLE};
 use engine::settings::{boolean, parse_env_file};
 
 /// The profile directory: `$XDG_CONFIG_HOME/rnacos`, or else `~/.config/rnacos`.
-fn folder() -> Option<PathBuf> {
+fn profile_dir() -> Option<PathBuf> {
     let set = |name| {
         std::env::var_os(name)
             .filter(|value| !value.is_empty())
@@ -20,14 +20,14 @@ fn folder() -> Option<PathBuf> {
     base.map(|base| base.join("rnacos"))
 }
 
-/// The user's editor: `$VISUAL`, `$EDITOR` or the system default.
+/// The user's editor: `$VISUAL`, `$DEFAULT_EDITOR` or the system default.
 pub(crate) fn editor() -> String {
     let chosen = ["VISUAL", "EDITOR"]
         .iter()
         .find_map(|name| std::env::var(name).ok());
     chosen
         .filter(|editor| !editor.trim().is_empty())
-        .unwrap_or_else(|| platform::EDITOR.to_owned())
+        .unwrap_or_else(|| platform::DEFAULT_EDITOR.to_owned())
 }
 
 /// The value of `RNACOS_URL` in the environment.
@@ -40,9 +40,9 @@ pub(crate) fn url_variable() -> Option<String> {
 /// # Errors
 /// The profile does not exist, is readable by other users, or has an invalid line.
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
-    let folder =
-        folder().ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
-    if !platform::can_name_file(name) {
+    let folder = profile_dir()
+        .ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
+    if !platform::is_valid_file_name(name) {
         return Err(format!("invalid profile name {name}"));
     }
     let path = folder.join(format!("{name}.env"));
@@ -55,7 +55,7 @@ pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
         _ => format!("{at}: {error}"),
     })?;
     let about = std::fs::metadata(&path).map_err(|error| format!("{at}: {error}"))?;
-    if platform::is_open_to_others(&about) {
+    if platform::is_accessible_by_others(&about) {
         return Err(format!(
             "{at} is readable by other users and may contain a password; run chmod 600 {at}"
         ));

@@ -8,7 +8,7 @@ use indicatif::style::TemplateError;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Delay before the bar appears, so that short operations show none.
-const QUIET: Duration = Duration::from_millis(500);
+const SHOW_DELAY: Duration = Duration::from_millis(500);
 /// Refresh interval of a bar that tracks work on another thread.
 const TICK: Duration = Duration::from_millis(100);
 
@@ -36,28 +36,28 @@ impl Progress {
     }
 
     /// Sets the current position.
-    pub(super) fn is_at(&self, done: u64) {
+    pub(super) fn set_position(&self, done: u64) {
         self.0.set_position(done);
         // This stays hidden if stderr is not a terminal.
-        if self.0.is_hidden() && self.0.elapsed() > QUIET {
+        if self.0.is_hidden() && self.0.elapsed() > SHOW_DELAY {
             self.0.set_draw_target(ProgressDrawTarget::stderr());
         }
     }
 
     /// Advances the position by one.
     pub(super) fn step(&self) {
-        self.is_at(self.0.position() + 1);
+        self.set_position(self.0.position() + 1);
     }
 
     /// Runs `work` while showing how many of `all` bytes it has `read`.
-    pub(super) fn beside<T>(all: u64, read: &AtomicU64, work: impl FnOnce() -> T) -> T {
+    pub(super) fn track_bytes_read<T>(all: u64, read: &AtomicU64, work: impl FnOnce() -> T) -> T {
         let (ended, end) = std::sync::mpsc::channel::<()>();
         std::thread::scope(|scope| {
             scope.spawn(move || {
                 let progress = Progress::new(Some(all), Unit::Bytes);
                 // An error other than a timeout means that the work has ended.
                 while end.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-                    progress.is_at(read.load(Relaxed));
+                    progress.set_position(read.load(Relaxed));
                 }
             });
             let done = work();

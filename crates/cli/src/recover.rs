@@ -5,13 +5,13 @@ use std::path::Path;
 
 use raft::Index;
 use serde_json::json;
-use storage::{Folder, OpenError, Options, Stage, recover};
+use storage::{DataDir, InitStage, OpenError, Options, recover};
 
 use crate::arguments::cluster::RecoverCommand;
 use crate::confirm::{Confirmer, confirm};
 use crate::{CommandResult, Failure, Output};
 use domain::state::{LAYOUT, State};
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
 /// Prints the contents and problems of the data directory. For a repair, then asks for confirmation and performs it. A
 /// repair succeeds only if the node can start afterwards and has data.
@@ -19,7 +19,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     // With JSON, standard output has only the result.
     let show = |text: &str| match json {
         true => {
-            complain(text.trim_end());
+            print_error(text.trim_end());
             Ok(())
         }
         false => print(text)
@@ -38,16 +38,18 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     let (loss, yes) = match &command {
         RecoverCommand::Inspect if json => return Ok(inspection_json(&inspection)),
         RecoverCommand::Inspect => return Ok(Output::text(format!("{inspection}\n"))),
-        RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS, *yes),
-        RecoverCommand::ForceSingle { yes, .. } => (FORCE_SINGLE, *yes),
-        RecoverCommand::PutBack { yes, .. } => (PUT_BACK, *yes),
+        RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS_WARNING, *yes),
+        RecoverCommand::ForceSingle { yes, .. } => (FORCE_SINGLE_WARNING, *yes),
+        RecoverCommand::PutBack { yes, .. } => (RESTORE_QUARANTINED_WARNING, *yes),
     };
     show(&format!("{inspection}\n"))?;
-    if !matches!(command, RecoverCommand::PutBack { .. }) && matches!(trial_start(dir), Ok(Index(0))) {
-        return Err(Failure::NotDone(format!("nothing was changed: {EMPTY}")));
+    if !matches!(command, RecoverCommand::PutBack { .. }) && matches!(verify_startup(dir), Ok(Index(0))) {
+        return Err(Failure::NotDone(format!(
+            "nothing was changed: {EMPTY_NODE_WARNING}"
+        )));
     }
     if matches!(command, RecoverCommand::AcceptLoss { .. })
-        && recover::is_whole(dir, LAYOUT).map_err(failed)?
+        && recover::is_data_intact(dir, LAYOUT).map_err(failed)?
     {
         return Ok(Output::done(
             json,
@@ -56,13 +58,15 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     }
     show("\n")?;
     if yes {
-        complain(loss);
+        print_error(loss);
     } else {
         confirm(loss, Confirmer::Anyone)?;
     }
     show(&format!("{}\n", repair(command, dir).map_err(failed)?))?;
-    match trial_start(dir) {
-        Ok(Index(0)) => Err(Failure::NotDone(format!("no data could be recovered: {EMPTY}"))),
+    match verify_startup(dir) {
+        Ok(Index(0)) => Err(Failure::NotDone(format!(
+            "no data could be recovered: {EMPTY_NODE_WARNING}"
+        ))),
         Ok(_) => Ok(Output::done(json, "recovery complete; restart the node")),
         Err(error) => Err(Failure::NotDone(format!(
             "the changes above were applied, but the node still cannot start ({error}); run `rnacos recover \
@@ -85,7 +89,7 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
                 recover::force_single(dir, new_cluster_id(), LAYOUT)?
             ))
         }
-        RecoverCommand::PutBack { names, .. } => Ok(recover::put_back(dir, &names, LAYOUT)?.to_string()),
+        RecoverCommand::PutBack { names, .. } => Ok(recover::unquarantine(dir, &names, LAYOUT)?.to_string()),
         RecoverCommand::AcceptLoss { .. } | RecoverCommand::Inspect => {
             Ok(recover::accept_loss(dir, LAYOUT)?.to_string())
         }
@@ -94,9 +98,9 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
 
 /// Opens the data directory and loads the state, as at startup. Returns the last log index, which is 0 for an empty
 /// node.
-fn trial_start(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
-    let folder = Folder::open(dir)?;
-    if folder.stage()? != Stage::Formed {
+fn verify_startup(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
+    let folder = DataDir::open(dir)?;
+    if folder.stage()? != InitStage::Formed {
         return Ok(Index(0));
     }
     let opened = folder.start(Options {
@@ -127,18 +131,18 @@ fn failed(error: OpenError) -> Failure {
     Failure::NotDone(error.to_string())
 }
 
-const EMPTY: &str = "this node is EMPTY: it has no configs, users or permissions. Its previous files are quarantined in aside/ in \
+const EMPTY_NODE_WARNING: &str = "this node is EMPTY: it has no configs, users or permissions. Its previous files are quarantined in aside/ in \
      the data directory. Recover a node that has data instead, or restore a backup (docs/operations.md, \"Most \
      members are damaged\")";
 
-const ACCEPT_LOSS: &str = "The node will continue with the data that is still readable. Acknowledged writes that no other member has will \
+const ACCEPT_LOSS_WARNING: &str = "The node will continue with the data that is still readable. Acknowledged writes that no other member has will \
      be permanently lost. If the node's state cannot be opened, no data can be recovered; the files are quarantined \
      in aside/.";
 
-const PUT_BACK: &str = "The node will continue with the quarantined log and state from aside/. Its current log and state will be moved \
+const RESTORE_QUARANTINED_WARNING: &str = "The node will continue with the quarantined log and state from aside/. Its current log and state will be moved \
      to aside/, including any writes that exist only in them.";
 
-const FORCE_SINGLE: &str = "This node will become the only member of a new cluster, with its current data. Writes that exist only on the \
+const FORCE_SINGLE_WARNING: &str = "This node will become the only member of a new cluster, with its current data. Writes that exist only on the \
      other members will be permanently lost; those members must be wiped before they rejoin.";
 
 fn new_cluster_id() -> storage::ClusterId {

@@ -2,12 +2,12 @@
 
 use crate::output::{result_json, warn};
 use crate::{Context, Failure, Output};
-use client::{Released, Route};
+use client::{ReleaseOptions, ReleaseResult};
 use domain::model::date_time;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Message suffix for a release that becomes a proposal: the proposal ID, if any, and its scheduled time.
-pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
+pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) -> String {
     let more: String = released
         .more_proposals
         .iter()
@@ -21,7 +21,7 @@ pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
 }
 
 /// The output of a command that created a release. Warnings go to standard error.
-pub(crate) fn output(context: &Context, sentence: String, released: &Released) -> Output {
+pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
     released.warnings.iter().for_each(warn);
     if !context.json {
         return Output::done(false, sentence);
@@ -39,17 +39,22 @@ pub(crate) fn output(context: &Context, sentence: String, released: &Released) -
 }
 
 /// Like [`output`], for a release of many items. `shown` has one line for each item, followed by the counts.
-pub(crate) fn summary(context: &Context, mut shown: String, released: &Released, route: &Route) -> Output {
-    if released.proposal.is_some() || (released.is_dry_run && route.is_later()) {
+pub(crate) fn summary(
+    context: &Context,
+    mut shown: String,
+    released: &ReleaseResult,
+    route: &ReleaseOptions,
+) -> Output {
+    if released.proposal.is_some() || (released.is_dry_run && route.becomes_proposal()) {
         let verb = if released.is_dry_run {
             "would propose the changes"
         } else {
             "proposed the changes"
         };
-        shown.push_str(&format!("\n{verb}{}", about_proposal(released, route)));
+        shown.push_str(&format!("\n{verb}{}", proposal_suffix(released, route)));
     }
     if let Some(id) = released.release.filter(|_| context.offers_undo && !context.json) {
-        complain(format!("to revert, run `rnacos config undo --release {id}`"));
+        print_error(format!("to revert, run `rnacos config undo --release {id}`"));
     }
     Output {
         release: released.release,
@@ -58,22 +63,22 @@ pub(crate) fn summary(context: &Context, mut shown: String, released: &Released,
 }
 
 /// The result of a dry run on a server that does not support dry runs.
-pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
+pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
     if route.needs_login() {
-        return Err(lacks_route());
+        return Err(unsupported_route_error());
     }
-    Ok(Released {
+    Ok(ReleaseResult {
         is_dry_run: true,
         warnings: vec![
             "the server does not support dry runs, so its approval rules and syntax check were not evaluated"
                 .to_owned(),
         ],
-        ..Released::default()
+        ..ReleaseResult::default()
     })
 }
 
 /// The error for a publish route that the server does not support.
-pub(crate) fn lacks_route() -> Failure {
+pub(crate) fn unsupported_route_error() -> Failure {
     Failure::NotDone(
         "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),
     )

@@ -9,7 +9,7 @@ use crate::output::warn;
 use crate::{Failure, profile};
 use domain::model::nearest;
 use engine::local_command::LocalNode;
-use engine::settings::{self, COMMAND_LINE, Settings};
+use engine::settings::{self, CLI_VARIABLES, Settings};
 
 const DATA_DIR: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
 const HTTP_PORT: [&str; 1] = ["RNACOS_HTTP_PORT"];
@@ -77,11 +77,11 @@ impl Selection {
         }
         let is_local = matches!(node, Some(LocalNode::Running(_))) || self.is_given(&HTTP_PORT);
         let local = SocketAddr::new(network.host, network.http_port);
-        match url.filter(|url| is_local && !is_at(url, local)) {
+        match url.filter(|url| is_local && !url_points_to(url, local)) {
             Some(url) => {
                 let why = format!(
                     "URL {} does not match the local node at {local}, which the settings select",
-                    domain::model::without_login(&url)
+                    domain::model::without_credentials(&url)
                 );
                 self.reject(
                     &[&DATA_DIR[..], &HTTP_PORT].concat(),
@@ -136,7 +136,7 @@ impl Selection {
         let directory = &settings.storage.dir;
         match LocalNode::of(directory) {
             LocalNode::Running(node) => Ok(Some(
-                SocketAddr::new(reachable(node.http.ip()), node.grpc_port).to_string(),
+                SocketAddr::new(connect_address(node.http.ip()), node.grpc_port).to_string(),
             )),
             LocalNode::Stopped => {
                 let why = format!("no node is running with data directory {}", directory.display());
@@ -190,11 +190,11 @@ impl Selection {
             warn("RNACOS_PROTECTED is ignored in the environment: set it in a profile");
         }
         let is_unknown =
-            |name: &&String| settings::find(name).is_none() && !COMMAND_LINE.contains(&name.as_str());
+            |name: &&String| settings::find(name).is_none() && !CLI_VARIABLES.contains(&name.as_str());
         for name in self.environment.keys().filter(is_unknown) {
             // Kubernetes sets RNACOS_PORT for a Service of this name, and NACOS_URL belongs to other tools.
             let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
-            if let Some(meant) = nearest(name, COMMAND_LINE, 2).filter(|_| is_ours) {
+            if let Some(meant) = nearest(name, CLI_VARIABLES, 2).filter(|_| is_ours) {
                 warn(format_args!(
                     "unknown environment variable {name} is ignored; did you mean {meant}?"
                 ));
@@ -210,7 +210,7 @@ fn has_any(values: &BTreeMap<String, String>, names: &[&str]) -> bool {
 }
 
 /// The address at which this machine reaches a port that listens on `ip`.
-pub(crate) fn reachable(ip: IpAddr) -> IpAddr {
+pub(crate) fn connect_address(ip: IpAddr) -> IpAddr {
     if ip.is_unspecified() {
         Ipv4Addr::LOCALHOST.into()
     } else {
@@ -219,7 +219,7 @@ pub(crate) fn reachable(ip: IpAddr) -> IpAddr {
 }
 
 /// Whether a URL points to the local node that listens on this address. An invalid URL is reported later.
-fn is_at(url: &str, node: SocketAddr) -> bool {
+fn url_points_to(url: &str, node: SocketAddr) -> bool {
     let Ok(url) = client::nacos_url(url) else {
         return true;
     };

@@ -46,7 +46,7 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             metadata,
             server,
         } => {
-            let metadata = object(metadata)?;
+            let metadata = pairs_to_json(metadata)?;
             let mut context = open(server).await?;
             hints::check_group_of_service(&mut context.client, key(name)).await;
             context.confirm_write(&format!("register {address} for {}", name.service))?;
@@ -88,7 +88,7 @@ async fn deregister(
     let (service, wanted) = (&name.service, split(address));
     match context.client.instances(key(name)).await {
         Ok(there) if there.is_empty() => {
-            let why = hints::missing_service(&mut context.client, key(name)).await;
+            let why = hints::missing_service_message(&mut context.client, key(name)).await;
             return Output::already_gone(context.json, must_exist, why);
         }
         Ok(mut there) => {
@@ -130,7 +130,7 @@ async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandRe
     let note = found
         .is_empty()
         .then(|| format!("no {matching}services found in namespace {namespace}"));
-    Ok(Output::table(context.json, &found, head, &rows).noting(note))
+    Ok(Output::table(context.json, &found, head, &rows).with_note(note))
 }
 
 async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
@@ -139,12 +139,12 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
     if found.iter().all(|it| it.site.is_empty()) {
         let rows: Vec<_> = found.iter().map(row).collect();
         let note = match found.is_empty() {
-            true => Some(hints::missing_service(&mut context.client, key(name)).await),
+            true => Some(hints::missing_service_message(&mut context.client, key(name)).await),
             false => None,
         };
         return Ok(Output::table(context.json, &found, head, &rows)
-            .noting(note)
-            .no_if(found.is_empty()));
+            .with_note(note)
+            .not_done_if(found.is_empty()));
     }
     // Instances of another registry are listed separately, after those of this cluster.
     found.sort_by(|one, other| one.site.cmp(&other.site));
@@ -175,7 +175,7 @@ fn row(it: &Instance) -> [String; 5] {
 }
 
 /// Converts KEY=VALUE pairs to a JSON object.
-fn object(pairs: &[String]) -> Result<String, Failure> {
+fn pairs_to_json(pairs: &[String]) -> Result<String, Failure> {
     let pairs = pairs.iter().map(|pair| {
         let (key, value) = pair
             .split_once('=')

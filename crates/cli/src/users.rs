@@ -14,13 +14,13 @@ use crate::output::{result_json, warn};
 use crate::{CommandResult, Failure, Output};
 use domain::access::PasswordHash;
 use engine::clock;
-use engine::local_command::{self, LocalAnswer, LocalCommand, NOT_FOUND, WARNING};
+use engine::local_command::{self, LocalCommand, LocalResponse, NOT_FOUND, WARNING};
 use engine::settings::Settings;
 
 /// Timeout for the node's response. A change needs a majority of the nodes.
-const WITHIN: Duration = Duration::from_secs(15);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval for polling for the response, and for other commands to finish.
-const POLL_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs `rnacos user …`.
 pub(crate) fn user(Local { command, json }: Local<UserCommand>, settings: &Settings) -> CommandResult {
@@ -101,8 +101,8 @@ fn run(
     json: bool,
     must_exist: bool,
 ) -> CommandResult {
-    match ask(request, folder).map_err(Failure::NotDone)? {
-        Some(LocalAnswer::Done(lines)) if json && request.only_reads() => {
+    match send_local_command(request, folder).map_err(Failure::NotDone)? {
+        Some(LocalResponse::Done(lines)) if json && request.is_read_only() => {
             let row = |line: &String| match request {
                 LocalCommand::Users => Ok(json!({"user": line})),
                 _ => serde_json::from_str::<Value>(line),
@@ -112,9 +112,9 @@ fn run(
                 rows.map_err(|error| Failure::NotDone(format!("the node sent an invalid list: {error}")))?;
             Ok(Output::json(&rows))
         }
-        Some(LocalAnswer::Done(mut lines)) => {
+        Some(LocalResponse::Done(mut lines)) => {
             lines
-                .extract_if(.., |line| !request.only_reads() && line.starts_with(WARNING))
+                .extract_if(.., |line| !request.is_read_only() && line.starts_with(WARNING))
                 .for_each(warn);
             if json {
                 let mut done = result_json(true, &lines.join("\n"));
@@ -125,19 +125,19 @@ fn run(
             }
             lines.extend(made.map(|password| format!("password: {password}")));
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
-            Ok(Output::text(text).noting(lines.is_empty().then(|| "no entries found".to_owned())))
+            Ok(Output::text(text).with_note(lines.is_empty().then(|| "no entries found".to_owned())))
         }
-        Some(LocalAnswer::Refused(reason)) if reason.starts_with(NOT_FOUND) => {
+        Some(LocalResponse::Refused(reason)) if reason.starts_with(NOT_FOUND) => {
             Output::already_gone(json, must_exist, reason)
         }
-        Some(LocalAnswer::Refused(reason)) => Err(Failure::NotDone(reason)),
+        Some(LocalResponse::Refused(reason)) => Err(Failure::NotDone(reason)),
         None => {
             let made = made.map(|password| format!(" The password will be: {password}"));
             Err(Failure::Unknown(format!(
                 "the node with data directory {} did not respond within {} s. It will execute the command once it is \
                  running and the cluster has a leader.{}",
                 folder.display(),
-                WITHIN.as_secs(),
+                RESPONSE_TIMEOUT.as_secs(),
                 made.unwrap_or_default()
             )))
         }
@@ -145,9 +145,9 @@ fn run(
 }
 
 /// Requests an administrator token from the node with this data directory. Requires write access to the directory.
-pub(crate) fn ticket(folder: &Path) -> Option<String> {
-    let why = match ask(&LocalCommand::Ticket, folder) {
-        Ok(Some(LocalAnswer::Done(lines))) => return lines.into_iter().next(),
+pub(crate) fn local_admin_token(folder: &Path) -> Option<String> {
+    let why = match send_local_command(&LocalCommand::Ticket, folder) {
+        Ok(Some(LocalResponse::Done(lines))) => return lines.into_iter().next(),
         Ok(None) => format!(
             "data directory {}: no node is responding (use --data-dir to select a different directory)",
             folder.display()
@@ -156,14 +156,14 @@ pub(crate) fn ticket(folder: &Path) -> Option<String> {
         // If the directory does not exist, the node probably runs on another machine.
         _ => return None,
     };
-    engine::terminal::complain(format!(
+    engine::terminal::print_error(format!(
         "rnacos: local login failed: {why}; specify --user and --password, or --token"
     ));
     None
 }
 
 /// Sends a request and returns the node's response; `None` on timeout.
-fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, String> {
+fn send_local_command(request: &LocalCommand, folder: &Path) -> Result<Option<LocalResponse>, String> {
     if !folder.is_dir() {
         return Err(format!(
             "data directory {} not found; run this command on a node's host, with the node's settings (-e FILE or \
@@ -175,21 +175,21 @@ fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, Str
     let begun = clock::now();
     // Held until the response is read, so that a second command waits for the first.
     let _reserved = loop {
-        match local_command::reserve(folder).map_err(failed)? {
+        match local_command::try_lock(folder).map_err(failed)? {
             Some(reserved) => break reserved,
-            None if begun.elapsed() >= WITHIN => {
+            None if begun.elapsed() >= RESPONSE_TIMEOUT => {
                 return Err("other commands are already waiting for this node; try again later".to_owned());
             }
-            None => std::thread::sleep(POLL_EVERY),
+            None => std::thread::sleep(POLL_INTERVAL),
         }
     };
-    request.leave(folder).map_err(failed)?;
+    request.submit(folder).map_err(failed)?;
     let begun = clock::now();
-    while begun.elapsed() < WITHIN {
-        if let Some(answer) = LocalAnswer::take(folder).map_err(failed)? {
+    while begun.elapsed() < RESPONSE_TIMEOUT {
+        if let Some(answer) = LocalResponse::take(folder).map_err(failed)? {
             return Ok(Some(answer));
         }
-        std::thread::sleep(POLL_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     Ok(None)
 }
@@ -197,7 +197,7 @@ fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, Str
 /// The hash of a password, and the password itself if it was generated here.
 fn password(from_input: bool, strong: bool) -> Result<(String, Option<String>), String> {
     let (password, made) = if from_input {
-        (given()?, None)
+        (read_password_from_stdin()?, None)
     } else {
         let made = domain::access::encoded(&rand::random::<[u8; 15]>());
         (made.clone(), Some(made))
@@ -210,7 +210,7 @@ fn password(from_input: bool, strong: bool) -> Result<(String, Option<String>), 
 }
 
 /// Reads the password from standard input, without the line ending and the byte order mark that Windows may add.
-fn given() -> Result<String, String> {
+fn read_password_from_stdin() -> Result<String, String> {
     let text = read_text(Path::new("-"))
         .map_err(|failure| failure.to_string())?
         .text;

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::config::difference;
+use crate::config::unified_diff;
 use crate::output::one_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, ClientError, Instance, Key, Listening, Module, News};
+use client::{ChangeNotification, Client, ClientError, Instance, Key, Module, WatchConnection};
 use domain::model::address;
 use domain::model::{Md5, date_time};
 use engine::{clock, terminal};
 
 /// Delay before reconnecting.
-const PAUSE: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// A watched config or service, and the output of its changes.
 struct Target<'a, V> {
@@ -33,9 +33,14 @@ trait WatchTarget {
     const MODULE: Module;
 
     /// Reads the current version and starts listening.
-    async fn begin(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure>;
+    async fn begin(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure>;
     /// Handles a notification.
-    async fn take(&mut self, news: News, client: &mut Client, on: &mut Listening) -> Result<(), Failure>;
+    async fn handle_notification(
+        &mut self,
+        news: ChangeNotification,
+        client: &mut Client,
+        on: &mut WatchConnection,
+    ) -> Result<(), Failure>;
 }
 
 /// Prints changes until the command is interrupted or `count` changes were printed. Reconnects after a failure.
@@ -55,14 +60,14 @@ where
         match follow(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
             Err(Failure::Client(ClientError::Unreachable(why))) if has_begun => {
-                terminal::complain(format_args!("rnacos: {why}; retrying"));
+                terminal::print_error(format_args!("rnacos: {why}; retrying"));
                 was_away = true;
             }
             // A node that has just started may have accepted the connection before it could issue a token for it.
             Err(Failure::Client(ClientError::NotAllowed(_))) if was_away => was_away = false,
             Err(failure) => return Err(failure),
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -80,7 +85,7 @@ where
     *has_begun = true;
     while !watched.is_unread && count.is_none_or(|count| watched.shown < count) {
         let news = listening.next().await?;
-        watched.take(news, client, &mut listening).await?;
+        watched.handle_notification(news, client, &mut listening).await?;
     }
     Ok(())
 }
@@ -106,13 +111,13 @@ pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -
 /// The content of the config; `None` if it does not exist.
 impl Target<'_, Option<String>> {
     /// Reads the config and registers a listener. Repeats if the config changed in between.
-    async fn catch_up(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure> {
+    async fn catch_up(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
         loop {
             let text = client.config(self.key).await?.map(|config| config.content);
             let md5 = text.as_ref().map(|text| Md5::of(text.as_bytes()).hex());
             self.update(text)?;
             let md5 = md5.as_ref().map(|md5| md5.as_str()).unwrap_or_default();
-            if !on.to_config(self.key, md5).await? {
+            if !on.watch_config(self.key, md5).await? {
                 return Ok(());
             }
         }
@@ -133,7 +138,7 @@ impl Target<'_, Option<String>> {
             (_, None) => "deleted",
             _ => "changed",
         };
-        let difference = difference(&before.unwrap_or_default(), &text.unwrap_or_default());
+        let difference = unified_diff(&before.unwrap_or_default(), &text.unwrap_or_default());
         self.show(&format!("{} {what}\n{difference}", now()))
     }
 }
@@ -141,11 +146,16 @@ impl Target<'_, Option<String>> {
 impl WatchTarget for Target<'_, Option<String>> {
     const MODULE: Module = Module::Config;
 
-    async fn begin(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure> {
+    async fn begin(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
         self.catch_up(client, on).await
     }
 
-    async fn take(&mut self, _: News, client: &mut Client, on: &mut Listening) -> Result<(), Failure> {
+    async fn handle_notification(
+        &mut self,
+        _: ChangeNotification,
+        client: &mut Client,
+        on: &mut WatchConnection,
+    ) -> Result<(), Failure> {
         self.catch_up(client, on).await
     }
 }
@@ -160,7 +170,7 @@ impl Target<'_, Vec<Instance>> {
         let Some(before) = self.known.replace(now_there.clone()) else {
             return Ok(());
         };
-        let lines = lines(&before, &now_there);
+        let lines = instance_diff_lines(&before, &now_there);
         if lines.is_empty() {
             return Ok(());
         }
@@ -176,21 +186,26 @@ impl Target<'_, Vec<Instance>> {
 impl WatchTarget for Target<'_, Vec<Instance>> {
     const MODULE: Module = Module::Naming;
 
-    async fn begin(&mut self, _: &mut Client, on: &mut Listening) -> Result<(), Failure> {
-        let found = on.to_service(self.key).await?;
+    async fn begin(&mut self, _: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
+        let found = on.watch_service(self.key).await?;
         self.update(found)
     }
 
-    async fn take(&mut self, news: News, _: &mut Client, _: &mut Listening) -> Result<(), Failure> {
+    async fn handle_notification(
+        &mut self,
+        news: ChangeNotification,
+        _: &mut Client,
+        _: &mut WatchConnection,
+    ) -> Result<(), Failure> {
         match news {
-            News::Service { instances, .. } => self.update(instances),
-            News::Config(_) => Ok(()),
+            ChangeNotification::Service { instances, .. } => self.update(instances),
+            ChangeNotification::Config(_) => Ok(()),
         }
     }
 }
 
 /// One line for each instance that was added, removed or changed.
-fn lines(before: &[Instance], after: &[Instance]) -> Vec<String> {
+fn instance_diff_lines(before: &[Instance], after: &[Instance]) -> Vec<String> {
     let by_place = |all: &[Instance]| -> BTreeMap<(String, String), Instance> {
         let all = all.iter().cloned();
         all.map(|it| ((address::join(&it.ip, &it.port), it.cluster.clone()), it))
@@ -218,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instances_that_come_go_or_change_have_a_line() {
+    fn added_removed_and_changed_instances_are_listed() {
         let instance = |ip: &str, weight: &str| Instance {
             ip: ip.to_owned(),
             port: "80".to_owned(),
@@ -233,9 +248,9 @@ mod tests {
         let before = [instance("a", "1"), instance("b", "1"), instance("c", "1")];
         let after = [instance("b", "1"), instance("c", "2"), instance("d", "1")];
         assert_eq!(
-            lines(&before, &after),
+            instance_diff_lines(&before, &after),
             ["~ c:80 weight 2 metadata {}", "+ d:80", "- a:80"]
         );
-        assert!(lines(&before, &before).is_empty());
+        assert!(instance_diff_lines(&before, &before).is_empty());
     }
 }

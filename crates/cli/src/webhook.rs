@@ -19,7 +19,14 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             address,
             change,
             server,
-        } => add(checked(open(server)?, change).await?, address, change).await,
+        } => {
+            add(
+                check_filter_namespace(open(server)?, change).await?,
+                address,
+                change,
+            )
+            .await
+        }
         WebhookCommand::Set {
             number,
             address,
@@ -34,7 +41,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .filter_map(|(name, value)| Some((name, value?.to_owned())));
             let params = given.chain(fields(change)).collect();
             write(
-                checked(open(server)?, change).await?,
+                check_filter_namespace(open(server)?, change).await?,
                 Method::PUT,
                 *number,
                 params,
@@ -68,7 +75,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
 }
 
 /// Checks the namespace of a filter, unless it is a pattern.
-async fn checked(context: Context, change: &HookArguments) -> Result<Context, Failure> {
+async fn check_filter_namespace(context: Context, change: &HookArguments) -> Result<Context, Failure> {
     let id = change.of_namespace.as_deref().filter(|id| !id.contains('*'));
     context.in_namespaces(id.as_slice()).await
 }

@@ -76,11 +76,11 @@ impl Attributes {
         let given = |text: &String| (!text.is_empty()).then(|| text.as_str().into());
         model::Attributes {
             kind: match kind.as_str() {
-                "" => ConfigType::of_file(data_id),
+                "" => ConfigType::from_file_name(data_id),
                 kind => ConfigType::from_name(kind),
             },
             app_name: app.as_str().into(),
-            tags: model::Attributes::tags_of(tags),
+            tags: model::Attributes::parse_tags(tags),
             description: given(description),
             purpose: given(purpose),
             effect: given(effect),

@@ -5,12 +5,14 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::limits::KeyRoute;
-use super::transport::Asked;
-use super::{Attributes, Client, ClientError, HttpAnswer, Key, NO_PLACE_FOR_KEYS, Result, is_cipher, text};
+use super::transport::ApiRequest;
+use super::{
+    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, Key, Result, is_cipher, text,
+};
 use domain::model::Md5;
 
 /// An MD5 that matches no content. Servers compare it only if the config exists.
-const MD5_OF_NOTHING: &str = "00000000000000000000000000000000";
+const UNMATCHABLE_MD5: &str = "00000000000000000000000000000000";
 
 /// A config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -54,7 +56,7 @@ impl Condition<'_> {
         match self {
             Condition::Any => None,
             Condition::Md5(md5) => Some(md5),
-            Condition::Absent => Some(MD5_OF_NOTHING),
+            Condition::Absent => Some(UNMATCHABLE_MD5),
         }
     }
 
@@ -109,7 +111,7 @@ impl Client {
             Err(error) => return Err(error),
         };
         if let Some(found) = found {
-            return Ok(found.is_object().then(|| whole(&found)));
+            return Ok(found.is_object().then(|| parse_config(&found)));
         }
         let params = [old(key), vec![("show", "all")]].concat();
         let answer = match self.old(Method::GET, "/v1/cs/configs", &params).await {
@@ -118,10 +120,10 @@ impl Client {
             Err(error) => return Err(error),
         };
         Ok(if is_content(&answer) {
-            Some(of_content(&answer))
+            Some(config_from_content(&answer))
         } else {
             let found = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
-            found.is_object().then(|| whole(&found))
+            found.is_object().then(|| parse_config(&found))
         })
     }
 
@@ -144,7 +146,7 @@ impl Client {
         // as copied.
         let params = [with(modern(key), "configTags"), vec![("copy", "true")]].concat();
         let done = self
-            .modern_with(Asked {
+            .request_v3_with(ApiRequest {
                 verb: &Method::POST,
                 path: "/v3/admin/cs/config",
                 params: &params,
@@ -152,7 +154,7 @@ impl Client {
             })
             .await?;
         if let Some(done) = done {
-            return is_done(&done, "failed to publish the config");
+            return require_true(&done, "failed to publish the config");
         }
         // r-nacos and Nacos before 2.3 do not support conditional publishing. Checking here narrows the window in which
         // a concurrent change could be overwritten.
@@ -162,7 +164,7 @@ impl Client {
             return self.publish_over_grpc(key, new.content, &fields).await;
         }
         let published = self
-            .old_with(Asked {
+            .request_v1_with(ApiRequest {
                 verb: &Method::POST,
                 path: "/v1/cs/configs",
                 params: &with(old(key), "config_tags"),
@@ -188,7 +190,7 @@ impl Client {
         match self.key_route().await? {
             KeyRoute::Http => Ok(false),
             KeyRoute::Grpc => Ok(true),
-            KeyRoute::None => Err(ClientError::Refused(NO_PLACE_FOR_KEYS.to_owned())),
+            KeyRoute::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED.to_owned())),
         }
     }
 
@@ -212,14 +214,17 @@ impl Client {
             .await?;
         let done = match done {
             Some(done) => done,
-            None => self.old_json(Method::DELETE, "/v1/cs/configs", &old(key)).await?,
+            None => {
+                self.request_v1_json(Method::DELETE, "/v1/cs/configs", &old(key))
+                    .await?
+            }
         };
-        is_done(&done, "failed to delete the config")
+        require_true(&done, "failed to delete the config")
     }
 }
 
 /// Some routes return `false` instead of an error.
-pub(super) fn is_done(answer: &Value, otherwise: &str) -> Result<()> {
+pub(super) fn require_true(answer: &Value, otherwise: &str) -> Result<()> {
     if *answer == Value::Bool(false) {
         return Err(ClientError::Refused(otherwise.to_owned()));
     }
@@ -227,7 +232,7 @@ pub(super) fn is_done(answer: &Value, otherwise: &str) -> Result<()> {
 }
 
 /// Parses a config with its attributes from an API v3 or v1 response.
-pub(super) fn whole(found: &Value) -> Config {
+pub(super) fn parse_config(found: &Value) -> Config {
     let content = text(found, &["content"]);
     let md5 = match text(found, &["md5"]) {
         md5 if md5.is_empty() => Md5::of(content.as_bytes()).to_string(),
@@ -249,11 +254,11 @@ pub(super) fn whole(found: &Value) -> Config {
 }
 
 /// r-nacos always responds with the bare content and its MD5.
-fn is_content(answer: &HttpAnswer) -> bool {
+fn is_content(answer: &HttpResponse) -> bool {
     answer.headers.contains_key("content-md5")
 }
 
-fn of_content(answer: &HttpAnswer) -> Config {
+fn config_from_content(answer: &HttpResponse) -> Config {
     let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
     Config {
         content: String::from_utf8_lossy(&answer.body).into_owned(),

@@ -11,7 +11,7 @@ use domain::model::Md5;
 
 /// A config as an application receives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Consumed {
+pub enum ConsumedConfig {
     /// The config does not exist.
     Missing,
     /// This machine receives a gray version, so the stable version is unknown.
@@ -29,11 +29,14 @@ impl Client {
         let (namespace, group, name) = key;
         let grouped = format!("{group}@@{name}");
         let params = [("namespaceId", namespace), ("serviceName", &grouped)];
-        let hosts = match self.old_json(Method::GET, "/v1/ns/instance/list", &params).await {
+        let hosts = match self
+            .request_v1_json(Method::GET, "/v1/ns/instance/list", &params)
+            .await
+        {
             Ok(mut answer) => answer.get_mut("hosts").map(Value::take),
             Err(ClientError::NotFound(_) | ClientError::Refused(_)) if self.is_modern => {
                 // API v3 returns only the clusters that the request names.
-                let all = self.all_of_service(key, product).await?;
+                let all = self.all_service_instances(key, product).await?;
                 let clusters: BTreeSet<&str> = all.iter().map(|one| one.cluster.as_str()).collect();
                 let clusters = Vec::from_iter(clusters).join(",");
                 let params = [
@@ -55,19 +58,19 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn consume_config(&mut self, key: Key<'_>) -> Result<Consumed> {
+    pub async fn consume_config(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
         match self.consume_existing(key).await {
-            Err(ClientError::NotFound(_)) => Ok(Consumed::Missing),
+            Err(ClientError::NotFound(_)) => Ok(ConsumedConfig::Missing),
             found => found,
         }
     }
 
-    async fn consume_existing(&mut self, key: Key<'_>) -> Result<Consumed> {
+    async fn consume_existing(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
         let of = |is_variant: bool, content: &[u8], named: &str| {
             let md5 = Md5::of(content);
             match is_variant {
-                true => Consumed::Variant,
-                false => Consumed::Text([md5, Md5::from_hex(named).unwrap_or(md5)]),
+                true => ConsumedConfig::Variant,
+                false => ConsumedConfig::Text([md5, Md5::from_hex(named).unwrap_or(md5)]),
             }
         };
         if let Some(found) = self

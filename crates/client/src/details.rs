@@ -18,7 +18,7 @@ pub struct Variant {
 }
 
 fn variant(row: &Value) -> Option<Variant> {
-    let config = super::configs::whole(row);
+    let config = super::configs::parse_config(row);
     let rule = match row.get("grayRule")? {
         Value::String(text) => serde_json::from_str(text).ok()?,
         rule => rule.clone(),
@@ -33,7 +33,7 @@ fn beta(row: &Value) -> Option<Variant> {
     (!addresses.is_empty()).then(|| Variant {
         name: "beta".to_owned(),
         rule: json!({"type": "beta", "version": "1.0.0", "expr": addresses, "priority": i32::MAX}),
-        config: super::configs::whole(row),
+        config: super::configs::parse_config(row),
     })
 }
 
@@ -113,7 +113,7 @@ impl Client {
             ];
             let answer = match self.modern(Method::GET, modern, &params).await? {
                 Some(answer) => answer,
-                None => self.old_json(Method::GET, old, &params).await?,
+                None => self.request_v1_json(Method::GET, old, &params).await?,
             };
             let (mut items, total) = rows(&answer);
             let is_last = items.is_empty();

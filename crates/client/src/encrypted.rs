@@ -9,12 +9,15 @@ use http::Method;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQueryResponse};
 
 use super::configs::modern;
-use super::{Client, ClientError, Config, FOLLOWER, Key, Listening, Module, Result, broken, refusals, text};
+use super::{
+    Client, ClientError, Config, FOLLOWER, Key, Module, Result, WatchConnection, broken, error_responses,
+    text,
+};
 use domain::model::Md5;
 use engine::clock;
 
 /// Delay before an unresponsive gRPC port is tried again. Each attempt may take seconds.
-const GRPC_RESTS: Duration = Duration::from_mins(1);
+const GRPC_RETRY_DELAY: Duration = Duration::from_mins(1);
 /// Number of attempts to fetch the ciphertext. New content reaches the SDK routes slightly later than the admin API.
 const ATTEMPTS: u32 = 5;
 /// Delay between attempts to fetch the ciphertext.
@@ -27,7 +30,7 @@ pub fn is_cipher(data_id: &str) -> bool {
 
 /// A config as SDKs receive it.
 #[derive(Debug, Default)]
-struct Served {
+struct ServedConfig {
     content: String,
     key: String,
     /// Whether this is the beta version, because this machine is among the beta IPs.
@@ -52,7 +55,7 @@ impl Client {
         for _ in 0..ATTEMPTS {
             let served = match self.served(key).await {
                 Ok(served) => served,
-                Err(ClientError::NotFound(_)) => Served::default(),
+                Err(ClientError::NotFound(_)) => ServedConfig::default(),
                 Err(error @ ClientError::Unreachable(_)) if !self.is_old => return Err(error),
                 Err(error) => return Err(withheld(&error)),
             };
@@ -72,10 +75,10 @@ impl Client {
         ))
     }
 
-    async fn served(&mut self, key: Key<'_>) -> Result<Served> {
+    async fn served(&mut self, key: Key<'_>) -> Result<ServedConfig> {
         let path = "/v3/client/cs/config";
         if let Some(found) = self.modern(Method::GET, path, &modern(key)).await? {
-            return Ok(Served {
+            return Ok(ServedConfig {
                 content: text(&found, &["content"]),
                 key: text(&found, &["encryptedDataKey"]),
                 is_beta: text(&found, &["beta"]) == "true",
@@ -88,9 +91,9 @@ impl Client {
             ..ConfigQueryRequest::default()
         };
         let connection = self.connect().await?;
-        let answer = connection.asker().ask(&request).await?;
+        let answer = connection.request_sender().ask(&request).await?;
         let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| broken(&error))?;
-        Ok(Served {
+        Ok(ServedConfig {
             content: answer.content.unwrap_or_default().into_owned(),
             key: answer.encrypted_data_key.unwrap_or_default().into_owned(),
             is_beta: answer.beta,
@@ -121,21 +124,23 @@ impl Client {
                 "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
             ))
         })?;
-        match connection.asker().ask(&request).await {
-            Err(ClientError::Refused(why)) => Err(ClientError::Refused(refusals::plain(&why))),
+        match connection.request_sender().ask(&request).await {
+            Err(ClientError::Refused(why)) => {
+                Err(ClientError::Refused(error_responses::readable_message(&why)))
+            }
             answer => answer.map(drop),
         }
     }
 
     /// Opens a connection for one request. It identifies itself as a sync client, so that `follow finish` does not
     /// count it as an application.
-    async fn connect(&mut self) -> Result<Listening> {
+    async fn connect(&mut self) -> Result<WatchConnection> {
         if self.transport.http.route().proxy.is_some() {
             let why = "the server's gRPC port cannot be reached through a proxy";
             return Err(ClientError::Unreachable(why.to_owned()));
         }
         if let Some((at, error)) = &self.grpc_failure
-            && at.elapsed() < GRPC_RESTS
+            && at.elapsed() < GRPC_RETRY_DELAY
         {
             return Err(error.clone());
         }

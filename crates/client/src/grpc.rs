@@ -16,14 +16,14 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
-use super::transport::Login;
+use super::transport::Credentials;
 use super::{ClientError, Result, Transport, broken};
 use crate::http::{Route, open_for_http2};
 
 /// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
 /// Response timeout.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a message from the server. A notification contains all instances of its service.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
@@ -36,9 +36,9 @@ impl Transport {
     }
 
     /// Connects to the gRPC port. Also returns the access token, which is empty if there is none.
-    pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
+    pub(super) async fn connect_grpc(&mut self) -> Result<(GrpcChannel, String)> {
         self.log_in().await?;
-        if let Login::Machine(folder, token_of) = &self.login {
+        if let Credentials::Machine(folder, token_of) = &self.login {
             // Fetch a new token for each connection, because a node restart invalidates the previous one.
             self.token = token_of(folder);
         }
@@ -46,7 +46,7 @@ impl Transport {
         let port = self.grpc_port.or(route.url.port.checked_add(PORT_OFFSET));
         route.url.port = port.ok_or_else(|| unreachable("no valid gRPC port"))?;
         let calls = Grpc::new(connect(route).await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        Ok((Calls(calls), self.token.clone().unwrap_or_default()))
+        Ok((GrpcChannel(calls), self.token.clone().unwrap_or_default()))
     }
 }
 
@@ -73,15 +73,15 @@ fn unreachable(why: impl Display) -> ClientError {
 
 /// A gRPC connection, shared by its clones.
 #[derive(Clone)]
-pub(super) struct Calls(Grpc<Channel>);
+pub(super) struct GrpcChannel(Grpc<Channel>);
 
-impl Calls {
+impl GrpcChannel {
     /// Sends a request and returns the response.
     pub(super) async fn request(&mut self, request: Bytes) -> Result<Payload> {
         self.0.ready().await.map_err(|error| broken(&error))?;
         let path = PathAndQuery::from_static("/Request/request");
-        let answer = self.0.unary(Request::new(request), path, Envelopes);
-        let answer = tokio::time::timeout(ANSWER_WITHIN, answer).await;
+        let answer = self.0.unary(Request::new(request), path, PayloadCodec);
+        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
         let answer = answer.map_err(|_| broken(&"no answer within 10 s"))?;
         Ok(answer.map_err(|error| broken(&error))?.into_inner())
     }
@@ -99,7 +99,7 @@ impl Calls {
         });
         self.0.ready().await.map_err(|error| broken(&error))?;
         let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
-        let opened = self.0.streaming(Request::new(sent), path, Envelopes).await;
+        let opened = self.0.streaming(Request::new(sent), path, PayloadCodec).await;
         let mut received = opened.map_err(|error| broken(&error))?.into_inner();
         while let Some(push) = received.message().await.map_err(|error| broken(&error))? {
             pushes.send(Ok(push)).await.map_err(|error| broken(&error))?;
@@ -110,24 +110,24 @@ impl Calls {
 
 /// Codec for gRPC messages: sends already encoded messages and decodes received ones.
 #[derive(Clone, Copy, Default)]
-struct Envelopes;
+struct PayloadCodec;
 
-impl Codec for Envelopes {
+impl Codec for PayloadCodec {
     type Encode = Bytes;
     type Decode = Payload;
-    type Encoder = Envelopes;
-    type Decoder = Envelopes;
+    type Encoder = PayloadCodec;
+    type Decoder = PayloadCodec;
 
-    fn encoder(&mut self) -> Envelopes {
-        Envelopes
+    fn encoder(&mut self) -> PayloadCodec {
+        PayloadCodec
     }
 
-    fn decoder(&mut self) -> Envelopes {
-        Envelopes
+    fn decoder(&mut self) -> PayloadCodec {
+        PayloadCodec
     }
 }
 
-impl Encoder for Envelopes {
+impl Encoder for PayloadCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -137,7 +137,7 @@ impl Encoder for Envelopes {
     }
 }
 
-impl Decoder for Envelopes {
+impl Decoder for PayloadCodec {
     type Item = Payload;
     type Error = Status;
 

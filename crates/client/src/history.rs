@@ -55,7 +55,8 @@ impl Client {
             Some(answer) => answer,
             None => {
                 let params = [old(key), page.to_vec(), vec![("search", "accurate")]].concat();
-                self.old_json(Method::GET, "/v1/cs/history", &params).await?
+                self.request_v1_json(Method::GET, "/v1/cs/history", &params)
+                    .await?
             }
         };
         let version = |row: &Value| Version {
@@ -143,7 +144,8 @@ impl Client {
             Some(found) => found,
             None => {
                 let params = [old(key), vec![("nid", number.as_str())]].concat();
-                self.old_json(Method::GET, "/v1/cs/history", &params).await?
+                self.request_v1_json(Method::GET, "/v1/cs/history", &params)
+                    .await?
             }
         };
         if !found.is_object() {

@@ -28,7 +28,7 @@ pub(crate) use self::connect::open_for_http2;
 pub use self::connect::open_socket;
 pub use self::race::first_success;
 pub use self::tls::{Tls, TlsFiles};
-pub use self::url::{Url, UrlLogin};
+pub use self::url::{Url, UrlCredentials};
 use engine::error::with_causes;
 
 /// Reason why a request got no response, or an incomplete one.
@@ -161,7 +161,7 @@ impl Route {
 }
 
 /// The status that a proxy returns for invalid credentials.
-const LOGIN_REFUSED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
+const PROXY_LOGIN_REJECTED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
 
 /// Sends requests to one server sequentially over one connection. Clones share only the route, so their requests run
 /// concurrently.
@@ -206,7 +206,7 @@ impl HttpClient {
     /// The response is missing or incomplete. An HTTP error status is not an error.
     pub async fn ask(&mut self, request: Request<Bytes>) -> Result<Response<Bytes>> {
         let (head, body) = self.stream(request).await?.into_parts();
-        Ok(Response::from_parts(head, body.whole().await?))
+        Ok(Response::from_parts(head, body.read_to_end().await?))
     }
 
     /// Sends a request and returns the response body as a stream.
@@ -221,10 +221,10 @@ impl HttpClient {
         };
         let answer = self.send(request.clone()).await;
         let is_refused = match &answer {
-            Ok(answer) => answer.status() == LOGIN_REFUSED,
+            Ok(answer) => answer.status() == PROXY_LOGIN_REJECTED,
             Err(error) => error
                 .to_string()
-                .ends_with(&format!("it answered {LOGIN_REFUSED}")),
+                .ends_with(&format!("it answered {PROXY_LOGIN_REJECTED}")),
         };
         if !is_refused {
             return answer;
@@ -236,11 +236,11 @@ impl HttpClient {
         });
         let mut literal = HttpClient::new(route)?;
         let answer = Box::pin(literal.send(request)).await?;
-        if answer.status() != LOGIN_REFUSED {
+        if answer.status() != PROXY_LOGIN_REJECTED {
             let warning = "the proxy accepts its credentials only without percent-decoding; write each % in them as %25";
             match tracing::dispatcher::has_been_set() {
                 true => tracing::warn!("{warning}"),
-                false => engine::terminal::complain(format_args!("warning: {warning}")),
+                false => engine::terminal::print_error(format_args!("warning: {warning}")),
             }
             *self = literal;
         }

@@ -3,64 +3,68 @@
 //! The client starts with API v3 and falls back to v1 permanently if the server does not support it. [`http`] sends the
 //! requests, and is also used to call other kinds of servers.
 
+mod atomic_changes;
 mod attributes;
 mod configs;
 mod consumer;
 mod details;
 mod encrypted;
-mod followed;
+mod error_responses;
+mod gray_versions;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod history;
 pub mod http;
+mod implicit_namespaces;
 mod limits;
 mod listeners;
-mod listening;
 mod lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
 mod product;
-mod refusals;
+mod registry_sync;
 mod releases;
 mod resources;
 mod service_settings;
 mod services;
-mod together;
 mod transport;
-mod uncreated;
-mod variants;
+mod watch_connection;
 
 use ::http::Method;
 use bytes::Bytes;
 use serde_json::Value;
 use tokio::time::Instant;
 
+pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
-pub use self::consumer::Consumed;
+pub use self::consumer::ConsumedConfig;
 pub use self::details::{AccessList, Variant};
 pub use self::encrypted::is_cipher;
-pub use self::followed::{AllServices, Connected, FullInstance};
+pub use self::gray_versions::Audience;
 pub use self::history::Version;
 use self::http::HttpError;
 pub use self::http::TlsFiles;
-pub use self::limits::{About, Limits, NO_PLACE_FOR_KEYS};
+pub use self::implicit_namespaces::ImplicitNamespaces;
+pub use self::limits::{DATA_KEYS_UNSUPPORTED, Limits, ServerInfo};
 pub use self::listeners::{Listener, Listeners};
-pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, Module, News};
-pub use self::lists::Listed;
+pub use self::lists::ListedConfig;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::product::Product;
-pub use self::releases::{Released, Route, TakenBack, Undo, Undone};
+pub use self::registry_sync::{AllServices, ConnectedApplication, FullInstance};
+pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, Undo, UndoResult};
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
-pub use self::services::{Address, Instance, Placed, Service};
-pub use self::together::ConfigChange;
-use self::transport::Asked;
-pub use self::transport::{HttpAnswer, Login, Reads, Streamed, Transport, nacos_url};
-pub use self::uncreated::Uncreated;
-pub use self::variants::Audience;
+pub use self::services::{Address, Instance, Service, ServiceInstance};
+use self::transport::ApiRequest;
+pub use self::transport::{
+    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, nacos_url,
+};
+pub use self::watch_connection::{
+    ChangeNotification, ConfigName, FOLLOWER, Module, RequestSender, WatchConnection,
+};
 
 /// Reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -131,8 +135,8 @@ impl Client {
     }
 
     /// Reuses the access token of another client that has just sent a request.
-    pub fn log_in_like(&mut self, other: &Client) {
-        self.transport.log_in_like(&other.transport);
+    pub fn reuse_token_of(&mut self, other: &Client) {
+        self.transport.reuse_token_of(&other.transport);
     }
 
     /// Creates a client for a server that only supports API v1.
@@ -153,7 +157,7 @@ impl Client {
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
-        self.modern_with(Asked {
+        self.request_v3_with(ApiRequest {
             verb: &verb,
             path,
             params,
@@ -162,7 +166,7 @@ impl Client {
         .await
     }
 
-    async fn modern_with(&mut self, asked: Asked<'_>) -> Result<Option<Value>> {
+    async fn request_v3_with(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
         if self.is_old {
             return Ok(None);
         }
@@ -176,17 +180,17 @@ impl Client {
     }
 
     /// The data of an API v3 response. `None` if the server does not have the route.
-    async fn answer(&mut self, asked: Asked<'_>) -> Result<Option<Value>> {
+    async fn answer(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
         let answer = self.transport.ask(asked).await?;
         self.data(&answer)
-            .map_err(|error| refusals::of_form(error, asked.params))
+            .map_err(|error| error_responses::of_form(error, asked.params))
     }
 
     /// Posts JSON to an rnacos-specific route.
     ///
     /// # Errors
     /// The server does not have the route or rejects the request.
-    pub async fn own_json(
+    pub async fn post_extension_json(
         &mut self,
         path: &str,
         params: &[(&str, &str)],
@@ -194,16 +198,21 @@ impl Client {
     ) -> Result<Value> {
         let answer = self
             .transport
-            .ask_body(path, params, "application/json", &body.into())
+            .request_with_body(path, params, "application/json", &body.into())
             .await?;
-        self.data(&answer)?.ok_or_else(only_own)
+        self.data(&answer)?.ok_or_else(unsupported_error)
     }
 
     /// Uploads a file as the field `file` of a form.
     ///
     /// # Errors
     /// The server does not have the route or rejects the request.
-    pub async fn own_file(&mut self, path: &str, params: &[(&str, &str)], file: &[u8]) -> Result<Value> {
+    pub async fn upload_extension_file(
+        &mut self,
+        path: &str,
+        params: &[(&str, &str)],
+        file: &[u8],
+    ) -> Result<Value> {
         // A zip file contains this line only by chance, in which case the server rejects the form.
         const BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
         let head = format!(
@@ -213,11 +222,14 @@ impl Client {
         let tail = format!("\r\n--{BOUNDARY}--\r\n");
         let body = Bytes::from([head.as_bytes(), file, tail.as_bytes()].concat());
         let kind = format!("multipart/form-data; boundary={BOUNDARY}");
-        let answer = self.transport.ask_body(path, params, &kind, &body).await?;
-        self.data(&answer)?.ok_or_else(only_own)
+        let answer = self
+            .transport
+            .request_with_body(path, params, &kind, &body)
+            .await?;
+        self.data(&answer)?.ok_or_else(unsupported_error)
     }
 
-    fn data(&mut self, answer: &HttpAnswer) -> Result<Option<Value>> {
+    fn data(&mut self, answer: &HttpResponse) -> Result<Option<Value>> {
         let mut body = serde_json::from_slice::<Value>(&answer.body).ok();
         let code = body
             .as_ref()
@@ -227,21 +239,21 @@ impl Client {
             if answer.status.as_u16() == 404 {
                 return Ok(None);
             }
-            return Err(refusals::of_answer(answer));
+            return Err(error_responses::of_response(answer));
         };
         self.is_modern = true;
         if answer.status.is_success() && code == 0 {
             return Ok(Some(body.get_mut("data").map(Value::take).unwrap_or_default()));
         }
-        Err(refusals::of_code(answer, code, body))
+        Err(error_responses::of_code(answer, code, body))
     }
 
     /// Sends a request with API v1.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpAnswer> {
-        self.old_with(Asked {
+    pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpResponse> {
+        self.request_v1_with(ApiRequest {
             verb: &verb,
             path,
             params,
@@ -250,15 +262,18 @@ impl Client {
         .await
     }
 
-    async fn old_with(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
+    async fn request_v1_with(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         let answer = self.transport.ask(asked).await?;
         if answer.status.is_success() {
             return Ok(answer);
         }
-        Err(refusals::of_form(refusals::of_answer(&answer), asked.params))
+        Err(error_responses::of_form(
+            error_responses::of_response(&answer),
+            asked.params,
+        ))
     }
 
-    async fn old_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
+    async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.old(verb, path, params).await?;
         serde_json::from_slice(&answer.body).map_err(|error| {
             ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
@@ -285,11 +300,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Streamed> {
+    pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(answer) => Err(refusals::of_answer(&answer)),
+            Err(answer) => Err(error_responses::of_response(&answer)),
         }
     }
 
@@ -299,7 +314,7 @@ impl Client {
     /// The server does not support the request or rejects it.
     pub async fn own(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.extension(verb, path, params).await?;
-        answer.ok_or_else(only_own)
+        answer.ok_or_else(unsupported_error)
     }
 
     /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the
@@ -315,7 +330,7 @@ impl Client {
         }
         let verb = &verb;
         let headers = &[];
-        self.answer(Asked {
+        self.answer(ApiRequest {
             verb,
             path,
             params,
@@ -328,7 +343,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::own`].
-    pub async fn own_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
+    pub async fn extension_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -345,7 +360,7 @@ impl Client {
     }
 }
 
-fn only_own() -> ClientError {
+fn unsupported_error() -> ClientError {
     ClientError::Refused("that server cannot do this: the operation requires an rnacos server".into())
 }
 

@@ -4,11 +4,11 @@
 use http::Method;
 use serde_json::Value;
 
-use super::{Attributes, Client, ClientError, Login, Result, text};
+use super::{Attributes, Client, ClientError, Credentials, Result, text};
 use domain::model::validate::{self, AttributeLimits};
 
 /// Reason why an encrypted config is not copied to a server that cannot store its data key.
-pub const NO_PLACE_FOR_KEYS: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
+pub const DATA_KEYS_UNSUPPORTED: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
 
 /// The first Nacos version whose API v1 accepts the data key of an encrypted config.
 const NACOS_WITH_KEYS: (u32, u32) = (2, 3);
@@ -25,19 +25,19 @@ pub(super) enum KeyRoute {
 
 /// Information that a server reports about itself. Strings are empty if it reports nothing, as r-nacos does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct About {
+pub struct ServerInfo {
     /// Server version.
     pub version: String,
-    /// Whether applications must log in. Nacos 1 does not report this; see [`Client::wants_logins`].
+    /// Whether applications must log in. Nacos 1 does not report this; see [`Client::requires_login`].
     pub has_logins: bool,
     /// Database type, such as `mysql` or `derby`.
     pub database: String,
 }
 
-impl About {
+impl ServerInfo {
     /// Whether the server is rnacos.
     pub fn is_rnacos(&self) -> bool {
-        is_own(&self.version)
+        is_rnacos_version(&self.version)
     }
 
     /// Major and minor version; 0 for a missing number.
@@ -111,7 +111,7 @@ impl Limits {
 }
 
 /// Number of configs per permission check request.
-const ASKED_AT_ONCE: usize = 10_000;
+const PERMISSION_CHECK_BATCH: usize = 10_000;
 
 impl Client {
     /// Returns the configs, given by group and Data ID, that the user may not write. Empty if the server does not
@@ -119,13 +119,13 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn refused_writes(
+    pub async fn denied_writes(
         &mut self,
         namespace: &str,
         configs: &[(&str, &str)],
     ) -> Result<Vec<(String, String)>> {
         let mut refused = Vec::new();
-        for some in configs.chunks(ASKED_AT_ONCE) {
+        for some in configs.chunks(PERMISSION_CHECK_BATCH) {
             let some = serde_json::json!(some).to_string();
             let params = [("namespaceId", namespace), ("configs", some.as_str())];
             let answer = self
@@ -148,7 +148,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn keeps_keys(&mut self) -> Result<bool> {
+    pub async fn accepts_data_keys(&mut self) -> Result<bool> {
         Ok(self.key_route().await? == KeyRoute::Http)
     }
 
@@ -156,7 +156,7 @@ impl Client {
         if !self.is_old {
             return Ok(KeyRoute::Http);
         }
-        let about = self.about().await?;
+        let about = self.server_info().await?;
         Ok(match about.release() {
             release if about.is_rnacos() || release >= NACOS_WITH_KEYS => KeyRoute::Http,
             release if release >= NACOS_WITH_ENCRYPTION => KeyRoute::Grpc,
@@ -168,9 +168,9 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn about(&mut self) -> Result<About> {
+    pub async fn server_info(&mut self) -> Result<ServerInfo> {
         let state = self.state().await?;
-        Ok(About {
+        Ok(ServerInfo {
             version: text(&state, &["version"]),
             has_logins: text(&state, &["auth_enabled"]) == "true",
             database: text(&state, &["datasource_platform"]),
@@ -181,9 +181,9 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn wants_logins(&self) -> Result<bool> {
+    pub async fn requires_login(&self) -> Result<bool> {
         let mut without = self.clone();
-        (without.transport.login, without.transport.token) = (Login::None, None);
+        (without.transport.login, without.transport.token) = (Credentials::None, None);
         match without.config_count("public").await {
             Err(error @ ClientError::Unreachable(_)) => Err(error),
             counted => Ok(matches!(counted, Err(ClientError::NotAllowed(_)))),
@@ -198,13 +198,13 @@ impl Client {
         let state = self.state().await?;
         let version = text(&state, &["version"]);
         // r-nacos, which reports no version, has no limits. rnacos has higher limits for copies.
-        let is_nacos = !version.is_empty() && !is_own(&version);
+        let is_nacos = !version.is_empty() && !is_rnacos_version(&version);
         Ok(Limits {
             content_bytes: text(&state, &["maxContent"]).parse().ok(),
             attributes: if is_nacos {
-                &validate::PUBLISHED
+                &validate::PUBLISH_LIMITS
             } else {
-                &validate::COPIED
+                &validate::COPY_LIMITS
             },
             message: (!self.is_old).then_some(MESSAGE_MAX),
         })
@@ -215,7 +215,7 @@ impl Client {
     /// # Errors
     /// The server does not respond.
     pub async fn is_rnacos(&mut self) -> Result<bool> {
-        Ok(is_own(&self.server_version().await?))
+        Ok(is_rnacos_version(&self.server_version().await?))
     }
 
     /// The version that the server reports; empty for r-nacos.
@@ -229,7 +229,10 @@ impl Client {
     /// Version and settings that the server reports. Empty for r-nacos, and if the user does not have the permission.
     async fn state(&mut self) -> Result<Value> {
         let state = match self.modern(Method::GET, "/v3/admin/core/state", &[]).await {
-            Ok(None) => self.old_json(Method::GET, "/v1/console/server/state", &[]).await,
+            Ok(None) => {
+                self.request_v1_json(Method::GET, "/v1/console/server/state", &[])
+                    .await
+            }
             state => state.map(Option::unwrap_or_default),
         };
         match state {
@@ -240,6 +243,6 @@ impl Client {
 }
 
 /// Whether this is a version of rnacos.
-fn is_own(version: &str) -> bool {
+fn is_rnacos_version(version: &str) -> bool {
     version.starts_with("0.")
 }

@@ -53,7 +53,7 @@ impl Client {
             Some(found) => found.get("listenersStatus").cloned(),
             None => {
                 let found = self
-                    .old_json(Method::GET, "/v1/cs/configs/listener", &old(key))
+                    .request_v1_json(Method::GET, "/v1/cs/configs/listener", &old(key))
                     .await?;
                 found.get("lisentersGroupkeyStatus").cloned()
             }

@@ -20,7 +20,7 @@ const NAMES_BYTES_MAX: usize = 256 << 20;
 /// A config in a list. Lists can have hundreds of thousands of entries, so short strings are stored inline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", from = "NamesRow")]
-pub struct Listed {
+pub struct ListedConfig {
     /// Group of the config.
     pub group: SmolStr,
     /// Data ID of the config.
@@ -35,7 +35,7 @@ pub struct Listed {
     pub attributes: Option<Box<Attributes>>,
 }
 
-impl Listed {
+impl ListedConfig {
     /// The MD5; empty if there is none.
     pub fn md5(&self) -> &str {
         self.md5.as_ref().map_or("", Md5Hex::as_str)
@@ -52,9 +52,9 @@ struct NamesRow(
     #[serde(default)] Option<Value>,
 );
 
-impl From<NamesRow> for Listed {
-    fn from(NamesRow(group, data_id, kind, md5, attributes): NamesRow) -> Listed {
-        Listed {
+impl From<NamesRow> for ListedConfig {
+    fn from(NamesRow(group, data_id, kind, md5, attributes): NamesRow) -> ListedConfig {
+        ListedConfig {
             group,
             data_id,
             md5,
@@ -77,7 +77,7 @@ fn md5_hex(text: &str) -> Option<Md5Hex> {
 }
 
 /// Servers match a pattern without `*` against the entire name.
-fn part(text: &str) -> String {
+fn substring_pattern(text: &str) -> String {
     if text.is_empty() || text.contains('*') {
         return text.to_owned();
     }
@@ -85,12 +85,12 @@ fn part(text: &str) -> String {
 }
 
 /// Sort order of config lists.
-fn by_name(a: &Listed, b: &Listed) -> Ordering {
+fn by_name(a: &ListedConfig, b: &ListedConfig) -> Ordering {
     (&*a.group, &*a.data_id).cmp(&(&*b.group, &*b.data_id))
 }
 
 /// Sorts a list and removes duplicates, which occur if a config moves to another page while the list is read.
-fn sorted(mut found: Vec<Listed>) -> Vec<Listed> {
+fn sorted(mut found: Vec<ListedConfig>) -> Vec<ListedConfig> {
     found.sort_by(by_name);
     found.dedup_by(|a, b| by_name(a, b).is_eq());
     found
@@ -101,8 +101,13 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn configs(&mut self, namespace: &str, group: &str, data_id: &str) -> Result<Vec<Listed>> {
-        let (group, data_id) = (part(group), part(data_id));
+    pub async fn configs(
+        &mut self,
+        namespace: &str,
+        group: &str,
+        data_id: &str,
+    ) -> Result<Vec<ListedConfig>> {
+        let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
         self.list((namespace, &group, &data_id), None).await
     }
 
@@ -110,8 +115,13 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn find_configs(&mut self, namespace: &str, group: &str, data_id: &str) -> Result<Vec<Listed>> {
-        let (group, data_id) = (part(group), part(data_id));
+    pub async fn find_configs(
+        &mut self,
+        namespace: &str,
+        group: &str,
+        data_id: &str,
+    ) -> Result<Vec<ListedConfig>> {
+        let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
         self.list((namespace, &group, &data_id), Some("ignoreCase")).await
     }
 
@@ -129,7 +139,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn config_at(&mut self, namespace: &str, position: usize) -> Result<Option<Listed>> {
+    pub async fn config_at(&mut self, namespace: &str, position: usize) -> Result<Option<ListedConfig>> {
         let number = (position + 1).to_string();
         let page = [("search", "blur"), ("pageNo", number.as_str()), ("pageSize", "1")];
         let (rows, _) = self.page_of_configs((namespace, "", ""), &page).await?;
@@ -140,11 +150,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn configs_with_attributes(&mut self, namespace: &str) -> Result<Vec<Listed>> {
+    pub async fn configs_with_attributes(&mut self, namespace: &str) -> Result<Vec<ListedConfig>> {
         self.list((namespace, "", ""), Some("attributes")).await
     }
 
-    async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<Listed>> {
+    async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<ListedConfig>> {
         if let Some(found) = self.names(key, option).await? {
             return Ok(sorted(found));
         }
@@ -186,7 +196,8 @@ impl Client {
             Some(answer) => answer,
             None => {
                 let params = [&old(key)[..], page].concat();
-                self.old_json(Method::GET, "/v1/cs/configs", &params).await?
+                self.request_v1_json(Method::GET, "/v1/cs/configs", &params)
+                    .await?
             }
         };
         Ok(rows(&answer))
@@ -194,7 +205,11 @@ impl Client {
 
     /// All configs of a namespace, unsorted. `None` if the server is not rnacos or rejects the request; other requests
     /// then report the reason.
-    async fn names(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Option<Vec<Listed>>> {
+    async fn names(
+        &mut self,
+        key: Key<'_>,
+        option: Option<&'static str>,
+    ) -> Result<Option<Vec<ListedConfig>>> {
         if self.is_old {
             return Ok(None);
         }
@@ -222,9 +237,9 @@ impl Client {
     }
 }
 
-fn listed(row: &Value) -> Listed {
+fn listed(row: &Value) -> ListedConfig {
     let content = row.get("content").and_then(Value::as_str);
-    Listed {
+    ListedConfig {
         group: text(row, &["groupName", "group"]).into(),
         data_id: text(row, &["dataId"]).into(),
         md5: md5_hex(&text(row, &["md5"])).or_else(|| Some(Md5::of(content?.as_bytes()).hex())),

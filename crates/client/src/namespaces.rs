@@ -4,7 +4,7 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::configs::is_done;
+use super::configs::require_true;
 use super::{Client, Result, text};
 
 /// A namespace.
@@ -33,7 +33,9 @@ impl Client {
         {
             Some(answer) => answer,
             None => {
-                let answer = self.old_json(Method::GET, "/v1/console/namespaces", &[]).await?;
+                let answer = self
+                    .request_v1_json(Method::GET, "/v1/console/namespaces", &[])
+                    .await?;
                 answer.get("data").cloned().unwrap_or_default()
             }
         };
@@ -59,7 +61,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn described_namespaces(&mut self) -> Result<Vec<Namespace>> {
         let mut all = self.namespaces().await?;
-        if !((1, 0)..(2, 2)).contains(&self.about().await?.release()) {
+        if !((1, 0)..(2, 2)).contains(&self.server_info().await?.release()) {
             return Ok(all);
         }
         for one in all
@@ -68,7 +70,7 @@ impl Client {
         {
             let params = [("show", "all"), ("namespaceId", &one.id)];
             let found = self
-                .old_json(Method::GET, "/v1/console/namespaces", &params)
+                .request_v1_json(Method::GET, "/v1/console/namespaces", &params)
                 .await?;
             one.description = text(&found, &["namespaceDesc"]);
         }
@@ -95,9 +97,12 @@ impl Client {
             .await?
         {
             Some(done) => done,
-            None => self.old_json(Method::PUT, "/v1/console/namespaces", &old).await?,
+            None => {
+                self.request_v1_json(Method::PUT, "/v1/console/namespaces", &old)
+                    .await?
+            }
         };
-        is_done(&done, "failed to update the namespace")
+        require_true(&done, "failed to update the namespace")
     }
 
     /// Creates a namespace.
@@ -117,11 +122,11 @@ impl Client {
         {
             Some(done) => done,
             None => {
-                self.old_json(Method::POST, "/v1/console/namespaces", &params)
+                self.request_v1_json(Method::POST, "/v1/console/namespaces", &params)
                     .await?
             }
         };
-        is_done(&done, "failed to create the namespace; it may already exist")
+        require_true(&done, "failed to create the namespace; it may already exist")
     }
 
     /// Deletes a namespace.
@@ -136,10 +141,10 @@ impl Client {
         {
             Some(done) => done,
             None => {
-                self.old_json(Method::DELETE, "/v1/console/namespaces", &params)
+                self.request_v1_json(Method::DELETE, "/v1/console/namespaces", &params)
                     .await?
             }
         };
-        is_done(&done, "failed to delete the namespace")
+        require_true(&done, "failed to delete the namespace")
     }
 }

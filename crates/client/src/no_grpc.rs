@@ -15,7 +15,7 @@ impl Transport {
         self
     }
 
-    pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
+    pub(super) async fn connect_grpc(&mut self) -> Result<(GrpcChannel, String)> {
         Err(ClientError::Unreachable(
             "cannot connect over gRPC: this binary was built without the `notifications` feature".to_owned(),
         ))
@@ -23,9 +23,9 @@ impl Transport {
 }
 
 #[derive(Clone)]
-pub(super) struct Calls(Infallible);
+pub(super) struct GrpcChannel(Infallible);
 
-impl Calls {
+impl GrpcChannel {
     pub(super) async fn request(&mut self, _request: Bytes) -> Result<Payload> {
         match self.0 {}
     }

@@ -18,7 +18,7 @@ pub enum Product {
 
 impl Product {
     /// Whether the product stores operator overrides separately from the registration of an instance.
-    pub fn keeps_edits(self) -> bool {
+    pub fn has_operator_overrides(self) -> bool {
         matches!(self, Product::Nacos | Product::Own)
     }
 }

@@ -4,12 +4,12 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::together::lacks_route;
+use super::atomic_changes::is_route_unsupported;
 use super::{Client, ClientError, ConfigChange, Result};
 
 /// How a release is applied. The default is immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Route {
+pub struct ReleaseOptions {
     /// Whether the release is submitted for review.
     pub is_proposed: bool,
     /// Scheduled time, as Unix time in milliseconds. Until then the release is a proposal.
@@ -22,21 +22,21 @@ pub struct Route {
     pub part_of: Option<u64>,
 }
 
-impl Route {
+impl ReleaseOptions {
     /// Whether the release becomes a proposal.
-    pub fn is_later(&self) -> bool {
+    pub fn becomes_proposal(&self) -> bool {
         self.is_proposed || self.at_ms.is_some()
     }
 
     /// Whether the release involves approvals. If so, it requires an authenticated user, and only rnacos supports it.
     pub fn needs_login(&self) -> bool {
-        self.is_later() || !self.emergency.is_empty()
+        self.becomes_proposal() || !self.emergency.is_empty()
     }
 
     /// The same options as a dry run.
     #[must_use]
-    pub fn dry_run(&self) -> Route {
-        Route {
+    pub fn dry_run(&self) -> ReleaseOptions {
+        ReleaseOptions {
             is_dry_run: true,
             ..self.clone()
         }
@@ -67,7 +67,7 @@ impl Route {
 /// The result of a release.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Released {
+pub struct ReleaseResult {
     /// Whether this was a dry run, which changes nothing.
     pub is_dry_run: bool,
     /// ID of the release, if it has taken effect. Clusters below feature level 4 return none.
@@ -83,22 +83,22 @@ pub struct Released {
 
 /// The result of an undo.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Undone {
+pub struct UndoResult {
     /// IDs of the reverted releases.
     pub undoes: Vec<u64>,
     /// The versions that the reverted releases changed.
-    pub changes: Vec<TakenBack>,
+    pub changes: Vec<RevertedVersion>,
     /// Number of steps in which clients receive the changes.
     pub entries: usize,
     /// The release that reverts them.
     #[serde(flatten)]
-    pub released: Released,
+    pub released: ReleaseResult,
 }
 
 /// A config version affected by an undo.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct TakenBack {
+pub struct RevertedVersion {
     /// Namespace of the config.
     pub namespace_id: String,
     /// Group of the config.
@@ -131,8 +131,8 @@ impl Client {
         namespace: &str,
         changes: &[ConfigChange<'_>],
         reason: &str,
-        route: &Route,
-    ) -> Result<Option<Released>> {
+        route: &ReleaseOptions,
+    ) -> Result<Option<ReleaseResult>> {
         let changes = changes.iter().map(|change| {
             let mut change = change.json();
             change["namespaceId"] = namespace.into();
@@ -140,7 +140,7 @@ impl Client {
         });
         let body = body("changes", changes.collect(), reason, route);
         let mut answer = self.post_release(path(route), &body).await?;
-        if answer.is_none() && route.is_later() && !route.is_dry_run {
+        if answer.is_none() && route.becomes_proposal() && !route.is_dry_run {
             // Version 0.3 accepts proposals in the same format.
             answer = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
@@ -156,8 +156,8 @@ impl Client {
         namespace: Option<&str>,
         undo: Undo<'_>,
         reason: &str,
-        route: &Route,
-    ) -> Result<Option<Undone>> {
+        route: &ReleaseOptions,
+    ) -> Result<Option<UndoResult>> {
         let undo = match undo {
             Undo::Ids(ids) => json!({"namespaceId": namespace, "releases": ids}),
             Undo::Reason(reason) => json!({"namespaceId": namespace, "reason": reason}),
@@ -174,9 +174,9 @@ impl Client {
         }
         let answer = self
             .transport
-            .ask_body(path, &[], "application/json", body)
+            .request_with_body(path, &[], "application/json", body)
             .await?;
-        if lacks_route(&answer) {
+        if is_route_unsupported(&answer) {
             return Ok(None);
         }
         self.data(&answer)
@@ -184,14 +184,14 @@ impl Client {
 }
 
 /// The console path requires a login, even on a server whose admin API is open.
-fn path(route: &Route) -> &'static str {
+fn path(route: &ReleaseOptions) -> &'static str {
     match route.needs_login() {
         true => "/v3/console/rnacos/releases",
         false => "/v3/admin/rnacos/releases",
     }
 }
 
-fn body(name: &'static str, what: Value, reason: &str, route: &Route) -> bytes::Bytes {
+fn body(name: &'static str, what: Value, reason: &str, route: &ReleaseOptions) -> bytes::Bytes {
     let fields = route.fields(reason).into_iter().chain([(name, what)]);
     Value::from_iter(fields).to_string().into()
 }

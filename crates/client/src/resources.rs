@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{Method, StatusCode};
 use serde_json::Value;
 
-use super::transport::Asked;
+use super::transport::ApiRequest;
 use super::{Client, ClientError, Result, text};
 use domain::ai::copy::{Settings, VersionCopy};
 use domain::ai::prompt::Prompt;
@@ -44,7 +44,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn resource_names(&mut self, kind: Kind, namespace: &str) -> Result<Option<Vec<String>>> {
         let (list, [namespace, _]) = (path(kind, "/list"), named(kind, namespace, ""));
-        let asked = Asked {
+        let asked = ApiRequest {
             verb: &Method::GET,
             path: &list,
             params: &[namespace, ("pageNo", "1"), ("pageSize", "1")],
@@ -58,7 +58,7 @@ impl Client {
         if self.is_old || lacking.contains(&self.transport.ask(asked).await?.status) {
             return Ok(None);
         }
-        let rows = self.own_list(&list, &[namespace]).await?;
+        let rows = self.extension_list(&list, &[namespace]).await?;
         Ok(Some(
             rows.iter().map(|row| text(row, &["promptKey", "name"])).collect(),
         ))
@@ -157,7 +157,7 @@ impl Client {
         while let Some(part) = answer.next().await? {
             packed.extend_from_slice(&part);
             if packed.len() > skill::PACKED_MAX {
-                return Err(ClientError::Refused(skill::BadSkill::TooLarge.to_string()));
+                return Err(ClientError::Refused(skill::InvalidSkill::TooLarge.to_string()));
             }
         }
         Ok(packed.into())
@@ -183,7 +183,7 @@ impl Client {
                 ("version", &copy.version),
             ];
             return self
-                .own_file(&path(copy.kind, "/upload"), &params, &copy.content)
+                .upload_extension_file(&path(copy.kind, "/upload"), &params, &copy.content)
                 .await
                 .map(drop);
         }

@@ -88,7 +88,7 @@ impl ServiceSettings {
         ServiceSettings {
             ephemeral: service.get("ephemeral").and_then(Value::as_bool),
             // Nacos stores a 32-bit float, and some responses contain 0.30000001192092896 for 0.3.
-            protect_threshold: threshold.map_or(0.0, shortest),
+            protect_threshold: threshold.map_or(0.0, shortest_f32_decimal),
             metadata: metadata(service),
             selector: ServiceSettings::selector_of(&service["selector"]),
             clusters,
@@ -145,7 +145,7 @@ fn metadata(row: &Value) -> BTreeMap<String, String> {
 }
 
 /// The shortest decimal number that maps to the same 32-bit float.
-fn shortest(number: f64) -> f64 {
+fn shortest_f32_decimal(number: f64) -> f64 {
     let narrow = number.to_string().parse::<f32>().ok();
     narrow
         .and_then(|narrow| narrow.to_string().parse().ok())
@@ -164,7 +164,7 @@ impl Client {
             Ok(Some(found)) => Ok(found),
             // `/v1/ns/service` does not return health check ports.
             Ok(None) => {
-                self.old_json(Method::GET, "/v1/ns/catalog/service", &params)
+                self.request_v1_json(Method::GET, "/v1/ns/catalog/service", &params)
                     .await
             }
             Err(error) => Err(error),
@@ -182,9 +182,9 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn is_for_ephemeral(&mut self, key: Key<'_>) -> Result<Option<bool>> {
+    pub async fn is_ephemeral_service(&mut self, key: Key<'_>) -> Result<Option<bool>> {
         match self
-            .old_json(Method::GET, "/v2/ns/service", &super::services::params(key))
+            .request_v1_json(Method::GET, "/v2/ns/service", &super::services::params(key))
             .await
         {
             Ok(found) => Ok(found["data"]["ephemeral"].as_bool()),
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_versions_tell_the_same_settings() {
+    fn all_versions_yield_same_settings() {
         let checker = json!({"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 200});
         let selector = json!({"type": "label", "expression": "e", "labels": ["site"], "contextType": "CMDB"});
         let old = json!({

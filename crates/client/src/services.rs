@@ -10,7 +10,7 @@ use super::{Client, ClientError, Key, Result, rows, text};
 use domain::model::address;
 
 /// Maximum number of instances changed with one request.
-const CHANGED_AT_ONCE: usize = 500;
+const INSTANCES_PER_REQUEST: usize = 500;
 
 /// Number of rows per page.
 const PAGE: &str = "500";
@@ -67,7 +67,7 @@ pub struct Instance {
 /// An instance with its service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Placed {
+pub struct ServiceInstance {
     /// Namespace, group and name of the service.
     pub service: String,
     /// Address and port.
@@ -106,7 +106,7 @@ impl Client {
             return self.listed_services(namespace, pattern).await;
         }
         let mut found = self.listed_services(namespace, "").await?;
-        found.retain(|service| has_parts(&service.name, pattern));
+        found.retain(|service| matches_wildcards(&service.name, pattern));
         Ok(found)
     }
 
@@ -127,7 +127,7 @@ impl Client {
             {
                 Some(answer) => answer,
                 None => {
-                    self.old_json(Method::GET, "/v1/ns/catalog/services", &modern)
+                    self.request_v1_json(Method::GET, "/v1/ns/catalog/services", &modern)
                         .await?
                 }
             };
@@ -154,7 +154,7 @@ impl Client {
         let Some(clusters) = self.clusters(key).await? else {
             // r-nacos: this is the list for applications, which omits disabled instances.
             let answer = self
-                .old_json(Method::GET, "/v1/ns/instance/list", &params(key))
+                .request_v1_json(Method::GET, "/v1/ns/instance/list", &params(key))
                 .await?;
             return Ok(instances(answer.get("hosts").cloned().unwrap_or_default()));
         };
@@ -183,7 +183,7 @@ impl Client {
             Ok(None) => Ok(Some(Vec::new())),
             // During startup, a server knows the persistent instances before it knows all clusters. Without a cluster
             // name, rnacos lists all instances or reports why it cannot. Nacos 3 would list only the cluster DEFAULT.
-            Err(error @ ClientError::Refused(_)) => match self.about().await?.release() {
+            Err(error @ ClientError::Refused(_)) => match self.server_info().await?.release() {
                 (0, _) => Ok(Some(vec![String::new()])),
                 _ => Err(error),
             },
@@ -209,7 +209,7 @@ impl Client {
                 Some(Value::Array(rows)) => return Ok(instances(Value::Array(rows))),
                 Some(page) => page,
                 None => {
-                    self.old_json(Method::GET, "/v1/ns/catalog/instances", &params)
+                    self.request_v1_json(Method::GET, "/v1/ns/catalog/instances", &params)
                         .await?
                 }
             };
@@ -284,7 +284,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn instances_at(&mut self, address: &str) -> Result<Vec<Placed>> {
+    pub async fn instances_at(&mut self, address: &str) -> Result<Vec<ServiceInstance>> {
         let found = self
             .own(
                 Method::GET,
@@ -293,7 +293,7 @@ impl Client {
             )
             .await?;
         let is = |row: &Value, name: &str| row.get(name).and_then(Value::as_bool).unwrap_or_default();
-        let placed = |row: &Value| Placed {
+        let placed = |row: &Value| ServiceInstance {
             service: format!(
                 "{}/{}/{}",
                 text(row, &["namespaceId"]),
@@ -321,13 +321,13 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn enable(
         &mut self,
-        chosen: &[&Placed],
+        chosen: &[&ServiceInstance],
         is_enabled: bool,
         time: Option<Duration>,
     ) -> Result<u64> {
         let mut count = 0;
         let seconds = time.map(|time| time.as_secs().to_string());
-        for part in chosen.chunks(CHANGED_AT_ONCE) {
+        for part in chosen.chunks(INSTANCES_PER_REQUEST) {
             let rows: Vec<_> = part.iter().map(|one| &one.row).collect();
             let rows = serde_json::json!(rows).to_string();
             let mut params = vec![
@@ -345,7 +345,7 @@ impl Client {
 }
 
 /// Whether a name contains the parts between the `*` wildcards of a pattern, in order.
-fn has_parts(name: &str, pattern: &str) -> bool {
+fn matches_wildcards(name: &str, pattern: &str) -> bool {
     let rest = pattern
         .split('*')
         .try_fold(name, |rest, part| Some(rest.split_once(part)?.1));

@@ -9,7 +9,7 @@ use http::{Method, Request, Response, StatusCode, request};
 use percent_encoding::percent_decode;
 use tokio::time::Instant;
 
-use super::{ClientError, Result, refusals};
+use super::{ClientError, Result, error_responses};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 use engine::clock;
 
@@ -21,7 +21,7 @@ const NO_TOKEN: &str = "AUTH_DISABLED";
 
 /// Credentials for the server.
 #[derive(Clone, Debug)]
-pub enum Login {
+pub enum Credentials {
     /// No credentials.
     None,
     /// Username and passwords. The passwords are tried in order.
@@ -35,7 +35,7 @@ pub enum Login {
 
 /// Read consistency level. Other products ignore the parameter that requests it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Reads {
+pub enum ReadConsistency {
     /// The server's configured default.
     #[default]
     Default,
@@ -48,19 +48,21 @@ pub enum Reads {
     Local,
 }
 
-impl Reads {
+impl ReadConsistency {
     fn parameter(self) -> Option<(&'static str, &'static str)> {
         match self {
-            Reads::Default => None,
-            Reads::Linearizable | Reads::PreferLinearizable => Some(("consistency", "linearizable")),
-            Reads::Local => Some(("consistency", "local")),
+            ReadConsistency::Default => None,
+            ReadConsistency::Linearizable | ReadConsistency::PreferLinearizable => {
+                Some(("consistency", "linearizable"))
+            }
+            ReadConsistency::Local => Some(("consistency", "local")),
         }
     }
 }
 
 /// A request.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked<'a> {
+pub(super) struct ApiRequest<'a> {
     pub(super) verb: &'a Method,
     pub(super) path: &'a str,
     pub(super) params: &'a [(&'a str, &'a str)],
@@ -69,7 +71,7 @@ pub(super) struct Asked<'a> {
 
 /// A complete HTTP response.
 #[derive(Clone, Debug)]
-pub struct HttpAnswer {
+pub struct HttpResponse {
     /// Response status.
     pub status: StatusCode,
     /// Response headers.
@@ -78,7 +80,7 @@ pub struct HttpAnswer {
     pub body: Bytes,
 }
 
-impl HttpAnswer {
+impl HttpResponse {
     /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).trim().to_owned()
@@ -87,13 +89,13 @@ impl HttpAnswer {
 
 /// A response whose body is still being received.
 #[derive(Debug)]
-pub struct Streamed {
+pub struct StreamedResponse {
     /// Response headers.
     pub headers: HeaderMap,
     body: Body,
 }
 
-impl Streamed {
+impl StreamedResponse {
     /// The next chunk of the body; `None` at the end.
     ///
     /// # Errors
@@ -118,14 +120,14 @@ pub struct Transport {
     /// The gRPC port, if it is not the HTTP port + 1000.
     #[cfg(feature = "grpc")]
     pub(super) grpc_port: Option<u16>,
-    pub(super) login: Login,
+    pub(super) login: Credentials,
     /// The access token from the login.
     pub(super) token: Option<String>,
     /// Time of the last login.
     logged_in: Instant,
     /// Callback for the server's warnings.
     on_warning: fn(&str),
-    reads: Reads,
+    reads: ReadConsistency,
 }
 
 impl Transport {
@@ -134,10 +136,10 @@ impl Transport {
     ///
     /// # Errors
     /// The string is not an HTTP URL, or a TLS file is unreadable or invalid.
-    pub fn new(url: &str, login: Login, files: &TlsFiles) -> Result<Transport> {
+    pub fn new(url: &str, login: Credentials, files: &TlsFiles) -> Result<Transport> {
         let url = nacos_url(url)?;
         let tls = url.is_tls.then(|| Tls::new(files)).transpose()?;
-        Transport::by(
+        Transport::with_route(
             Route {
                 tls,
                 ..Route::to(url)
@@ -150,14 +152,14 @@ impl Transport {
     ///
     /// # Errors
     /// A TLS file is unreadable or invalid.
-    pub fn by(mut route: Route, login: Login) -> Result<Transport> {
+    pub fn with_route(mut route: Route, login: Credentials) -> Result<Transport> {
         if route.url.prefix.is_empty() {
             "/nacos".clone_into(&mut route.url.prefix);
         }
         let login = match (login, &route.url.login) {
-            (Login::None | Login::Machine(..), Some(in_url)) => {
+            (Credentials::None | Credentials::Machine(..), Some(in_url)) => {
                 let (name, password) = in_url.name_and_password();
-                Login::Password(name, vec![password])
+                Credentials::Password(name, vec![password])
             }
             (login, _) => login,
         };
@@ -170,7 +172,7 @@ impl Transport {
             token: None,
             logged_in: clock::now(),
             on_warning: |_| {},
-            reads: Reads::Default,
+            reads: ReadConsistency::Default,
         })
     }
 
@@ -181,13 +183,13 @@ impl Transport {
     }
 
     /// Sets the read consistency level.
-    pub fn with_reads(mut self, reads: Reads) -> Transport {
+    pub fn with_reads(mut self, reads: ReadConsistency) -> Transport {
         self.reads = reads;
         self
     }
 
     /// Reuses the token of another transport, because servers rate-limit logins.
-    pub(super) fn log_in_like(&mut self, other: &Transport) {
+    pub(super) fn reuse_token_of(&mut self, other: &Transport) {
         self.token.clone_from(&other.token);
         self.logged_in = other.logged_in;
     }
@@ -196,12 +198,12 @@ impl Transport {
     ///
     /// # Errors
     /// [`ClientError::Unreachable`]. An error status is returned as a normal response.
-    pub(super) async fn ask(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
+    pub(super) async fn ask(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         self.log_in().await?;
-        let answer = self.ask_as_is(asked).await?;
-        if self.may_ask_again(answer.status) {
+        let answer = self.request_without_login(asked).await?;
+        if self.prepare_retry(answer.status) {
             self.log_in().await?;
-            return self.ask_as_is(asked).await;
+            return self.request_without_login(asked).await;
         }
         Ok(answer)
     }
@@ -210,16 +212,16 @@ impl Transport {
     ///
     /// # Errors
     /// As `Transport::ask`.
-    pub(super) async fn ask_body(
+    pub(super) async fn request_with_body(
         &mut self,
         path: &str,
         params: &[(&str, &str)],
         content_type: &str,
         body: &Bytes,
-    ) -> Result<HttpAnswer> {
+    ) -> Result<HttpResponse> {
         self.log_in().await?;
         let answer = self.post_body(path, params, content_type, body).await?;
-        if self.may_ask_again(answer.status) {
+        if self.prepare_retry(answer.status) {
             self.log_in().await?;
             return self.post_body(path, params, content_type, body).await;
         }
@@ -232,17 +234,17 @@ impl Transport {
         params: &[(&str, &str)],
         content_type: &str,
         body: &Bytes,
-    ) -> Result<HttpAnswer> {
+    ) -> Result<HttpResponse> {
         let request = self
             .with_token(Request::post(with_query(path, params)))
             .header(CONTENT_TYPE, content_type)
             .body(body.clone());
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
-        whole(self.http.stream(request).await?).await
+        read_response(self.http.stream(request).await?).await
     }
 
-    async fn ask_as_is(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
-        let answer = whole(self.send(asked).await?).await?;
+    async fn request_without_login(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
+        let answer = read_response(self.send(asked).await?).await?;
         if let Some(warning) = answer.headers.get("x-rnacos-warning") {
             (self.on_warning)(&percent_decode(warning.as_bytes()).decode_utf8_lossy());
         }
@@ -257,46 +259,48 @@ impl Transport {
         &mut self,
         path: &str,
         params: &[(&str, &str)],
-    ) -> Result<std::result::Result<Streamed, HttpAnswer>> {
+    ) -> Result<std::result::Result<StreamedResponse, HttpResponse>> {
         self.log_in().await?;
-        let asked = Asked {
+        let asked = ApiRequest {
             verb: &Method::GET,
             path,
             params,
             headers: &[],
         };
         let mut answer = self.send(asked).await?;
-        if self.may_ask_again(answer.status()) {
-            whole(answer).await?;
+        if self.prepare_retry(answer.status()) {
+            read_response(answer).await?;
             self.log_in().await?;
             answer = self.send(asked).await?;
         }
         if answer.status().is_success() {
             let (head, body) = answer.into_parts();
             let headers = head.headers;
-            return Ok(Ok(Streamed { headers, body }));
+            return Ok(Ok(StreamedResponse { headers, body }));
         }
-        whole(answer).await.map(Err)
+        read_response(answer).await.map(Err)
     }
 
     /// After a rejection, discards a token that may have expired, or tries to obtain one through the data directory.
     /// Returns whether the request can be retried.
-    fn may_ask_again(&mut self, status: StatusCode) -> bool {
+    fn prepare_retry(&mut self, status: StatusCode) -> bool {
         let is_unknown = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status);
         match &self.login {
-            Login::None | Login::Token(_) => false,
-            Login::Password(..) => {
+            Credentials::None | Credentials::Token(_) => false,
+            Credentials::Password(..) => {
                 let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_AGE;
                 is_old && self.token.take().is_some()
             }
             // A node that has just started has not loaded its users yet, and reports that it is unavailable.
-            Login::Machine(folder, token_of) if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE => {
+            Credentials::Machine(folder, token_of)
+                if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE =>
+            {
                 // Replace an existing token too: a node restart invalidates it.
                 let before = self.token.take();
                 self.token = token_of(folder);
                 self.token.is_some() && self.token != before
             }
-            Login::Machine(..) => false,
+            Credentials::Machine(..) => false,
         }
     }
 
@@ -306,12 +310,12 @@ impl Transport {
             return Ok(());
         }
         let (name, passwords) = match &self.login {
-            Login::None | Login::Machine(..) => return Ok(()),
-            Login::Token(token) => {
+            Credentials::None | Credentials::Machine(..) => return Ok(()),
+            Credentials::Token(token) => {
                 self.token = Some(token.clone());
                 return Ok(());
             }
-            Login::Password(name, passwords) => (name.clone(), passwords.clone()),
+            Credentials::Password(name, passwords) => (name.clone(), passwords.clone()),
         };
         self.logged_in = clock::now();
         let mut logged_in = Ok(());
@@ -326,16 +330,16 @@ impl Transport {
 
     async fn log_in_with(&mut self, name: &str, password: &str) -> Result<()> {
         let params = [("username", name), ("password", password)];
-        let mut asked = Asked {
+        let mut asked = ApiRequest {
             verb: &Method::POST,
             path: "/v3/auth/user/login",
             params: &params,
             headers: &[],
         };
-        let mut answer = self.ask_as_is(asked).await?;
+        let mut answer = self.request_without_login(asked).await?;
         if answer.status == StatusCode::NOT_FOUND {
             asked.path = "/v1/auth/login";
-            answer = self.ask_as_is(asked).await?;
+            answer = self.request_without_login(asked).await?;
         }
         let body: serde_json::Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let token = [body.get("accessToken"), body.pointer("/data/accessToken")];
@@ -344,37 +348,37 @@ impl Transport {
             None => {
                 return Err(ClientError::NotAllowed(format!(
                     "the login of {name} failed: {}",
-                    refusals::of_login(&answer)
+                    error_responses::of_login(&answer)
                 )));
             }
         }
         Ok(())
     }
 
-    async fn send(&mut self, asked: Asked<'_>) -> Result<Response<Body>> {
+    async fn send(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let answer = self.send_once(asked).await?;
-        let may_be_stale = self.reads == Reads::PreferLinearizable && asked.verb == Method::GET;
+        let may_be_stale = self.reads == ReadConsistency::PreferLinearizable && asked.verb == Method::GET;
         if !may_be_stale || answer.status() != StatusCode::SERVICE_UNAVAILABLE {
             return Ok(answer);
         }
-        let refusal = whole(answer).await?;
-        self.reads = Reads::Local;
+        let refusal = read_response(answer).await?;
+        self.reads = ReadConsistency::Local;
         let answer = self.send_once(asked).await;
         if answer
             .as_ref()
             .is_ok_and(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE)
         {
-            let why = refusals::of_answer(&refusal);
+            let why = error_responses::of_response(&refusal);
             (self.on_warning)(&format!(
                 "warning: the data may be stale, because the node could not confirm it with a leader ({why})"
             ));
         } else {
-            self.reads = Reads::PreferLinearizable;
+            self.reads = ReadConsistency::PreferLinearizable;
         }
         answer
     }
 
-    async fn send_once(&mut self, asked: Asked<'_>) -> Result<Response<Body>> {
+    async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let request = self.request(asked);
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
         Ok(self.http.stream(request).await?)
@@ -390,8 +394,8 @@ impl Transport {
             .header("accessToken", token)
     }
 
-    fn request(&self, asked: Asked<'_>) -> http::Result<Request<Bytes>> {
-        let Asked {
+    fn request(&self, asked: ApiRequest<'_>) -> http::Result<Request<Bytes>> {
+        let ApiRequest {
             verb,
             path,
             params,
@@ -425,7 +429,7 @@ fn encoded(params: &[(&str, &str)]) -> String {
 /// separators.
 fn form_body(params: &[(&str, &str)]) -> String {
     let form = encoded(params);
-    if form.len() <= refusals::FORM_BYTES_OF_NACOS {
+    if form.len() <= error_responses::NACOS_FORM_BYTES_MAX {
         return form;
     }
     let escaped = |value: &str| value.replace('%', "%25").replace('&', "%26").replace('+', "%2B");
@@ -442,11 +446,11 @@ fn with_query(path: &str, params: &[(&str, &str)]) -> String {
     format!("{path}?{}", encoded(params))
 }
 
-async fn whole(answer: Response<Body>) -> Result<HttpAnswer> {
+async fn read_response(answer: Response<Body>) -> Result<HttpResponse> {
     let (head, body) = answer.into_parts();
-    Ok(HttpAnswer {
+    Ok(HttpResponse {
         status: head.status,
         headers: head.headers,
-        body: body.whole().await?,
+        body: body.read_to_end().await?,
     })
 }

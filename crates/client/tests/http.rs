@@ -30,7 +30,7 @@ async fn head(socket: &mut (impl AsyncBufReadExt + Unpin)) -> String {
     head
 }
 
-async fn talk(socket: impl AsyncRead + AsyncWrite + Unpin, answer: impl Fn(&str) -> String) {
+async fn serve_connection(socket: impl AsyncRead + AsyncWrite + Unpin, answer: impl Fn(&str) -> String) {
     let mut socket = BufReader::new(socket);
     loop {
         let asked = head(&mut socket).await;
@@ -57,7 +57,7 @@ async fn server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
     tokio::task::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             counted.fetch_add(1, Relaxed);
-            tokio::task::spawn(talk(socket, answer));
+            tokio::task::spawn(serve_connection(socket, answer));
         }
     });
     (at, count)
@@ -72,7 +72,7 @@ fn get(path: &str) -> Request<Bytes> {
 }
 
 #[tokio::test]
-async fn requests_share_a_connection_and_a_closed_one_is_replaced() {
+async fn connection_is_reused_and_replaced_when_closed() {
     let (at, count) = server(|_| HELLO.to_owned()).await;
     let mut client = HttpClient::new(route(at)).expect("a client");
     for _ in 0..20 {
@@ -90,7 +90,7 @@ async fn requests_share_a_connection_and_a_closed_one_is_replaced() {
 }
 
 #[tokio::test]
-async fn the_prefix_and_the_host_are_added_and_redirects_are_answers() {
+async fn prefix_and_host_are_added_and_redirects_not_followed() {
     let (at, _) = server(|asked| {
         assert!(asked.starts_with("GET /nacos/v1?a=b HTTP/1.1\r\n"), "{asked}");
         assert!(asked.contains("host: 127.0.0.1:"), "{asked}");
@@ -105,7 +105,7 @@ async fn the_prefix_and_the_host_are_added_and_redirects_are_answers() {
 }
 
 #[tokio::test]
-async fn an_address_that_the_rule_refuses_is_not_contacted() {
+async fn forbidden_address_is_not_contacted() {
     let (at, count) = server(|_| HELLO.to_owned()).await;
     let guarded = Route {
         rule: AddressRule::new(|address, _| !address.is_loopback()),
@@ -143,7 +143,7 @@ async fn time_and_size_are_limited() {
 }
 
 #[tokio::test]
-async fn a_proxy_gets_the_whole_url_and_its_login() {
+async fn proxy_receives_absolute_url_and_credentials() {
     let (at, _) = server(|asked| {
         assert!(
             asked.starts_with("GET http://nacos.test:8848/nacos/v1 HTTP/1.1\r\n"),
@@ -197,7 +197,7 @@ fn echo(asked: &str, header: &str) -> String {
 }
 
 /// Accepts one TLS connection and responds to each request with its `Host` header.
-async fn secured_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
+async fn tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
     let key = PrivateKeyDer::try_from(certificate.signing_key.serialize_der()).expect("a key");
     let config = ServerConfig::builder()
         .with_no_client_auth()
@@ -209,19 +209,19 @@ async fn secured_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> Soc
         let (socket, _) = listener.accept().await.expect("a connection");
         // The client may reject the certificate.
         if let Ok(socket) = TlsAcceptor::from(Arc::new(config)).accept(socket).await {
-            talk(socket, |asked| echo(asked, "host")).await;
+            serve_connection(socket, |asked| echo(asked, "host")).await;
         }
     });
     at
 }
 
 #[tokio::test]
-async fn tls_goes_through_a_tunnel_of_the_proxy() {
+async fn tls_is_tunneled_through_proxy() {
     let certificate = rcgen::generate_simple_self_signed(["nacos.test".to_owned()]).expect("a certificate");
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("ca.pem");
     std::fs::write(&file, certificate.cert.pem()).expect("a file");
-    let target = secured_server(certificate).await;
+    let target = tls_server(certificate).await;
     let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = proxy.local_addr().expect("an address");
     tokio::task::spawn(async move {
@@ -254,7 +254,7 @@ async fn tls_goes_through_a_tunnel_of_the_proxy() {
 }
 
 #[tokio::test]
-async fn the_header_host_has_no_default_port() {
+async fn host_header_omits_default_port() {
     let (at, _) = server(|asked| echo(asked, "host")).await;
     for (url, host) in [
         ("http://a.test:80", "a.test"),
@@ -284,20 +284,28 @@ fn self_signed(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::CertifiedKey
 }
 
 #[tokio::test]
-async fn a_certificate_in_the_file_is_trusted_for_its_names_and_its_time() {
-    const HERE: &str = "127.0.0.1";
+async fn pinned_certificate_is_checked_for_name_and_validity() {
+    const LOOPBACK: &str = "127.0.0.1";
     const VALID: [i32; 2] = [2000, 3000];
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("trusted.pem");
-    let twin = self_signed("a", &[HERE], VALID).cert.pem();
+    let twin = self_signed("a", &[LOOPBACK], VALID).cert.pem();
     for (shown, is_in_file, refusal) in [
-        (self_signed("a", &[HERE], VALID), true, None),
-        (self_signed(HERE, &[], VALID), true, None),
-        (self_signed("a", &[HERE], VALID), false, Some("UnknownIssuer")),
+        (self_signed("a", &[LOOPBACK], VALID), true, None),
+        (self_signed(LOOPBACK, &[], VALID), true, None),
+        (self_signed("a", &[LOOPBACK], VALID), false, Some("UnknownIssuer")),
         (self_signed("a", &[], VALID), true, Some("not valid for name")),
-        (self_signed(HERE, &["a"], VALID), true, Some("not valid for name")),
-        (self_signed("a", &[HERE], [2000, 2001]), true, Some("Expired")),
-        (self_signed("a", &[HERE], [2999, 3000]), true, Some("NotValidYet")),
+        (
+            self_signed(LOOPBACK, &["a"], VALID),
+            true,
+            Some("not valid for name"),
+        ),
+        (self_signed("a", &[LOOPBACK], [2000, 2001]), true, Some("Expired")),
+        (
+            self_signed("a", &[LOOPBACK], [2999, 3000]),
+            true,
+            Some("NotValidYet"),
+        ),
     ] {
         let trusted = if is_in_file {
             shown.cert.pem()
@@ -309,7 +317,7 @@ async fn a_certificate_in_the_file_is_trusted_for_its_names_and_its_time() {
             authorities: Some(file.clone()),
             ..TlsFiles::default()
         };
-        let at = secured_server(shown).await;
+        let at = tls_server(shown).await;
         let secured = Route {
             tls: Some(Tls::new(&files).expect("a certificate")),
             ..Route::to(Url::parse(&format!("https://{at}")).expect("a URL"))
@@ -324,7 +332,7 @@ async fn a_certificate_in_the_file_is_trusted_for_its_names_and_its_time() {
 }
 
 #[test]
-fn only_nacos_has_the_default_port_8848() {
+fn only_nacos_urls_default_to_port_8848() {
     for (text, of_nacos, of_others) in [
         ("10.0.0.1", 8848, 80),
         ("http://a.test/", 8848, 80),
@@ -352,7 +360,7 @@ fn hosts_and_prefixes_stay_as_written() {
 }
 
 #[test]
-fn the_login_in_a_url_loses_its_escapes() {
+fn url_credentials_are_percent_decoded() {
     use base64::prelude::{BASE64_STANDARD, Engine as _};
     for (written, sent) in [
         ("CORP%5Cme:a%23b%2541", &br"CORP\me:a#b%41"[..]),
@@ -367,7 +375,7 @@ fn the_login_in_a_url_loses_its_escapes() {
 }
 
 #[test]
-fn wrong_urls_are_refused_without_their_passwords() {
+fn invalid_url_errors_omit_passwords() {
     for wrong in [
         "",
         "ftp://a",

@@ -47,7 +47,7 @@ pub struct NamespaceData {
 
 /// Reason why a namespace was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum NamespaceRefusal {
+pub enum NamespaceError {
     /// A namespace with this ID already exists.
     #[error("the namespace already exists")]
     Exists,
@@ -143,15 +143,15 @@ impl Namespaces {
     ///
     /// # Errors
     /// The request is rejected and nothing changes.
-    pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceRefusal> {
+    pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
-            return Err(NamespaceRefusal::BuiltIn);
+            return Err(NamespaceError::BuiltIn);
         }
         if self.0.contains_key(&wanted.id) {
-            return Err(NamespaceRefusal::Exists);
+            return Err(NamespaceError::Exists);
         }
         if self.0.len() >= NAMESPACES_MAX {
-            return Err(NamespaceRefusal::TooMany);
+            return Err(NamespaceError::TooMany);
         }
         let namespace = Namespace {
             name: wanted.name.clone(),
@@ -167,11 +167,11 @@ impl Namespaces {
     ///
     /// # Errors
     /// The request is rejected and nothing changes.
-    pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceRefusal> {
+    pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
-            return Err(NamespaceRefusal::BuiltIn);
+            return Err(NamespaceError::BuiltIn);
         }
-        let namespace = self.0.get_mut(&wanted.id).ok_or(NamespaceRefusal::Missing)?;
+        let namespace = self.0.get_mut(&wanted.id).ok_or(NamespaceError::Missing)?;
         namespace.name.clone_from(&wanted.name);
         namespace.description.clone_from(&wanted.description);
         namespace.modified_ms = wanted.now_ms;
@@ -182,11 +182,11 @@ impl Namespaces {
     ///
     /// # Errors
     /// The request is rejected and nothing changes.
-    pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceRefusal> {
+    pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceError> {
         if id.is_default() {
-            return Err(NamespaceRefusal::BuiltIn);
+            return Err(NamespaceError::BuiltIn);
         }
-        self.0.remove(id).map(drop).ok_or(NamespaceRefusal::Missing)
+        self.0.remove(id).map(drop).ok_or(NamespaceError::Missing)
     }
 
     /// Adds a stored namespace while loading.
@@ -239,20 +239,17 @@ mod tests {
     }
 
     #[test]
-    fn the_default_one_is_built_in() {
+    fn default_namespace_is_built_in() {
         let mut namespaces = Namespaces::default();
         for id in ["", "public", "null"] {
             assert_eq!(
                 namespaces.create(&wanted(id, "x"), 1),
-                Err(NamespaceRefusal::BuiltIn)
+                Err(NamespaceError::BuiltIn)
             );
-            assert_eq!(
-                namespaces.update(&wanted(id, "x")),
-                Err(NamespaceRefusal::BuiltIn)
-            );
+            assert_eq!(namespaces.update(&wanted(id, "x")), Err(NamespaceError::BuiltIn));
             assert_eq!(
                 namespaces.delete(&NamespaceId::new(id)),
-                Err(NamespaceRefusal::BuiltIn)
+                Err(NamespaceError::BuiltIn)
             );
         }
         assert!(namespaces.exists(&NamespaceId::default()));
@@ -271,13 +268,13 @@ mod tests {
     }
 
     #[test]
-    fn made_renamed_listed_in_order_and_deleted() {
+    fn create_rename_list_and_delete() {
         let mut namespaces = Namespaces::default();
         namespaces.create(&wanted("z", "first"), 1).expect("makes");
         namespaces.create(&wanted("a", "second"), 2).expect("makes");
         assert_eq!(
             namespaces.create(&wanted("z", "again"), 3),
-            Err(NamespaceRefusal::Exists)
+            Err(NamespaceError::Exists)
         );
         let order: Vec<_> = namespaces.in_order().iter().map(ToString::to_string).collect();
         assert_eq!(order, ["public", "z", "a"]);
@@ -288,19 +285,16 @@ mod tests {
                 .map(|s| (s.name, s.kind)),
             Some(("new".into(), 2))
         );
-        assert_eq!(
-            namespaces.update(&wanted("n", "x")),
-            Err(NamespaceRefusal::Missing)
-        );
+        assert_eq!(namespaces.update(&wanted("n", "x")), Err(NamespaceError::Missing));
         assert_eq!(namespaces.delete(&NamespaceId::new("z")), Ok(()));
         assert_eq!(
             namespaces.delete(&NamespaceId::new("z")),
-            Err(NamespaceRefusal::Missing)
+            Err(NamespaceError::Missing)
         );
     }
 
     #[test]
-    fn their_number_is_bounded() {
+    fn namespace_count_is_limited() {
         let mut namespaces = Namespaces::default();
         for number in 0..NAMESPACES_MAX {
             namespaces
@@ -309,7 +303,7 @@ mod tests {
         }
         assert_eq!(
             namespaces.create(&wanted("more", "x"), 0),
-            Err(NamespaceRefusal::TooMany)
+            Err(NamespaceError::TooMany)
         );
     }
 }

@@ -156,11 +156,11 @@ pub fn applied_late_ms() -> i64 {
 
 /// Enables the bugs of the raft core.
 #[cfg(not(feature = "seeded-bugs"))]
-pub const fn in_core(_config: &mut raft::Config) {}
+pub const fn enable_in_raft(_config: &mut raft::Config) {}
 
 /// Enables the bugs of the raft core.
 #[cfg(feature = "seeded-bugs")]
-pub fn in_core(config: &mut raft::Config) {
+pub fn enable_in_raft(config: &mut raft::Config) {
     let chosen = chosen();
     tracing::warn!(
         ?chosen,

@@ -9,29 +9,29 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// An address with fewer connections than this may use the 10% headroom.
-const FEW: usize = 100;
+const HEADROOM_CONNECTIONS_PER_ADDRESS: usize = 100;
 
 /// Number of open connections per address. Addresses without connections have no entry.
 #[derive(Debug, Default)]
-pub struct Addresses(Mutex<HashMap<IpAddr, usize>>);
+pub struct ConnectionsByAddress(Mutex<HashMap<IpAddr, usize>>);
 
 /// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
-pub struct Held {
-    addresses: Arc<Addresses>,
+pub struct CountedConnection {
+    addresses: Arc<ConnectionsByAddress>,
     address: IpAddr,
     /// Number of connections from the address when this one was opened, including this one.
     number: usize,
 }
 
-impl Addresses {
+impl ConnectionsByAddress {
     /// Counts a new connection.
-    pub fn hold(self: &Arc<Self>, address: IpAddr) -> Held {
+    pub fn track(self: &Arc<Self>, address: IpAddr) -> CountedConnection {
         let address = address.to_canonical();
         let mut counts = self.counts();
         let count = counts.entry(address).or_default();
         *count += 1;
-        Held {
+        CountedConnection {
             addresses: Arc::clone(self),
             address,
             number: *count,
@@ -43,7 +43,7 @@ impl Addresses {
     }
 }
 
-impl Held {
+impl CountedConnection {
     /// The remote address of the connection.
     pub fn address(&self) -> IpAddr {
         self.address
@@ -51,18 +51,22 @@ impl Held {
 
     /// Rank of this connection among those from its address, starting at 1. The rank only decreases when the number of
     /// connections falls below it.
-    pub fn place(&self) -> usize {
+    pub fn rank(&self) -> usize {
         let count = self.addresses.counts().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())
     }
 
     /// The connection limit that applies to this connection on a port with the limit `max`.
-    pub fn room(&self, max: usize) -> usize {
-        if self.number <= FEW { with_tenth(max) } else { max }
+    pub fn effective_limit(&self, max: usize) -> usize {
+        if self.number <= HEADROOM_CONNECTIONS_PER_ADDRESS {
+            with_headroom(max)
+        } else {
+            max
+        }
     }
 }
 
-impl Drop for Held {
+impl Drop for CountedConnection {
     fn drop(&mut self) {
         let mut counts = self.addresses.counts();
         match counts.get_mut(&self.address) {
@@ -73,7 +77,7 @@ impl Drop for Held {
 }
 
 /// Returns the connection limit plus 10% headroom.
-pub fn with_tenth(max: usize) -> usize {
+pub fn with_headroom(max: usize) -> usize {
     max.saturating_add(max / 10)
 }
 
@@ -82,15 +86,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_further_tenth_is_for_addresses_with_few_connections() {
-        let addresses = Arc::new(Addresses::default());
+    fn headroom_is_reserved_for_addresses_with_few_connections() {
+        let addresses = Arc::new(ConnectionsByAddress::default());
         let (leaking, other) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
-        let mut leaked: Vec<_> = (0..FEW).map(|_| addresses.hold(leaking)).collect();
-        let last = addresses.hold(leaking);
-        assert_eq!((last.room(1_000), last.place()), (1_000, FEW + 1));
-        assert_eq!(addresses.hold(other).room(1_000), 1_100);
+        let mut leaked: Vec<_> = (0..HEADROOM_CONNECTIONS_PER_ADDRESS)
+            .map(|_| addresses.track(leaking))
+            .collect();
+        let last = addresses.track(leaking);
+        assert_eq!(
+            (last.effective_limit(1_000), last.rank()),
+            (1_000, HEADROOM_CONNECTIONS_PER_ADDRESS + 1)
+        );
+        assert_eq!(addresses.track(other).effective_limit(1_000), 1_100);
         leaked.clear();
-        assert_eq!(last.place(), 1);
+        assert_eq!(last.rank(), 1);
         drop(last);
         assert!(addresses.counts().is_empty());
     }

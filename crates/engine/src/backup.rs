@@ -10,14 +10,14 @@ use std::sync::atomic::AtomicU64;
 use raft::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use storage::backup::{BackupFile, NewNode};
-use storage::{ClusterId, OpenError, SteadyFile};
+use storage::{ClusterId, IncrementalSyncFile, OpenError};
 
 use crate::clock;
 use domain::access::DirectoryChange;
-pub use domain::config::{Detail, Gray, History, Operation, Variant as Version};
+pub use domain::config::{EntryWithAuthor, Gray, History, Operation, VersionSelector as Version};
+pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
-pub use domain::state::backup::Stored;
-use domain::state::backup::{has_secret, restored, stored};
+use domain::state::backup::{decode_backup_row, has_secret, restored_row};
 use domain::state::{FEATURE_LEVEL_MAX, RowError};
 
 /// Manifest of a backup.
@@ -147,14 +147,14 @@ impl Backup {
         for row in self.file.rows()? {
             let row = row?;
             counts.secrets += u64::from(has_secret(&row)?);
-            let count = match stored(row)? {
-                Stored::Config(_) => &mut counts.configs,
-                Stored::Variant(_) => &mut counts.variants,
-                Stored::History { .. } => &mut counts.history,
-                Stored::Namespace(..) => &mut counts.namespaces,
-                Stored::Instance => &mut counts.instances,
-                Stored::Access(DirectoryChange::User(..)) => &mut counts.users,
-                Stored::Access(_) | Stored::Other => continue,
+            let count = match decode_backup_row(row)? {
+                BackupRow::Config(_) => &mut counts.configs,
+                BackupRow::Variant(_) => &mut counts.variants,
+                BackupRow::History { .. } => &mut counts.history,
+                BackupRow::Namespace(..) => &mut counts.namespaces,
+                BackupRow::Instance => &mut counts.instances,
+                BackupRow::Access(DirectoryChange::User(..)) => &mut counts.users,
+                BackupRow::Access(_) | BackupRow::Other => continue,
             };
             *count += 1;
         }
@@ -166,18 +166,18 @@ impl Backup {
     ///
     /// # Errors
     /// The file cannot be read.
-    pub fn rows(&self) -> Result<impl Iterator<Item = Result<Stored, BackupError>>, BackupError> {
+    pub fn rows(&self) -> Result<impl Iterator<Item = Result<BackupRow, BackupError>>, BackupError> {
         let rows = self.file.rows()?;
-        Ok(rows.map(|row| Ok(stored(row?)?)))
+        Ok(rows.map(|row| Ok(decode_backup_row(row?)?)))
     }
 
     /// Calls `found` for every config, ordered by namespace, group and Data ID.
     ///
     /// # Errors
     /// The file is corrupt. `found` may already have been called for some configs.
-    pub fn configs(&self, mut found: impl FnMut(Detail)) -> Result<(), BackupError> {
+    pub fn configs(&self, mut found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {
         for row in self.file.rows()? {
-            if let Stored::Config(detail) = stored(row?)? {
+            if let BackupRow::Config(detail) = decode_backup_row(row?)? {
                 found(*detail);
             }
         }
@@ -206,7 +206,7 @@ impl Backup {
             now_ms: u64::try_from(clock::wall_ms()).unwrap_or_default(),
         };
         storage::backup::restore(dir, &self.file, &new, |row, start| {
-            restored(row, start, new.now_ms)
+            restored_row(row, start, new.now_ms)
         })?;
         Ok(new.cluster_id)
     }
@@ -215,23 +215,23 @@ impl Backup {
 /// A backup that is being written. The file is renamed to its final name once it has been read back and verified, and
 /// is deleted otherwise.
 #[derive(Debug)]
-pub struct Unfinished {
+pub struct PartialBackup {
     path: PathBuf,
-    file: SteadyFile,
+    file: IncrementalSyncFile,
 }
 
-impl Unfinished {
+impl PartialBackup {
     /// Creates a file that only its owner can read, since configs may contain passwords.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn create(path: PathBuf) -> Result<Unfinished, BackupError> {
+    pub fn create(path: PathBuf) -> Result<PartialBackup, BackupError> {
         let mut options = storage::platform::private_file();
         let options = options.write(true).create(true).truncate(true);
         match options.open(&path) {
-            Ok(file) => Ok(Unfinished {
+            Ok(file) => Ok(PartialBackup {
                 path,
-                file: SteadyFile::new(file),
+                file: IncrementalSyncFile::new(file),
             }),
             Err(source) => Err(BackupError::Store { path, source }),
         }
@@ -242,7 +242,7 @@ impl Unfinished {
     ///
     /// # Errors
     /// The file is incomplete, or an I/O error occurred.
-    pub fn keep_as(
+    pub fn persist_as(
         self,
         name: impl FnOnce(&Manifest) -> PathBuf,
     ) -> Result<(Manifest, Counts, u64), BackupError> {
@@ -257,13 +257,13 @@ impl Unfinished {
         fs::rename(&self.path, &path).map_err(at(&path))?;
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let folder = folder.unwrap_or(Path::new("."));
-        storage::platform::sync_folder(folder).map_err(at(folder))?;
+        storage::platform::sync_directory(folder).map_err(at(folder))?;
         let bytes = backup.size_bytes();
         Ok((backup.manifest, counts, bytes))
     }
 }
 
-impl Write for Unfinished {
+impl Write for PartialBackup {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write(bytes)
     }
@@ -273,9 +273,9 @@ impl Write for Unfinished {
     }
 }
 
-impl Drop for Unfinished {
+impl Drop for PartialBackup {
     fn drop(&mut self) {
-        // After `keep_as` the file has been renamed, so this is a no-op. If a partial file cannot be deleted, its name
+        // After `persist_as` the file has been renamed, so this is a no-op. If a partial file cannot be deleted, its name
         // shows that it is incomplete.
         drop(fs::remove_file(&self.path));
     }

@@ -8,12 +8,12 @@
 //! it. Nothing that was already accepted is dropped when a limit decreases.
 
 mod machine;
-mod share;
+mod usage;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 pub use machine::memory_bytes;
-pub use share::{Share, lost_node_notice};
+pub use usage::{LimitUsage, lost_node_notice};
 
 /// Baseline memory usage of a node without clients or configs, including its caches and queues.
 const BASE_BYTES: usize = 256 << 20;
@@ -22,7 +22,7 @@ const BASE_BYTES: usize = 256 << 20;
 const CONNECTIONS_PERCENT: usize = 40;
 const REGISTRY_PERCENT: usize = 25;
 const WATCHES_PERCENT: usize = 20;
-const ANSWERS_PERCENT: usize = 5;
+const RESPONSE_CACHE_PERCENT: usize = 5;
 
 /// Memory used by a listening gRPC client, including its kernel socket (docs/benchmarks.md).
 const CONNECTION_BYTES: usize = 36 << 10;
@@ -38,11 +38,11 @@ pub const OWN_RECORDS_MIN: usize = 1_000_000;
 /// Minimum memory budget for listeners. Subscriptions have a separate minimum of the same size.
 pub const WATCH_BYTES_MIN: usize = 256 << 20;
 /// Minimum memory budget for cached responses.
-const ANSWER_BYTES_MIN: usize = 128 << 20;
+const RESPONSE_CACHE_BYTES_MIN: usize = 128 << 20;
 
 /// The kind of resource that clients watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Watched {
+pub enum WatchKind {
     /// Configs, watched by listeners.
     Configs,
     /// Services, watched by subscriptions.
@@ -99,89 +99,90 @@ impl Capacity {
 
     /// Maximum number of gRPC connections, ignoring the open file limit.
     pub fn connections_max(&self) -> usize {
-        let by_memory = || connections_in(self.share(CONNECTIONS_PERCENT));
+        let by_memory = || connections_in_budget(self.budget_bytes(CONNECTIONS_PERCENT));
         self.connections_chosen.unwrap_or_else(by_memory)
     }
 
     /// Returns whether the operator has configured the connection limit.
-    pub fn has_chosen_connections(&self) -> bool {
+    pub fn has_configured_connection_limit(&self) -> bool {
         self.connections_chosen.is_some()
     }
 
     /// Maximum number of gRPC connections under the current open file limit.
-    pub fn connections_possible(&self) -> usize {
+    pub fn effective_connections_max(&self) -> usize {
         self.connections_max().min(self.connections_by_files)
     }
 
     /// Memory budget for the instances of all nodes. Above it, a node still accepts up to [`OWN_RECORDS_MIN`] records
     /// of its own.
     pub fn registry_bytes_max(&self) -> usize {
-        self.share(REGISTRY_PERCENT)
+        self.budget_bytes(REGISTRY_PERCENT)
     }
 
     /// Memory budget for cached responses.
-    pub fn answer_bytes_max(&self) -> usize {
-        self.share(ANSWERS_PERCENT).max(ANSWER_BYTES_MIN)
+    pub fn response_cache_bytes_max(&self) -> usize {
+        self.budget_bytes(RESPONSE_CACHE_PERCENT)
+            .max(RESPONSE_CACHE_BYTES_MIN)
     }
 
     /// Memory charged to watches of this kind.
-    pub fn watch_bytes(&self, of: Watched) -> usize {
+    pub fn watch_bytes(&self, of: WatchKind) -> usize {
         self.watch_counter(of).load(Relaxed)
     }
 
     /// Remaining memory budget for watches of this kind.
-    pub fn watch_bytes_left(&self, of: Watched) -> usize {
-        let all = self.watch_bytes(Watched::Configs) + self.watch_bytes(Watched::Services);
-        let of_share = self.share(WATCHES_PERCENT).saturating_sub(all);
+    pub fn watch_bytes_left(&self, of: WatchKind) -> usize {
+        let all = self.watch_bytes(WatchKind::Configs) + self.watch_bytes(WatchKind::Services);
+        let of_share = self.budget_bytes(WATCHES_PERCENT).saturating_sub(all);
         of_share.max(WATCH_BYTES_MIN.saturating_sub(self.watch_bytes(of)))
     }
 
     /// Charges new watches to the budget.
-    pub fn charge(&self, of: Watched, bytes: usize) {
+    pub fn charge(&self, of: WatchKind, bytes: usize) {
         self.watch_counter(of).fetch_add(bytes, Relaxed);
     }
 
     /// Releases the memory that was charged to removed watches.
-    pub fn release(&self, of: Watched, bytes: usize) {
+    pub fn release(&self, of: WatchKind, bytes: usize) {
         self.watch_counter(of).fetch_sub(bytes, Relaxed);
     }
 
     /// Memory usage of the node when every budget is exhausted. It exceeds [`Capacity::memory_bytes`] on small nodes.
-    pub fn full_bytes(&self) -> usize {
+    pub fn total_budget_bytes(&self) -> usize {
         let parts = [
             BASE_BYTES,
             self.stored_bytes.load(Relaxed),
-            self.connections_possible().saturating_mul(CONNECTION_BYTES),
+            self.effective_connections_max().saturating_mul(CONNECTION_BYTES),
             self.registry_bytes_max().max(OWN_RECORDS_MIN * INSTANCE_BYTES),
-            self.share(WATCHES_PERCENT).max(2 * WATCH_BYTES_MIN),
-            self.answer_bytes_max(),
+            self.budget_bytes(WATCHES_PERCENT).max(2 * WATCH_BYTES_MIN),
+            self.response_cache_bytes_max(),
         ];
         parts.into_iter().fold(0, usize::saturating_add)
     }
 
-    fn share(&self, percent: usize) -> usize {
+    fn budget_bytes(&self, percent: usize) -> usize {
         let stored_bytes = self.stored_bytes.load(Relaxed);
-        share_of(self.memory_bytes.saturating_sub(stored_bytes), percent)
+        budget_for(self.memory_bytes.saturating_sub(stored_bytes), percent)
     }
 
-    fn watch_counter(&self, of: Watched) -> &AtomicUsize {
+    fn watch_counter(&self, of: WatchKind) -> &AtomicUsize {
         match of {
-            Watched::Configs => &self.listener_bytes,
-            Watched::Services => &self.subscription_bytes,
+            WatchKind::Configs => &self.listener_bytes,
+            WatchKind::Services => &self.subscription_bytes,
         }
     }
 }
 
 /// Maximum number of gRPC connections for a node with this much memory and no configs.
 pub fn connections_for(memory_bytes: usize) -> usize {
-    connections_in(share_of(memory_bytes, CONNECTIONS_PERCENT))
+    connections_in_budget(budget_for(memory_bytes, CONNECTIONS_PERCENT))
 }
 
-fn connections_in(share_bytes: usize) -> usize {
+fn connections_in_budget(share_bytes: usize) -> usize {
     (share_bytes / CONNECTION_BYTES).max(CONNECTIONS_MIN)
 }
 
-fn share_of(memory_bytes: usize, percent: usize) -> usize {
+fn budget_for(memory_bytes: usize, percent: usize) -> usize {
     memory_bytes.saturating_sub(BASE_BYTES) / 100 * percent
 }
 
@@ -191,63 +192,66 @@ mod tests {
 
     const GIB: usize = 1 << 30;
 
-    fn with(memory_bytes: usize) -> Capacity {
+    fn capacity_with_memory(memory_bytes: usize) -> Capacity {
         Capacity::new(memory_bytes, connections_for(memory_bytes), usize::MAX)
     }
 
     #[test]
-    fn a_small_node_has_the_minimum_of_each_share() {
+    fn small_node_gets_minimum_budgets() {
         for memory_bytes in [0, 100 << 20, GIB] {
-            let capacity = with(memory_bytes);
+            let capacity = capacity_with_memory(memory_bytes);
             assert_eq!(capacity.connections_max(), 16_384);
-            assert_eq!(capacity.answer_bytes_max(), 128 << 20);
-            capacity.charge(Watched::Configs, 256 << 20);
-            assert_eq!(capacity.watch_bytes_left(Watched::Configs), 0);
-            assert_eq!(capacity.watch_bytes_left(Watched::Services), 256 << 20);
-            assert!(capacity.full_bytes() > memory_bytes);
+            assert_eq!(capacity.response_cache_bytes_max(), 128 << 20);
+            capacity.charge(WatchKind::Configs, 256 << 20);
+            assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), 0);
+            assert_eq!(capacity.watch_bytes_left(WatchKind::Services), 256 << 20);
+            assert!(capacity.total_budget_bytes() > memory_bytes);
         }
     }
 
     #[test]
-    fn full_shares_fit_into_the_memory_from_4_gib_on() {
+    fn budgets_fit_in_memory_from_4_gib() {
         for memory_bytes in [4 * GIB, 24 * GIB, 1_024 * GIB] {
-            let capacity = with(memory_bytes);
-            assert!(capacity.full_bytes() < memory_bytes / 100 * 91);
+            let capacity = capacity_with_memory(memory_bytes);
+            assert!(capacity.total_budget_bytes() < memory_bytes / 100 * 91);
             capacity.set_stored_bytes(memory_bytes / 4);
-            assert!(capacity.full_bytes() < memory_bytes);
+            assert!(capacity.total_budget_bytes() < memory_bytes);
         }
     }
 
     #[test]
-    fn a_node_of_24_gib_takes_ten_million_instances() {
-        let capacity = with(24 * GIB);
+    fn node_with_24_gib_accepts_ten_million_instances() {
+        let capacity = capacity_with_memory(24 * GIB);
         assert!(capacity.registry_bytes_max() / INSTANCE_BYTES > 10_000_000);
         assert!(capacity.connections_max() > 200_000);
     }
 
     #[test]
-    fn listeners_and_subscriptions_have_one_share() {
-        let capacity = with(24 * GIB);
-        let all = capacity.watch_bytes_left(Watched::Services);
-        capacity.charge(Watched::Configs, GIB);
-        assert_eq!(capacity.watch_bytes_left(Watched::Services), all - GIB);
-        capacity.charge(Watched::Configs, all - GIB);
-        assert_eq!(capacity.watch_bytes_left(Watched::Configs), 0);
-        assert_eq!(capacity.watch_bytes_left(Watched::Services), WATCH_BYTES_MIN);
-        capacity.release(Watched::Configs, all);
-        assert_eq!(capacity.watch_bytes_left(Watched::Configs), all);
+    fn listeners_and_subscriptions_share_one_budget() {
+        let capacity = capacity_with_memory(24 * GIB);
+        let all = capacity.watch_bytes_left(WatchKind::Services);
+        capacity.charge(WatchKind::Configs, GIB);
+        assert_eq!(capacity.watch_bytes_left(WatchKind::Services), all - GIB);
+        capacity.charge(WatchKind::Configs, all - GIB);
+        assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), 0);
+        assert_eq!(capacity.watch_bytes_left(WatchKind::Services), WATCH_BYTES_MIN);
+        capacity.release(WatchKind::Configs, all);
+        assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), all);
     }
 
     #[test]
-    fn configs_reduce_the_shares_but_not_a_chosen_number_of_connections() {
-        let (derived, chosen) = (with(24 * GIB), Capacity::new(24 * GIB, 500, 400));
+    fn configs_reduce_budgets_but_not_configured_connection_limit() {
+        let (derived, chosen) = (capacity_with_memory(24 * GIB), Capacity::new(24 * GIB, 500, 400));
         for capacity in [&derived, &chosen] {
             capacity.set_stored_bytes(16 * GIB);
-            assert_eq!(capacity.registry_bytes_max(), with(8 * GIB).registry_bytes_max());
+            assert_eq!(
+                capacity.registry_bytes_max(),
+                capacity_with_memory(8 * GIB).registry_bytes_max()
+            );
         }
         assert_eq!(derived.connections_max(), connections_for(8 * GIB));
         assert_eq!(
-            (chosen.connections_max(), chosen.connections_possible()),
+            (chosen.connections_max(), chosen.effective_connections_max()),
             (500, 400)
         );
     }

@@ -74,7 +74,7 @@ pub enum Error {
     #[error("{text}")]
     Naming {
         /// The reason.
-        refusal: NamingRefusal,
+        refusal: NamingRejection,
         /// The error message, as the Java server words it.
         text: String,
     },
@@ -82,7 +82,7 @@ pub enum Error {
     #[error("{text}")]
     Ai {
         /// The reason.
-        refusal: AiRefusal,
+        refusal: AiRejection,
         /// The human-readable error message.
         text: String,
     },
@@ -108,7 +108,7 @@ pub enum Error {
 
 /// Reason why a naming request was rejected. Each has its own code in API v2 and later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NamingRefusal {
+pub enum NamingRejection {
     /// The instance cannot be changed in this way.
     Instance,
     /// The selector type is unknown.
@@ -131,7 +131,7 @@ pub enum NamingRefusal {
 
 /// Reason why an AI registry request was rejected. Each has its own code in Nacos.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AiRefusal {
+pub enum AiRejection {
     /// There is no such MCP server.
     NoServer,
     /// The MCP server has no such version.
@@ -211,23 +211,23 @@ mod tests {
 
     #[derive(Debug, thiserror::Error)]
     #[error("cannot write /data/log: {source}; check the disk")]
-    struct CauseInText {
+    struct CauseInMessage {
         source: std::io::Error,
     }
 
     #[derive(Debug, thiserror::Error)]
     #[error("the node cannot start")]
-    struct CauseLeftOut(#[source] CauseInText);
+    struct CauseOmitted(#[source] CauseInMessage);
 
     #[test]
-    fn a_cause_is_told_once() {
-        let error = CauseInText {
+    fn cause_is_printed_once() {
+        let error = CauseInMessage {
             source: std::io::Error::other("no space left"),
         };
         let text = "cannot write /data/log: no space left; check the disk";
         assert_eq!(with_causes(&error), text);
         assert_eq!(
-            with_causes(&CauseLeftOut(error)),
+            with_causes(&CauseOmitted(error)),
             format!("the node cannot start: {text}")
         );
     }

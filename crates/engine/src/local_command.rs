@@ -3,7 +3,7 @@
 //! to all data anyway.
 
 mod address;
-mod arrivals;
+mod watcher;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write as _};
@@ -12,13 +12,13 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 pub use self::address::{LocalNode, NodeAddress};
-pub use self::arrivals::Arrivals;
+pub use self::watcher::DirectoryWatcher;
 use crate::platform;
 
 /// The request file, written by the command. The node removes it after responding.
-const REQUEST: &str = "errand";
+const REQUEST_FILE: &str = "errand";
 /// The response file, written by the node. The command removes it after reading it.
-const ANSWER: &str = "errand.answer";
+const RESPONSE_FILE: &str = "errand.answer";
 
 /// Prefix of the error for removing an item that does not exist. Commands recognize it, also in responses from version
 /// 0.4.
@@ -104,7 +104,7 @@ pub enum LocalCommand {
 
 impl LocalCommand {
     /// True if the command writes nothing to the log.
-    pub fn only_reads(&self) -> bool {
+    pub fn is_read_only(&self) -> bool {
         matches!(
             self,
             Self::Ticket
@@ -120,7 +120,7 @@ impl LocalCommand {
 /// The node's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum LocalAnswer {
+pub enum LocalResponse {
     /// The request was executed. Contains the lines of a list, if one was requested.
     Done(Vec<String>),
     /// The request was rejected, with the reason.
@@ -131,8 +131,8 @@ pub enum LocalAnswer {
 ///
 /// # Errors
 /// The directory cannot be opened or locked.
-pub fn reserve(folder: &Path) -> io::Result<Option<File>> {
-    let folder = platform::folder_lock(folder)?;
+pub fn try_lock(folder: &Path) -> io::Result<Option<File>> {
+    let folder = platform::open_directory_lock(folder)?;
     match folder.try_lock() {
         Ok(()) => Ok(Some(folder)),
         Err(TryLockError::WouldBlock) => Ok(None),
@@ -145,42 +145,42 @@ impl LocalCommand {
     ///
     /// # Errors
     /// The directory is not writable.
-    pub fn leave(&self, folder: &Path) -> io::Result<()> {
-        remove(&folder.join(ANSWER))?;
-        write(folder, REQUEST, &serde_json::to_string(self)?)
+    pub fn submit(&self, folder: &Path) -> io::Result<()> {
+        remove(&folder.join(RESPONSE_FILE))?;
+        write(folder, REQUEST_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads the pending request, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or is not a valid request.
-    pub fn find(folder: &Path) -> io::Result<Option<LocalCommand>> {
-        let text = read(&folder.join(REQUEST))?;
+    pub fn read_pending(folder: &Path) -> io::Result<Option<LocalCommand>> {
+        let text = read(&folder.join(REQUEST_FILE))?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
     }
 }
 
-impl LocalAnswer {
+impl LocalResponse {
     /// Removes the request and writes the response for the command. Does nothing if another request has replaced it in
     /// the meantime, because the command that is now waiting would mistake the response for its own.
     ///
     /// # Errors
     /// The directory is not writable.
-    pub fn give(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
-        if LocalCommand::find(folder)?.as_ref() != Some(to) {
+    pub fn respond_to(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
+        if LocalCommand::read_pending(folder)?.as_ref() != Some(to) {
             return Ok(());
         }
         // The request is removed first: once the response exists, the next command can write its own request.
-        remove(&folder.join(REQUEST))?;
-        write(folder, ANSWER, &serde_json::to_string(self)?)
+        remove(&folder.join(REQUEST_FILE))?;
+        write(folder, RESPONSE_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads and removes the node's response, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or removed.
-    pub fn take(folder: &Path) -> io::Result<Option<LocalAnswer>> {
-        let path = folder.join(ANSWER);
+    pub fn take(folder: &Path) -> io::Result<Option<LocalResponse>> {
+        let path = folder.join(RESPONSE_FILE);
         let Some(text) = read(&path)? else { return Ok(None) };
         remove(&path)?;
         Ok(Some(serde_json::from_str(&text)?))
@@ -194,7 +194,7 @@ fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
     remove(&draft)?;
     let mut options = storage::platform::private_file();
     let mut file = options.write(true).create_new(true).open(&draft)?;
-    platform::give_to_owner_of(folder, &file)?;
+    platform::chown_to_owner_of(folder, &file)?;
     file.write_all(text.as_bytes())?;
     fs::rename(draft, path)
 }
@@ -221,42 +221,45 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_errand_and_its_answer_are_read_once() {
+    fn request_and_response_are_read_once() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();
-        assert_eq!(LocalCommand::find(folder).unwrap(), None);
+        assert_eq!(LocalCommand::read_pending(folder).unwrap(), None);
         let request = LocalCommand::ResetPassword {
             user: "nacos\n".to_owned(),
             hash: "hash".to_owned(),
         };
-        request.leave(folder).unwrap();
-        assert_eq!(LocalCommand::find(folder).unwrap().as_ref(), Some(&request));
-        let mode = fs::metadata(folder.join(REQUEST)).unwrap().mode();
+        request.submit(folder).unwrap();
+        assert_eq!(
+            LocalCommand::read_pending(folder).unwrap().as_ref(),
+            Some(&request)
+        );
+        let mode = fs::metadata(folder.join(REQUEST_FILE)).unwrap().mode();
         assert_eq!(mode & 0o777, 0o600);
-        let answer = LocalAnswer::Done(vec!["a".to_owned()]);
+        let answer = LocalResponse::Done(vec!["a".to_owned()]);
         let other = LocalCommand::Users;
-        answer.give(&other, folder).unwrap();
-        assert_eq!(LocalAnswer::take(folder).unwrap(), None);
-        answer.give(&request, folder).unwrap();
-        assert_eq!(LocalCommand::find(folder).unwrap(), None);
-        assert_eq!(LocalAnswer::take(folder).unwrap(), Some(answer));
-        assert_eq!(LocalAnswer::take(folder).unwrap(), None);
+        answer.respond_to(&other, folder).unwrap();
+        assert_eq!(LocalResponse::take(folder).unwrap(), None);
+        answer.respond_to(&request, folder).unwrap();
+        assert_eq!(LocalCommand::read_pending(folder).unwrap(), None);
+        assert_eq!(LocalResponse::take(folder).unwrap(), Some(answer));
+        assert_eq!(LocalResponse::take(folder).unwrap(), None);
     }
 
     #[test]
-    fn one_command_at_a_time_uses_the_files() {
+    fn files_are_locked_for_one_command() {
         let folder = tempfile::tempdir().unwrap();
-        let first = reserve(folder.path()).unwrap();
-        assert!(first.is_some() && reserve(folder.path()).unwrap().is_none());
+        let first = try_lock(folder.path()).unwrap();
+        assert!(first.is_some() && try_lock(folder.path()).unwrap().is_none());
         drop(first);
-        assert!(reserve(folder.path()).unwrap().is_some());
+        assert!(try_lock(folder.path()).unwrap().is_some());
     }
 
     #[test]
-    fn a_file_of_somebody_else_is_no_errand() {
+    fn unrelated_file_is_not_valid_request() {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(REQUEST), "nacos").unwrap();
-        let error = LocalCommand::find(folder.path()).unwrap_err();
+        fs::write(folder.path().join(REQUEST_FILE), "nacos").unwrap();
+        let error = LocalCommand::read_pending(folder.path()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidData);
     }
 }

@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const RESERVED: usize = 1_024;
 
 /// Maximum number of connections reserved for each protocol, and the divisor that gives this quota from the total.
-const OWN_MAX: usize = 1_024;
-const OWN_PART: usize = 8;
+const PROTOCOL_RESERVE_MAX: usize = 1_024;
+const PROTOCOL_RESERVE_DIVISOR: usize = 8;
 
 /// Protocol of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,19 +29,19 @@ pub enum Protocol {
 pub struct OpenFiles {
     /// Open file limit of this process; `None` if unlimited.
     limit: Option<usize>,
-    open: Mutex<Open>,
+    open: Mutex<OpenConnectionCounts>,
 }
 
 /// Number of open connections.
 #[derive(Debug, Default)]
-struct Open {
+struct OpenConnectionCounts {
     http: usize,
     grpc: usize,
 }
 
 impl OpenFiles {
     /// Creates the budget from the open file limit of this process.
-    pub fn of_process() -> Arc<OpenFiles> {
+    pub fn for_process() -> Arc<OpenFiles> {
         let limit = crate::platform::open_files_max();
         OpenFiles::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
@@ -63,13 +63,13 @@ impl OpenFiles {
     /// Maximum number of connections of one protocol, while the other has few.
     pub fn protocol_max(&self) -> usize {
         let all = self.connections_max();
-        all - (all / OWN_PART).min(OWN_MAX)
+        all - (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX)
     }
 
     /// Counts a new connection until the returned guard is dropped. `None` if the connection must be rejected.
-    pub fn take(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
+    pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
         let all = self.connections_max();
-        let own = (all / OWN_PART).min(OWN_MAX);
+        let own = (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX);
         let open = &mut *self.open();
         let (mine, others) = match protocol {
             Protocol::Http => (&mut open.http, open.grpc),
@@ -86,18 +86,18 @@ impl OpenFiles {
     }
 
     /// Explains to operators why a connection was rejected.
-    pub fn refusal(&self) -> String {
+    pub fn rejection_message(&self) -> String {
         let limit = self
             .limit
             .map_or_else(|| "none".to_owned(), |limit| limit.to_string());
-        let Open { http, grpc } = *self.open();
+        let OpenConnectionCounts { http, grpc } = *self.open();
         format!(
             "{http} HTTP and {grpc} gRPC connections are open, the maximum for the open file limit ({limit}). Raise \
              the limit: LimitNOFILE= for systemd, `ulimit -n` in a shell"
         )
     }
 
-    fn open(&self) -> MutexGuard<'_, Open> {
+    fn open(&self) -> MutexGuard<'_, OpenConnectionCounts> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -124,11 +124,11 @@ mod tests {
     use super::*;
 
     fn take_all(files: &Arc<OpenFiles>, protocol: Protocol) -> Vec<OpenFile> {
-        std::iter::from_fn(|| files.take(protocol)).collect()
+        std::iter::from_fn(|| files.try_acquire(protocol)).collect()
     }
 
     #[test]
-    fn one_protocol_leaves_files_to_the_other_and_to_the_node() {
+    fn one_protocol_cannot_exhaust_file_descriptors() {
         for (limit, all, own) in [(1_024, 512, 64), (4_096, 3_072, 384), (65_536, 64_512, 1_024)] {
             for (greedy, other) in [(Protocol::Grpc, Protocol::Http), (Protocol::Http, Protocol::Grpc)] {
                 let files = OpenFiles::new(Some(limit));
@@ -139,31 +139,31 @@ mod tests {
                 assert_eq!(others.len(), own, "with a limit of {limit}");
                 others.pop();
                 assert!(
-                    files.take(greedy).is_none(),
+                    files.try_acquire(greedy).is_none(),
                     "the place belongs to the other protocol"
                 );
-                assert!(files.take(other).is_some());
+                assert!(files.try_acquire(other).is_some());
             }
         }
     }
 
     #[test]
-    fn closed_connections_make_room() {
+    fn closed_connections_release_permits() {
         let files = OpenFiles::new(Some(64));
         let mut open = take_all(&files, Protocol::Http);
-        assert!(files.take(Protocol::Http).is_none());
+        assert!(files.try_acquire(Protocol::Http).is_none());
         open.pop();
-        open.extend(files.take(Protocol::Http));
+        open.extend(files.try_acquire(Protocol::Http));
         assert_eq!(open.len(), 28);
         drop(open);
         assert_eq!(take_all(&files, Protocol::Grpc).len(), 28);
     }
 
     #[test]
-    fn tiny_limits_and_none_cause_no_panic() {
+    fn tiny_and_absent_limits_do_not_panic() {
         for limit in [Some(0), Some(1), Some(2), None, Some(usize::MAX)] {
             let files = OpenFiles::new(limit);
-            let taken = files.take(Protocol::Http).is_some();
+            let taken = files.try_acquire(Protocol::Http).is_some();
             assert_eq!(taken, limit != Some(0), "{limit:?}");
         }
     }

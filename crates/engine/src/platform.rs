@@ -23,7 +23,7 @@ pub use self::unix::*;
 pub use self::windows::*;
 
 /// Whether nodes on this OS may form a cluster. Crashes and power failures were tested only on Linux.
-pub const IS_FOR_PRODUCTION: bool = cfg!(target_os = "linux");
+pub const IS_PRODUCTION_PLATFORM: bool = cfg!(target_os = "linux");
 
 /// Whether the default file system is case-insensitive.
 pub const IGNORES_CASE: bool = cfg!(any(windows, target_os = "macos"));
@@ -40,14 +40,14 @@ pub enum ServiceState {
 }
 
 /// Whether this is a valid file or directory name on this OS. The name is a single path component.
-pub fn can_name_file(name: &str) -> bool {
-    !name.contains(['/', '\0']) && (cfg!(not(windows)) || suits_windows(name))
+pub fn is_valid_file_name(name: &str) -> bool {
+    !name.contains(['/', '\0']) && (cfg!(not(windows)) || is_valid_on_windows(name))
 }
 
 /// Implements the rules of Microsoft's page "Naming Files, Paths, and Namespaces". A name with `:` would refer to a
 /// drive or an alternate data stream of another file. `CON` and `nul.txt` are devices. Trailing dots and spaces are
 /// dropped.
-fn suits_windows(name: &str) -> bool {
+fn is_valid_on_windows(name: &str) -> bool {
     let is_reserved = |character| character < ' ' || r#"<>:"\|?*"#.contains(character);
     let stem = name.split('.').next().unwrap_or_default();
     let stem = stem.trim_end_matches(' ').to_ascii_uppercase();
@@ -63,13 +63,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn windows_has_no_files_with_the_names_of_devices_or_streams() {
+    fn windows_rejects_device_and_stream_names() {
         let refused = "CON|con.yaml|Nul .txt|aux.tar.gz|COM1|lpt9.x|COM²|a:b|C:|..\\a|a*|a.|a |a\n";
         for name in refused.split('|') {
-            assert!(!suits_windows(name), "{name}");
+            assert!(!is_valid_on_windows(name), "{name}");
         }
         for name in "app.yaml|CONFIG|console.yaml|a.con|com.example.App|COM10|配置 1".split('|') {
-            assert!(suits_windows(name), "{name}");
+            assert!(is_valid_on_windows(name), "{name}");
         }
     }
 }

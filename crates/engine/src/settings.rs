@@ -5,9 +5,9 @@
 //! ones.
 
 mod access;
-mod company;
 mod dns;
 mod env_file;
+mod external_auth;
 mod nacos;
 mod proxy;
 mod quotes;
@@ -26,15 +26,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub use self::access::{Access, Guarded};
-pub use self::company::{
+pub use self::dns::Dns;
+pub use self::env_file::{EnvFile, MalformedLine, parse as parse_env_file, unquoted};
+pub use self::external_auth::{
     CALLBACKS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
-pub use self::dns::Dns;
-pub use self::env_file::{EnvFile, Malformed, parse as parse_env_file, unquoted};
 pub use self::nacos::nacos_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
-pub use self::sources::{COMMAND_LINE, Mistake, Mistakes, Sources, ValueSource};
-pub use self::table::{NOT_TAKEN, NotTaken, SETTINGS, Setting, find, markdown, not_taken_markdown};
+pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
+pub use self::table::{
+    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, markdown, unsupported_markdown,
+};
 pub use self::value::{Secret, boolean, host_port, interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
@@ -49,7 +51,7 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 /// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 pub const GRPC_PORT_OFFSET: u16 = 1_000;
 /// Default data directory.
-const DEFAULT_FOLDER: &str = "nacos_db";
+const DEFAULT_DATA_DIR: &str = "nacos_db";
 
 /// All settings of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -345,13 +347,13 @@ pub fn read(
 ) -> Result<Loaded, Mistakes> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
-    sources.look_for_data(|folder| {
+    sources.detect_existing_data(|folder| {
         let mut files = ["FORMAT", "mark"].iter();
         files.any(|file| read_file(&folder.join(file)).is_ok())
     });
     let settings = Settings::from_sources(&mut sources);
     let mut warnings = sources.warnings();
-    warnings.extend(settings.exposure());
+    warnings.extend(settings.exposure_warning());
     let mut printed = sources.printed();
     for warning in warnings.iter().chain(&settings.carried) {
         printed.push_str(&format!("# warning: {warning}\n"));
@@ -403,7 +405,7 @@ impl Settings {
 
     /// Returns a warning if any client that can reach the server has access to its data, and this was not configured
     /// explicitly.
-    fn exposure(&self) -> Option<String> {
+    fn exposure_warning(&self) -> Option<String> {
         let host = self.network.host;
         (host.is_unspecified() && matches!(self.access.applications, None | Some(Guarded::FromFirstAdministrator))).then(|| {
             format!(

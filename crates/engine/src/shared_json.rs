@@ -11,7 +11,7 @@
 //! The shared blocks have no back-references to earlier data, and end on a byte boundary. The checksums of the three
 //! parts are combined.
 
-mod texts;
+mod string_cache;
 
 use std::io::Write as _;
 use std::sync::Arc;
@@ -22,29 +22,29 @@ use flate2::{Compression, Crc};
 use proto::grpc::PREFIX_BYTES;
 use tokio::sync::{OnceCell, Semaphore};
 
-pub use texts::LargeTexts;
+pub use string_cache::JsonStringCache;
 
 /// Minimum size at which JSON is shared and may be compressed.
 pub const LARGE_BYTES: usize = 32 << 10;
 /// Inputs below this size take about a millisecond, and are processed on the caller's thread.
-const QUICK_BYTES: usize = 128 << 10;
+const INLINE_WORK_BYTES: usize = 128 << 10;
 /// Compression level. Higher levels take several times as long, and barely shrink instance lists.
-const LEVEL: u32 = 2;
+const COMPRESSION_LEVEL: u32 = 2;
 /// Header of a gzip member with deflate, without a name or time.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 
 /// Limits the threads of this process that encode or compress. Additional work waits for a permit.
-static TURNS: Semaphore = Semaphore::const_new(2);
+static ENCODING_PERMITS: Semaphore = Semaphore::const_new(2);
 
 /// A JSON value: an optional large shared prefix, and the rest. Cloning copies no data.
 #[derive(Clone, Debug)]
 pub struct SharedJson {
-    large: Option<Arc<Large>>,
+    large: Option<Arc<SharedPrefix>>,
     rest: Bytes,
 }
 
 #[derive(Debug)]
-struct Large {
+struct SharedPrefix {
     plain: Bytes,
     /// Set when the first client needs it; `None` if compression saves too little.
     compressed: OnceCell<Option<Compressed>>,
@@ -69,7 +69,7 @@ impl SharedJson {
     /// Creates JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
     pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
         let large = (shared_bytes >= LARGE_BYTES).then(|| {
-            Arc::new(Large {
+            Arc::new(SharedPrefix {
                 plain: json.split_to(shared_bytes),
                 compressed: OnceCell::new(),
             })
@@ -87,7 +87,7 @@ impl SharedJson {
     }
 
     /// The shared prefix; `None` for a small value.
-    pub fn large(&self) -> Option<&Bytes> {
+    pub fn shared_prefix(&self) -> Option<&Bytes> {
         self.large.as_ref().map(|large| &large.plain)
     }
 
@@ -98,12 +98,12 @@ impl SharedJson {
 
     /// Uncompressed size.
     pub fn size_bytes(&self) -> usize {
-        self.large().map_or(0, Bytes::len) + self.rest.len()
+        self.shared_prefix().map_or(0, Bytes::len) + self.rest.len()
     }
 
     /// Returns the value as contiguous bytes. This copies a large value that has a rest.
     pub fn into_bytes(self) -> Bytes {
-        match self.large() {
+        match self.shared_prefix() {
             Some(large) if self.rest.is_empty() => large.clone(),
             Some(large) => [&large[..], &self.rest].concat().into(),
             None => self.rest,
@@ -111,7 +111,7 @@ impl SharedJson {
     }
 
     /// True if [`SharedJson::compress`] has work to do.
-    pub fn awaits_compression(&self) -> bool {
+    pub fn needs_compression(&self) -> bool {
         self.large
             .as_ref()
             .is_some_and(|large| !large.compressed.initialized())
@@ -125,7 +125,7 @@ impl SharedJson {
         let Some(large) = &self.large else { return };
         let compress = async || {
             let plain = large.plain.clone();
-            in_turn(plain.len(), move || compressed(&plain)).await
+            run_cpu_bound(plain.len(), move || compressed(&plain)).await
         };
         large.compressed.get_or_init(compress).await;
     }
@@ -141,14 +141,14 @@ impl SharedJson {
         crc.update(tail);
 
         let mut end = Vec::with_capacity(tail.len() + 32);
-        store(&mut end, tail);
+        append_stored_blocks(&mut end, tail);
         // An empty stored block that is marked as the last.
         end.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);
         end.extend_from_slice(&crc.sum().to_le_bytes());
         end.extend_from_slice(&crc.amount().to_le_bytes());
 
         let mut member = GZIP_HEADER.to_vec();
-        store(&mut member, head);
+        append_stored_blocks(&mut member, head);
         let length = u32::try_from(member.len() + shared.blocks.len() + end.len()).ok()?;
         // In the gRPC message prefix, 1 means that the message is compressed.
         let beginning = [&[1][..], &length.to_be_bytes(), &member].concat();
@@ -168,7 +168,7 @@ impl SharedJson {
 
 /// Returns `None` if compression saves less than a quarter, which is not worth the clients' CPU time.
 fn compressed(plain: &[u8]) -> Option<Compressed> {
-    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::new(LEVEL));
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::new(COMPRESSION_LEVEL));
     // Flushing ends the blocks on a byte boundary. Writing into a `Vec` cannot fail.
     encoder.write_all(plain).and_then(|()| encoder.flush()).ok()?;
     let blocks = encoder.get_ref();
@@ -183,7 +183,7 @@ fn compressed(plain: &[u8]) -> Option<Compressed> {
 }
 
 /// Appends bytes as deflate blocks without compression (RFC 1951, 3.2.4).
-fn store(out: &mut Vec<u8>, bytes: &[u8]) {
+fn append_stored_blocks(out: &mut Vec<u8>, bytes: &[u8]) {
     for block in bytes.chunks(usize::from(u16::MAX)) {
         let length = block.len() as u16;
         out.push(0);
@@ -195,14 +195,14 @@ fn store(out: &mut Vec<u8>, bytes: &[u8]) {
 
 /// Runs CPU-bound work on this many bytes without delaying other tasks. Also returns `None` if the process is stopping;
 /// callers then continue without the result.
-async fn in_turn<T: Send + 'static>(
+async fn run_cpu_bound<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> Option<T> + Send + 'static,
 ) -> Option<T> {
-    if bytes < QUICK_BYTES {
+    if bytes < INLINE_WORK_BYTES {
         return work();
     }
-    let turn = TURNS.acquire().await.ok()?;
+    let turn = ENCODING_PERMITS.acquire().await.ok()?;
     let done = tokio::task::spawn_blocking(move || {
         // The permit is held until the work ends, even if the caller was cancelled.
         let _turn = turn;
@@ -229,7 +229,7 @@ mod tests {
 
     /// Decompresses the message in a frame. The decoder verifies the checksum and the length, and reads only one
     /// member.
-    fn unpacked(pieces: &[Bytes]) -> Vec<u8> {
+    fn decompress(pieces: &[Bytes]) -> Vec<u8> {
         let frame = pieces.concat();
         let (prefix, member) = frame.split_at(PREFIX_BYTES);
         assert_eq!(prefix, [&[1][..], &(member.len() as u32).to_be_bytes()].concat());
@@ -240,13 +240,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_client_gets_its_own_bytes_around_the_same_blocks() {
+    async fn per_client_bytes_wrap_shared_blocks() {
         for json in [list(2_000), list(20_000)] {
-            assert!(json.awaits_compression() && json.gzip_frame(b"00000", b"").is_none());
+            assert!(json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
             let later = json.with_rest("8]".into());
             later.compress().await;
-            assert!(!json.awaits_compression());
-            let plain = json.large().expect("a large list");
+            assert!(!json.needs_compression());
+            let plain = json.shared_prefix().expect("a large list");
             let mut blocks = Vec::new();
             // A client chooses the length of its request ID.
             for own in [0, 1, 65_535, 65_536, 200_000] {
@@ -255,7 +255,7 @@ mod tests {
                     .gzip_frame(&[b"00000", &*head].concat(), &tail)
                     .expect("compressed");
                 assert!(
-                    unpacked(&pieces) == [&head[..], plain, &tail].concat(),
+                    decompress(&pieces) == [&head[..], plain, &tail].concat(),
                     "{own} own bytes"
                 );
                 assert!(pieces[1].len() < plain.len() / 5);
@@ -271,7 +271,7 @@ mod tests {
         let noise: Vec<u8> = (0..LARGE_BYTES).map(|_| random.random()).collect();
         for json in [list(10), SharedJson::new(noise.into(), LARGE_BYTES)] {
             json.compress().await;
-            assert!(!json.awaits_compression() && json.gzip_frame(b"00000", b"").is_none());
+            assert!(!json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
             assert_eq!(json.size_bytes(), json.into_bytes().len());
         }
     }

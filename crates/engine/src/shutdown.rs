@@ -62,7 +62,7 @@ impl Shutdown {
 
     /// Creates a child signal for a part of the server. It is triggered together with this one, or separately, and has
     /// its own list of tasks.
-    pub fn part(&self) -> Shutdown {
+    pub fn child(&self) -> Shutdown {
         Shutdown {
             token: self.token.child_token(),
             tasks: TaskTracker::new(),
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn drained_waits_for_tasks_and_gives_up_at_the_deadline() {
+    async fn drain_waits_for_tasks_until_deadline() {
         let shutdown = Shutdown::new();
         let polite = shutdown.clone();
         drop(shutdown.spawn(async move { polite.begun().await }));
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_loop_is_dropped_when_the_signal_is_given() {
+    async fn loop_is_dropped_on_shutdown() {
         let shutdown = Shutdown::new();
         shutdown.spawn_while_running(std::future::pending());
         shutdown.begin();
@@ -110,12 +110,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_part_stops_with_the_whole_but_not_the_reverse() {
+    async fn child_stops_with_parent_but_not_vice_versa() {
         let whole = Shutdown::new();
-        let part = whole.part();
+        let part = whole.child();
         part.begin();
         assert!(!whole.has_begun());
-        let other = whole.part();
+        let other = whole.child();
         whole.begin();
         assert!(other.has_begun());
     }

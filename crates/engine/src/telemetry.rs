@@ -53,7 +53,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
         }
     }
     .map_err(|error| error.to_string())?;
-    limit_libraries();
+    limit_library_logs();
     let levels = Levels {
         text: text.to_owned(),
         set: BTreeMap::new(),
@@ -65,7 +65,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
 
 /// Logs only errors from libraries that use the `log` crate. These errors are the only report of why a fjall thread has
 /// failed.
-fn limit_libraries() {
+fn limit_library_logs() {
     log::set_max_level(log::LevelFilter::Error);
 }
 
@@ -142,7 +142,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     let text = set.fold(levels.text.clone(), |text, one| format!("{text},{one}"));
     let filter = EnvFilter::try_new(with_defaults(&text)).map_err(|error| error.to_string())?;
     (levels.reload)(filter).map_err(|error| error.to_string())?;
-    limit_libraries();
+    limit_library_logs();
     levels.set = changed;
     tracing::warn!(name, level, "changed log level on this node");
     Ok(())
@@ -151,14 +151,14 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
 /// Adds default levels, which `filter` can override. The HTTP/2 library logs a warning for each connection with too
 /// many resets, without its address, so any client could fill the disk with them.
 fn with_defaults(filter: &str) -> String {
-    let in_this_crate = filter.split(',').filter_map(in_this_crate);
+    let in_this_crate = filter.split(',').filter_map(crate_directive);
     let below = in_this_crate.fold(String::new(), |below, directive| below + "," + &directive);
     format!("h2=error,{filter}{below}")
 }
 
 /// Translates a filter directive to the modules of this crate. In filters and log lines they appear under `rnacos`,
 /// like all other modules of the server.
-fn in_this_crate(directive: &str) -> Option<String> {
+fn crate_directive(directive: &str) -> Option<String> {
     let inner = directive.trim().strip_prefix("rnacos")?;
     if let Some(inner) = inner.strip_prefix("::grpc") {
         let inner = inner.strip_prefix("::listener").unwrap_or(inner);
@@ -167,7 +167,7 @@ fn in_this_crate(directive: &str) -> Option<String> {
     Some(format!("engine{inner}"))
 }
 
-/// The name under which log lines show a module of this crate; see [`in_this_crate`].
+/// The name under which log lines show a module of this crate; see [`crate_directive`].
 fn public_target(target: &str) -> Option<String> {
     let inner = target.strip_prefix("engine::")?;
     let place = if inner.starts_with("listener") {
@@ -201,7 +201,7 @@ pub fn writer(sink: impl Write + Send + 'static) -> (Writer, Guard) {
     (Writer { lines }, Guard { done, last, thread })
 }
 
-/// Creates a [`Line`] for each event. Cheap to clone.
+/// Creates a [`LogLineWriter`] for each event. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Writer {
     lines: SyncSender<Vec<u8>>,
@@ -209,32 +209,32 @@ pub struct Writer {
 
 /// The writer for one event. `tracing` writes each line in a single call.
 #[derive(Debug)]
-pub struct Line {
+pub struct LogLineWriter {
     lines: SyncSender<Vec<u8>>,
     /// For a module of this crate: its real name, and the one that the line shows.
     renamed: Option<(String, String)>,
 }
 
 impl<'a> MakeWriter<'a> for Writer {
-    type Writer = Line;
+    type Writer = LogLineWriter;
 
-    fn make_writer(&'a self) -> Line {
-        Line {
+    fn make_writer(&'a self) -> LogLineWriter {
+        LogLineWriter {
             lines: self.lines.clone(),
             renamed: None,
         }
     }
 
-    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> Line {
+    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> LogLineWriter {
         let target = event.target();
-        Line {
+        LogLineWriter {
             lines: self.lines.clone(),
             renamed: public_target(target).map(|shown| (target.to_owned(), shown)),
         }
     }
 }
 
-impl Write for Line {
+impl Write for LogLineWriter {
     /// Never blocks and never fails: code that logs must not fail because of the log.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
@@ -334,9 +334,9 @@ mod tests {
     use super::*;
 
     /// A destination that blocks until the test releases it.
-    struct Blocked(mpsc::Receiver<()>);
+    struct BlockedSink(mpsc::Receiver<()>);
 
-    impl Write for Blocked {
+    impl Write for BlockedSink {
         fn write(&mut self, line: &[u8]) -> io::Result<usize> {
             self.0.recv().map_err(io::Error::other)?;
             Ok(line.len())
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_fill_no_log_by_way_of_a_library_unless_it_is_asked_for() {
+    fn client_triggered_library_warnings_are_off_by_default() {
         for (given, shown) in [
             ("info", "h2=error,info"),
             ("", "h2=error"),
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn modules_of_this_crate_are_logged_as_parts_of_rnacos() {
+    fn rnacos_filter_applies_to_engine_modules() {
         for (given, added) in [
             ("rnacos=debug", "engine=debug"),
             ("warn,rnacos::cluster::door=trace", "engine::cluster::door=trace"),
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_shows_the_module_under_its_name_in_rnacos() {
+    fn log_line_shows_module_under_rnacos() {
         let (sender, lines) = mpsc::channel();
         let (writer, guard) = writer(Sink(sender));
         let subscriber = tracing_subscriber::fmt()
@@ -417,9 +417,9 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_log_sink_makes_nobody_wait() {
+    fn blocked_sink_does_not_block_logging() {
         let (release, gate) = mpsc::channel();
-        let (writer, guard) = writer(Blocked(gate));
+        let (writer, guard) = writer(BlockedSink(gate));
         let before = dropped_lines();
         for _ in 0..QUEUE_LINES_MAX + 100 {
             let mut line = writer.make_writer();
@@ -433,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_arrive_whole_and_in_order() {
+    fn lines_arrive_intact_and_in_order() {
         let (sender, lines) = mpsc::channel();
         let (writer, guard) = writer(Sink(sender));
         for n in 0..3 {

@@ -17,6 +17,6 @@ pub fn print(text: impl AsRef<[u8]>) -> io::Result<bool> {
 }
 
 /// Prints a line to standard error. Write errors are ignored, since there is nowhere to report them.
-pub fn complain(line: impl std::fmt::Display) {
+pub fn print_error(line: impl std::fmt::Display) {
     drop(writeln!(io::stderr().lock(), "{line}"));
 }

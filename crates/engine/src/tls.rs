@@ -7,12 +7,12 @@
 //! Nodes authenticate with the cluster token and use TLS according to their settings ([`peer`]). Client certificate
 //! rules do not apply to them.
 //!
-//! All files are read by [`Reread`], which keeps the previous value while new files are invalid.
+//! All files are read by [`Reloadable`], which keeps the previous value while new files are invalid.
 
-mod kept;
 mod pair;
 pub mod peer;
-mod reread;
+mod reloadable;
+mod saved_copies;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,13 +29,13 @@ use tokio_rustls::rustls::{self, ServerConfig};
 use tokio_rustls::server::TlsStream;
 use tracing::error;
 
-pub use self::pair::{Authorities, Certificate, Pair, TlsError};
-use self::peer::AnyCertificate;
-pub use self::reread::Reread;
+pub use self::pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
+use self::peer::AnyClientCertificate;
+pub use self::reloadable::Reloadable;
 use crate::clock;
 
 /// First byte of a TLS handshake. HTTP begins with a letter.
-pub const HANDSHAKE: u8 = 0x16;
+pub const TLS_HANDSHAKE_BYTE: u8 = 0x16;
 
 /// Protocol used within TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,9 +69,9 @@ impl Protocol {
 }
 
 /// File name of the saved copy of the client CA certificates.
-const CLIENTS: &str = "clients";
+const CLIENT_CA_COPY_NAME: &str = "clients";
 
-fn copy(folder: &Path, name: &str) -> PathBuf {
+fn copy_path(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("certificate-{name}"))
 }
 
@@ -80,8 +80,8 @@ fn copy(folder: &Path, name: &str) -> PathBuf {
 pub struct Tls {
     files: Files,
     protocol: Protocol,
-    pair: Arc<Reread<Pair>>,
-    clients: Option<Arc<Reread<Authorities>>>,
+    pair: Arc<Reloadable<CertificateKeyPair>>,
+    clients: Option<Arc<Reloadable<ClientCaBundle>>>,
     /// Built from the current certificates, and rebuilt when they change.
     configs: ArcSwap<Configs>,
     /// Whether clients must use TLS.
@@ -91,8 +91,8 @@ pub struct Tls {
 /// The rustls configurations, and the values from which they were built.
 #[derive(Debug)]
 struct Configs {
-    pair: Arc<Pair>,
-    clients: Option<Arc<Authorities>>,
+    pair: Arc<CertificateKeyPair>,
+    clients: Option<Arc<ClientCaBundle>>,
     /// For clients.
     strict: Arc<ServerConfig>,
     /// For connections that may come from a node: it may present any certificate, or none.
@@ -101,7 +101,7 @@ struct Configs {
 
 /// A certificate that a port uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InUse {
+pub struct ActiveCertificate {
     /// `grpc` or `http`.
     pub port: &'static str,
     /// Whether this is a CA certificate for verifying clients.
@@ -116,7 +116,7 @@ pub struct InUse {
 
 /// A connection on which TLS was established.
 #[derive(Debug)]
-pub struct Accepted {
+pub struct AcceptedTls {
     /// The connection.
     pub stream: TlsStream<TcpStream>,
     /// Whether clients may use the connection. Otherwise only nodes may, because it has no valid client certificate.
@@ -129,32 +129,32 @@ impl Tls {
     /// # Errors
     /// [`TlsError`], which says what to do.
     pub fn load(files: Files, protocol: Protocol) -> Result<Tls, TlsError> {
-        Tls::load_or_kept(files, protocol, None)
+        Tls::load_or_saved(files, protocol, None)
     }
 
-    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::keep`] has saved in `folder`.
+    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_copies`] has saved in `folder`.
     ///
     /// # Errors
     /// Same as [`Tls::load`], if there is no copy of these files.
-    pub fn load_or_kept(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
+    pub fn load_or_saved(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
-            let contents = kept::load(&copy(folder?, name), files)?;
+            let contents = saved_copies::load(&copy_path(folder?, name), files)?;
             error!("failed to load the TLS files; using the saved copy of the previous ones: {why}");
             Some(contents)
         };
         let pair = vec![files.certificates.clone(), files.key.clone()];
         let read = files.clone();
-        let pair = Reread::load_or(
+        let pair = Reloadable::load_or(
             pair.clone(),
-            move || Pair::read(&read.certificates, &read.key),
-            |why| Pair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
+            move || CertificateKeyPair::read(&read.certificates, &read.key),
+            |why| CertificateKeyPair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
         )?;
         let clients = files.client_authorities.clone().map(|file| {
             let files = vec![file.clone()];
-            let loaded = Reread::load_or(
+            let loaded = Reloadable::load_or(
                 files.clone(),
-                move || Authorities::read(&file),
-                |why| Authorities::decode(kept(CLIENTS, &files, why)?.pop()?).ok(),
+                move || ClientCaBundle::read(&file),
+                |why| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, why)?.pop()?).ok(),
             );
             loaded.map(Arc::new)
         });
@@ -165,7 +165,7 @@ impl Tls {
     ///
     /// # Errors
     /// The TLS library rejects the configuration.
-    pub fn also_for(&self, protocol: Protocol) -> Result<Tls, TlsError> {
+    pub fn clone_for_protocol(&self, protocol: Protocol) -> Result<Tls, TlsError> {
         Tls::of(
             self.files.clone(),
             protocol,
@@ -177,8 +177,8 @@ impl Tls {
     fn of(
         files: Files,
         protocol: Protocol,
-        pair: Arc<Reread<Pair>>,
-        clients: Option<Arc<Reread<Authorities>>>,
+        pair: Arc<Reloadable<CertificateKeyPair>>,
+        clients: Option<Arc<Reloadable<ClientCaBundle>>>,
     ) -> Result<Tls, TlsError> {
         let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
@@ -208,11 +208,11 @@ impl Tls {
     }
 
     /// All certificates in use: the chain, then the client CA certificates.
-    pub fn in_use(&self) -> Vec<InUse> {
-        let of = |is_authority, file: &Path, certificates: &[Certificate]| -> Vec<InUse> {
+    pub fn active_certificates(&self) -> Vec<ActiveCertificate> {
+        let of = |is_authority, file: &Path, certificates: &[Certificate]| -> Vec<ActiveCertificate> {
             let places = (1..).zip(certificates);
             places
-                .map(|(place, certificate)| InUse {
+                .map(|(place, certificate)| ActiveCertificate {
                     port: self.port(),
                     is_authority,
                     file: file.to_owned(),
@@ -244,12 +244,12 @@ impl Tls {
     }
 
     /// The certificate and key. All other users of them must get them from here.
-    pub fn pair(&self) -> &Arc<Reread<Pair>> {
+    pub fn key_pair(&self) -> &Arc<Reloadable<CertificateKeyPair>> {
         &self.pair
     }
 
     /// The CA certificates for verifying clients; `None` if clients need no certificate.
-    pub fn clients(&self) -> Option<&Arc<Reread<Authorities>>> {
+    pub fn client_cas(&self) -> Option<&Arc<Reloadable<ClientCaBundle>>> {
         self.clients.as_ref()
     }
 
@@ -263,20 +263,23 @@ impl Tls {
         pair.and(clients)
     }
 
-    /// Saves copies of the files in use in `folder`, for [`Tls::load_or_kept`]. Blocks on disk I/O.
-    pub fn keep(&self, folder: &Path) {
-        kept::store(&copy(folder, self.protocol.name()), &self.pair.get().contents);
+    /// Saves copies of the files in use in `folder`, for [`Tls::load_or_saved`]. Blocks on disk I/O.
+    pub fn save_copies(&self, folder: &Path) {
+        saved_copies::store(
+            &copy_path(folder, self.protocol.name()),
+            &self.pair.get().contents,
+        );
         if let Some(clients) = &self.clients {
-            kept::store(
-                &copy(folder, CLIENTS),
+            saved_copies::store(
+                &copy_path(folder, CLIENT_CA_COPY_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
         }
     }
 
-    /// Deletes the copies that [`Tls::keep`] has saved for a port. Blocks on disk I/O.
-    pub fn forget(folder: &Path, protocol: Protocol) {
-        kept::forget(&copy(folder, protocol.name()));
+    /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
+    pub fn delete_copies(folder: &Path, protocol: Protocol) {
+        saved_copies::delete(&copy_path(folder, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
@@ -292,11 +295,11 @@ impl Tls {
     ///
     /// # Errors
     /// The handshake fails.
-    pub async fn accept_node_or_client(&self, stream: TcpStream) -> std::io::Result<Accepted> {
+    pub async fn accept_node_or_client(&self, stream: TcpStream) -> std::io::Result<AcceptedTls> {
         let configs = self.configs();
         let Some(clients) = &configs.clients else {
             let stream = self.accept(stream).await?;
-            return Ok(Accepted {
+            return Ok(AcceptedTls {
                 stream,
                 is_for_clients: true,
             });
@@ -304,10 +307,10 @@ impl Tls {
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         // Clients can use this name too, for example as the name of a Kubernetes Service. Their certificate is
         // therefore verified after the handshake.
-        let may_be_node = start.client_hello().server_name() == Some(peer::NAME);
+        let may_be_node = start.client_hello().server_name() == Some(peer::PEER_SERVER_NAME);
         if !may_be_node {
             let stream = start.into_stream(configs.strict.clone()).await?;
-            return Ok(Accepted {
+            return Ok(AcceptedTls {
                 stream,
                 is_for_clients: true,
             });
@@ -324,7 +327,7 @@ impl Tls {
             let checked = clients.verifier.verify_client_cert(own, others, now);
             checked.is_ok()
         });
-        Ok(Accepted {
+        Ok(AcceptedTls {
             stream,
             is_for_clients,
         })
@@ -335,7 +338,7 @@ impl Tls {
         let configs = self.configs.load_full();
         let pair = self.pair.get();
         let clients = self.clients.as_ref().map(|clients| clients.get());
-        if configs.are_of(&pair, clients.as_ref()) {
+        if configs.are_built_from(&pair, clients.as_ref()) {
             return configs;
         }
         match Configs::of(pair, clients, self.protocol) {
@@ -351,7 +354,7 @@ impl Tls {
 }
 
 impl Configs {
-    fn are_of(&self, pair: &Arc<Pair>, clients: Option<&Arc<Authorities>>) -> bool {
+    fn are_built_from(&self, pair: &Arc<CertificateKeyPair>, clients: Option<&Arc<ClientCaBundle>>) -> bool {
         let same_clients = match (&self.clients, clients) {
             (Some(before), Some(now)) => Arc::ptr_eq(before, now),
             (before, now) => before.is_none() && now.is_none(),
@@ -360,8 +363,8 @@ impl Configs {
     }
 
     fn of(
-        pair: Arc<Pair>,
-        clients: Option<Arc<Authorities>>,
+        pair: Arc<CertificateKeyPair>,
+        clients: Option<Arc<ClientCaBundle>>,
         protocol: Protocol,
     ) -> Result<Configs, TlsError> {
         let config = |verifier: Arc<dyn ClientCertVerifier>| -> Result<Arc<ServerConfig>, rustls::Error> {
@@ -381,7 +384,7 @@ impl Configs {
                 (any.clone(), any)
             }
             Some(authorities) => {
-                let any = AnyCertificate::of_clients(authorities.verifier.clone());
+                let any = AnyClientCertificate::wrapping(authorities.verifier.clone());
                 (config(authorities.verifier.clone())?, config(Arc::new(any))?)
             }
         };

@@ -17,16 +17,16 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Interval at which the spare thread checks the tasks. It takes over if a task is ready at two consecutive checks, and
 /// no worker has polled it in between.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const STARVATION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of rounds in which the spare thread then polls all ready tasks, and the pause between rounds.
-const HELP_ROUNDS: usize = 500;
-const HELP_EVERY: Duration = Duration::from_millis(2);
+const SPARE_POLL_ROUNDS: usize = 500;
+const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The urgent tasks of this process: a few for each node and peer.
-static TASKS: Mutex<Vec<Weak<Task>>> = Mutex::new(Vec::new());
+static TASKS: Mutex<Vec<Weak<UrgentTask>>> = Mutex::new(Vec::new());
 static SPARE_THREAD: Once = Once::new();
 
-struct Task {
+struct UrgentTask {
     /// `None` once the work has completed.
     work: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
     runtime: Handle,
@@ -47,7 +47,7 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;
     }
-    let owner = Owner(Arc::new(Task {
+    let owner = UrgentTaskGuard(Arc::new(UrgentTask {
         work: Mutex::new(Some(work)),
         runtime,
         worker: Mutex::new(Waker::noop().clone()),
@@ -58,7 +58,7 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     SPARE_THREAD.call_once(|| {
         if let Err(error) = std::thread::Builder::new()
             .name("urgent".to_owned())
-            .spawn(stand_by)
+            .spawn(run_spare_thread)
         {
             tracing::warn!(%error, "failed to start a standby thread: a flood of requests may cause a leader election");
         }
@@ -71,15 +71,15 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
 }
 
 /// Guard that drops the work. The work owns wakers of its own task, so nothing else would drop it.
-struct Owner(Arc<Task>);
+struct UrgentTaskGuard(Arc<UrgentTask>);
 
-impl Drop for Owner {
+impl Drop for UrgentTaskGuard {
     fn drop(&mut self) {
         *lock(&self.0.work) = None;
     }
 }
 
-impl Task {
+impl UrgentTask {
     fn poll(self: &Arc<Self>) -> Poll<()> {
         let mut work = lock(&self.work);
         self.was_seen.store(false, SeqCst);
@@ -95,7 +95,7 @@ impl Task {
     }
 }
 
-impl Wake for Task {
+impl Wake for UrgentTask {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -107,29 +107,29 @@ impl Wake for Task {
 }
 
 /// Main loop of the spare thread. It runs until the process exits.
-fn stand_by() {
+fn run_spare_thread() {
     loop {
-        std::thread::sleep(LOOK_EVERY);
-        let overdue = ready()
+        std::thread::sleep(STARVATION_CHECK_INTERVAL);
+        let overdue = ready_tasks()
             .into_iter()
             .filter(|task| task.was_seen.swap(true, SeqCst));
         if overdue.count() == 0 {
             continue;
         }
-        for _ in 0..HELP_ROUNDS {
-            for task in ready() {
+        for _ in 0..SPARE_POLL_ROUNDS {
+            for task in ready_tasks() {
                 let _within = task.runtime.enter();
                 // The panic hook has logged the message.
                 if !matches!(catch_unwind(AssertUnwindSafe(|| task.poll())), Ok(Poll::Pending)) {
                     lock(&task.worker).wake_by_ref();
                 }
             }
-            std::thread::sleep(HELP_EVERY);
+            std::thread::sleep(SPARE_POLL_INTERVAL);
         }
     }
 }
 
-fn ready() -> Vec<Arc<Task>> {
+fn ready_tasks() -> Vec<Arc<UrgentTask>> {
     let mut tasks = lock(&TASKS);
     tasks.retain(|task| task.strong_count() > 0);
     let living = tasks.iter().filter_map(Weak::upgrade);

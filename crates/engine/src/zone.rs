@@ -19,15 +19,15 @@ use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::{DNSClass, RecordType};
 use rand::seq::{SliceRandom as _, index};
 
-pub use self::budget::{Budgets, FREE_FACTOR};
+pub use self::budget::{Budgets, FREE_AMPLIFICATION_FACTOR};
 use self::question::Question;
 use self::reply::Reply;
 use crate::metrics::DnsOutcome as Outcome;
 use domain::model::dns::{self, AddressLabel};
-use domain::naming::{DnsEntry, Host, Placed, part_for};
+use domain::naming::{DnsEntry, Host, RingItem, ring_order_for};
 
 /// Maximum size of a query, in bytes. Real ones are less than half as large, even with padding.
-pub const QUESTION_BYTES_MAX: usize = 1_232;
+pub const QUERY_BYTES_MAX: usize = 1_232;
 /// UDP response size that every client accepts (RFC 1035, 4.2.1), and the maximum that a client may request with EDNS.
 const UDP_BYTES_MIN: u16 = 512;
 const UDP_BYTES_MAX: u16 = 4_096;
@@ -88,9 +88,12 @@ impl Scratch {
 }
 
 impl Zone {
-    /// `suffix` must consist of labels ([`dns::is_labels`]).
+    /// `suffix` must consist of labels ([`dns::has_valid_labels`]).
     pub fn new(suffix: &str, ttl_s: u32, server: Host) -> Zone {
-        assert!(dns::is_labels(suffix), "the settings have checked the suffix");
+        assert!(
+            dns::has_valid_labels(suffix),
+            "the settings have checked the suffix"
+        );
         let mut name = Vec::new();
         reply::push_name(
             &mut name,
@@ -118,7 +121,7 @@ impl Zone {
             true => offered.clamp(UDP_BYTES_MIN, UDP_BYTES_MAX),
             false => u16::MAX,
         };
-        let mut answering = Answering {
+        let mut answering = ResponseBuilder {
             zone: self,
             kind: question.query.query_type(),
             asker: asker.to_canonical(),
@@ -128,10 +131,10 @@ impl Zone {
             order: &mut scratch.order,
             srv: &mut scratch.srv,
         };
-        let mut outcome = match refusal(&question) {
-            Some(code) => answering.reply.refuse(code),
-            None if !answering.reply.enter(&self.name, &mut scratch.name) => {
-                answering.reply.refuse(ResponseCode::Refused)
+        let mut outcome = match rejection_code(&question) {
+            Some(code) => answering.reply.write_error(code),
+            None if !answering.reply.match_zone(&self.name, &mut scratch.name) => {
+                answering.reply.write_error(ResponseCode::Refused)
             }
             None => answering.answer(&scratch.name, look_up),
         };
@@ -139,7 +142,7 @@ impl Zone {
             scratch.bytes.clear();
             return outcome;
         }
-        let Answering { mut reply, asker, .. } = answering;
+        let ResponseBuilder { mut reply, asker, .. } = answering;
         if let Transport::Udp { budgets, now_ms } = transport
             && !budgets.spend(now_ms, asker, message.len(), reply.size_bytes())
         {
@@ -152,7 +155,7 @@ impl Zone {
 }
 
 /// The response code for a query that is not served, regardless of its name.
-fn refusal(question: &Question) -> Option<ResponseCode> {
+fn rejection_code(question: &Question) -> Option<ResponseCode> {
     let query = &question.query;
     if question.edns.is_some_and(|edns| edns.version > 0) {
         return Some(ResponseCode::BADVERS);
@@ -166,7 +169,7 @@ fn refusal(question: &Question) -> Option<ResponseCode> {
 }
 
 /// State of a query for a name in the zone while its response is built.
-struct Answering<'a> {
+struct ResponseBuilder<'a> {
     zone: &'a Zone,
     kind: RecordType,
     asker: IpAddr,
@@ -177,11 +180,11 @@ struct Answering<'a> {
     srv: &'a mut srv::Scratch,
 }
 
-impl Answering<'_> {
+impl ResponseBuilder<'_> {
     fn answer(&mut self, name: &str, look_up: impl FnOnce(&str) -> Lookup) -> Outcome {
         if name.is_empty() {
-            self.own_records();
-        } else if let Some(address) = dns::below_addresses(name).and_then(AddressLabel::parse) {
+            self.write_apex_records();
+        } else if let Some(address) = dns::strip_address_suffix(name).and_then(AddressLabel::parse) {
             match address {
                 IpAddr::V4(address) => self.addresses(RecordType::A, &[address]),
                 IpAddr::V6(address) => self.addresses(RecordType::AAAA, &[address]),
@@ -206,23 +209,23 @@ impl Answering<'_> {
                 Lookup::Found(DnsEntry::Ports(_) | DnsEntry::Above) => {}
                 // This name exists, because the names of addresses are its subdomains.
                 _ if name == dns::ADDRESSES => {}
-                Lookup::Found(DnsEntry::Missing) => return self.reply.deny(ResponseCode::NXDomain),
-                Lookup::Unavailable => return self.reply.refuse(ResponseCode::ServFail),
+                Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative(ResponseCode::NXDomain),
+                Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
                 Lookup::Absent => {
                     self.is_dropped = true;
                     return Outcome::Unavailable;
                 }
-                Lookup::Closed => return self.reply.refuse(ResponseCode::Refused),
+                Lookup::Closed => return self.reply.write_error(ResponseCode::Refused),
             }
         }
         match self.reply.has_answers() {
             true => Outcome::Answered,
-            false => self.reply.deny(ResponseCode::NoError),
+            false => self.reply.write_negative(ResponseCode::NoError),
         }
     }
 
     /// Writes the records of the zone apex.
-    fn own_records(&mut self) {
+    fn write_apex_records(&mut self) {
         match self.kind {
             RecordType::SOA | RecordType::ANY => self.reply.answer_soa(),
             RecordType::NS => self.reply.answer_ns(self.zone),
@@ -232,11 +235,11 @@ impl Answering<'_> {
 
     /// Writes addresses if the query asks for their record type. An ANY query gets the first type that exists (RFC
     /// 8482, 4.1).
-    fn addresses<Address: Placed + Copy + Into<IpAddr>>(&mut self, kind: RecordType, all: &[Address]) {
+    fn addresses<Address: RingItem + Copy + Into<IpAddr>>(&mut self, kind: RecordType, all: &[Address]) {
         if self.kind != kind && (self.kind != RecordType::ANY || self.reply.has_answers()) {
             return;
         }
-        let fitting = self.reply.room_bytes() / (reply::RECORD_BYTES + size_of::<Address>());
+        let fitting = self.reply.remaining_bytes() / (reply::RECORD_BYTES + size_of::<Address>());
         let random = &mut rand::rng();
         self.order.clear();
         if all.len() <= fitting {
@@ -246,7 +249,7 @@ impl Answering<'_> {
             // lookup.
             self.order.extend(index::sample(random, all.len(), fitting));
         } else {
-            self.order.extend(part_for(self.asker, all).take(fitting));
+            self.order.extend(ring_order_for(self.asker, all).take(fitting));
         }
         self.order.shuffle(random);
         for address in self.order.iter().filter_map(|place| all.get(*place)) {

@@ -22,16 +22,16 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use self::cache::{Cache, Cached};
-use self::query::{Directory, DirectoryAnswer, NoAnswer};
+use self::cache::{Cache, CachedResult};
+use self::query::{LdapClient, LdapQueryError, LdapQueryResult};
 use self::single_flight::SingleFlight;
 use crate::SetUpError;
-use domain::access::CompanyLogin;
+use domain::access::ExternalLogin;
 use engine::clock;
 use engine::settings::Ldap;
 
 /// Timeout of a login, including any waiting.
-const WITHIN: Duration = Duration::from_secs(5);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time for which an unresponsive directory is not queried again. Otherwise each login would wait for it.
 const BACKOFF: Duration = Duration::from_secs(10);
@@ -41,8 +41,8 @@ const FAILED_USERS_MAX: usize = 1_000;
 
 /// Authenticates users against the LDAP directory.
 #[derive(Debug)]
-pub struct LdapLogins {
-    directory: Arc<Directory>,
+pub struct LdapAuthenticator {
+    directory: Arc<LdapClient>,
     cache: Mutex<Cache>,
     single_flight: SingleFlight,
     /// When and why the directory last failed to respond. `None` while it responds.
@@ -53,7 +53,7 @@ pub struct LdapLogins {
 
 /// The result of checking a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum LdapOutcome {
     /// The credentials are valid for the account with this ID, whose login was passed to the caller, now or earlier.
     Proven(Box<str>),
     /// The credentials are invalid.
@@ -64,14 +64,14 @@ pub enum Verdict {
     Silent,
 }
 
-impl LdapLogins {
+impl LdapAuthenticator {
     /// Creates an authenticator for this directory. Blocks while it reads the files named in the settings.
     ///
     /// # Errors
     /// A file or a filter is invalid.
-    pub fn new(settings: &Ldap) -> Result<LdapLogins, SetUpError> {
-        Ok(LdapLogins {
-            directory: Arc::new(Directory::new(settings)?),
+    pub fn new(settings: &Ldap) -> Result<LdapAuthenticator, SetUpError> {
+        Ok(LdapAuthenticator {
+            directory: Arc::new(LdapClient::new(settings)?),
             cache: Mutex::default(),
             single_flight: SingleFlight::default(),
             silence: Mutex::default(),
@@ -93,56 +93,60 @@ impl LdapLogins {
         user: &str,
         password: &str,
         id: Option<&str>,
-        enter: impl AsyncFnOnce(CompanyLogin) -> Result<(), E>,
-    ) -> Result<Verdict, E> {
+        enter: impl AsyncFnOnce(ExternalLogin) -> Result<(), E>,
+    ) -> Result<LdapOutcome, E> {
         // IMPORTANT: many directories treat a bind without a password as anonymous, and accept it for any name.
-        if password.is_empty() || !is_possible(user) {
-            return Ok(Verdict::Refused);
+        if password.is_empty() || !is_valid_user_name(user) {
+            return Ok(LdapOutcome::Refused);
         }
         if let Some(verdict) = self.cached_verdict(user, password) {
             return Ok(verdict);
         }
-        let deadline = clock::now() + WITHIN;
+        let deadline = clock::now() + LOGIN_TIMEOUT;
         let waiter = self.single_flight.join(self.cache().key_of(user, password));
-        let Ok(_turn) = timeout_at(deadline, waiter.turn()).await else {
-            return Ok(self.without_answer(user, password));
+        let Ok(_turn) = timeout_at(deadline, waiter.acquire()).await else {
+            return Ok(self.fallback_outcome(user, password));
         };
         // The previous lock holder may have cached the result.
         if let Some(verdict) = self.cached_verdict(user, password) {
             return Ok(verdict);
         }
         if self.is_backing_off(user) {
-            return Ok(self.without_answer(user, password));
+            return Ok(self.fallback_outcome(user, password));
         }
-        match self.directory.ask(user, password, id, deadline).await {
-            Ok(DirectoryAnswer::Proven(login)) => {
-                self.has_answered();
+        match self.directory.authenticate(user, password, id, deadline).await {
+            Ok(LdapQueryResult::Proven(login)) => {
+                self.record_success();
                 let id: Box<str> = login.company.account.id.as_ref().into();
                 enter(login).await?;
-                self.cache().insert_right(user, password, &id, clock::now());
-                Ok(Verdict::Proven(id))
+                self.cache().insert_valid(user, password, &id, clock::now());
+                Ok(LdapOutcome::Proven(id))
             }
-            Ok(refusal @ (DirectoryAnswer::Refused | DirectoryAnswer::Gone)) => {
-                self.has_answered();
-                self.cache().insert_wrong(user, password, clock::now());
-                let is_gone = id.is_some() && refusal == DirectoryAnswer::Gone;
-                Ok(if is_gone { Verdict::Gone } else { Verdict::Refused })
+            Ok(refusal @ (LdapQueryResult::Refused | LdapQueryResult::Gone)) => {
+                self.record_success();
+                self.cache().insert_invalid(user, password, clock::now());
+                let is_gone = id.is_some() && refusal == LdapQueryResult::Gone;
+                Ok(if is_gone {
+                    LdapOutcome::Gone
+                } else {
+                    LdapOutcome::Refused
+                })
             }
-            Err(NoAnswer::Busy) => Ok(self.without_answer(user, password)),
-            Err(NoAnswer::ForThisUser(why)) => {
-                self.has_failed_for(user, &why);
-                Ok(self.without_answer(user, password))
+            Err(LdapQueryError::Busy) => Ok(self.fallback_outcome(user, password)),
+            Err(LdapQueryError::ForThisUser(why)) => {
+                self.record_user_failure(user, &why);
+                Ok(self.fallback_outcome(user, password))
             }
-            Err(NoAnswer::Silent(why)) => {
-                self.has_failed(why);
-                Ok(self.without_answer(user, password))
+            Err(LdapQueryError::Silent(why)) => {
+                self.record_failure(why);
+                Ok(self.fallback_outcome(user, password))
             }
         }
     }
 
     /// True if the result is known without querying the directory.
-    pub fn knows(&self, user: &str, password: &str) -> bool {
-        password.is_empty() || !is_possible(user) || self.cached_verdict(user, password).is_some()
+    pub fn is_cached(&self, user: &str, password: &str) -> bool {
+        password.is_empty() || !is_valid_user_name(user) || self.cached_verdict(user, password).is_some()
     }
 
     /// Evicts credentials from the cache, because the caller no longer knows their account.
@@ -152,42 +156,42 @@ impl LdapLogins {
 
     /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.
     pub fn failure(&self) -> Option<String> {
-        self.silence().as_ref().map(|(_, why)| why.clone())
+        self.last_failure().as_ref().map(|(_, why)| why.clone())
     }
 
-    fn cached_verdict(&self, user: &str, password: &str) -> Option<Verdict> {
+    fn cached_verdict(&self, user: &str, password: &str) -> Option<LdapOutcome> {
         match self.cache().get(user, password, clock::now())? {
-            Cached::Right(id) => Some(Verdict::Proven(id)),
-            Cached::Wrong => Some(Verdict::Refused),
-            Cached::Old(_) => None,
+            CachedResult::Right(id) => Some(LdapOutcome::Proven(id)),
+            CachedResult::Wrong => Some(LdapOutcome::Refused),
+            CachedResult::Old(_) => None,
         }
     }
 
     /// The fallback while the directory is unresponsive: its earlier result.
-    fn without_answer(&self, user: &str, password: &str) -> Verdict {
+    fn fallback_outcome(&self, user: &str, password: &str) -> LdapOutcome {
         match self.cache().get(user, password, clock::now()) {
-            Some(Cached::Right(id) | Cached::Old(id)) => Verdict::Proven(id),
-            Some(Cached::Wrong) => Verdict::Refused,
-            None => Verdict::Silent,
+            Some(CachedResult::Right(id) | CachedResult::Old(id)) => LdapOutcome::Proven(id),
+            Some(CachedResult::Wrong) => LdapOutcome::Refused,
+            None => LdapOutcome::Silent,
         }
     }
 
     fn is_backing_off(&self, user: &str) -> bool {
-        let of_all = self.silence().as_ref().map(|(since, _)| *since);
+        let of_all = self.last_failure().as_ref().map(|(since, _)| *since);
         let of_user = self.failed_users().get(&user.to_lowercase()).copied();
         of_all
             .max(of_user)
             .is_some_and(|since| clock::now() < since + BACKOFF)
     }
 
-    fn has_answered(&self) {
-        if self.silence().take().is_some() {
+    fn record_success(&self) {
+        if self.last_failure().take().is_some() {
             tracing::info!("LDAP server is available again");
         }
     }
 
-    fn has_failed(&self, why: String) {
-        let mut silence = self.silence();
+    fn record_failure(&self, why: String) {
+        let mut silence = self.last_failure();
         if silence.as_ref().is_none_or(|(_, before)| *before != why) {
             tracing::warn!(
                 "LDAP server is unavailable: {why}. Local users, and users that LDAP authenticated within the last \
@@ -197,7 +201,7 @@ impl LdapLogins {
         *silence = Some((clock::now(), why));
     }
 
-    fn has_failed_for(&self, user: &str, why: &str) {
+    fn record_user_failure(&self, user: &str, why: &str) {
         tracing::warn!("LDAP request for user {user} failed: {why}");
         let (now, mut failed) = (clock::now(), self.failed_users());
         failed.retain(|_, since| now < *since + BACKOFF);
@@ -214,13 +218,13 @@ impl LdapLogins {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn silence(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
+    fn last_failure(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
         self.silence.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// True if a directory could have an account with this name.
-fn is_possible(user: &str) -> bool {
+fn is_valid_user_name(user: &str) -> bool {
     !user.trim().is_empty()
         && user.len() <= domain::access::NAME_BYTES_MAX
         && !user.contains(char::is_control)

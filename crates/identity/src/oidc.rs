@@ -5,17 +5,17 @@
 //! | `flow` | the state that the browser keeps while the user is at the provider |
 //! | `provider` | requests to the provider |
 //! | `transport` | sends the requests, directly or through a proxy |
-//! | `published` | cache for the provider's metadata and keys |
+//! | `cache` | cache for the provider's metadata and keys |
 //! | `token`, `keys` | signed tokens |
 //! | `subject` | whether an access token belongs to a client or to a user |
 //!
 //! Users log in with the authorization code flow and PKCE. Applications present an access token that the provider has
 //! issued for this server.
 
+mod cache;
 mod flow;
 mod keys;
 mod provider;
-mod published;
 mod subject;
 mod token;
 mod transport;
@@ -28,46 +28,46 @@ use sha2::{Digest as _, Sha256};
 
 use self::flow::Flow;
 pub use self::flow::{COOKIE_S, FlowKey, flow_key};
-use self::provider::{Outcome, Provider, plain};
-use self::token::{Claims, Unchecked, claim, texts};
+use self::provider::{Outcome, Provider, sanitize_for_log};
+use self::token::{Claims, UnverifiedToken, claim, string_values};
 use crate::SetUpError;
-use domain::access::{Account, CompanyLogin, CompanyUser};
+use domain::access::{Account, ExternalLogin, ExternalUser};
 use engine::clock;
 use engine::settings::{self, Oidc, Proxy};
 
 /// Maximum number of cached application tokens. Beyond it the cache is cleared.
-const PROGRAMS_MAX: usize = 10_000;
+const CACHED_TOKENS_MAX: usize = 10_000;
 
 /// Time after which a cached token is verified again, in seconds. The provider may have revoked its key.
-const PROGRAM_S_MAX: u64 = 3_600;
+const TOKEN_CACHE_TTL_S: u64 = 3_600;
 
 /// Maximum length of an account ID or name, in bytes.
 const TEXT_BYTES_MAX: usize = 255;
 
 /// Authenticates users and applications with the identity provider.
 #[derive(Debug)]
-pub struct OidcLogins {
+pub struct OidcAuthenticator {
     settings: Oidc,
     provider: Provider,
     /// Verified application tokens, by hash.
-    programs: Mutex<HashMap<[u8; 32], Known>>,
+    programs: Mutex<HashMap<[u8; 32], CachedToken>>,
     /// Why the provider is unresponsive; `None` while it responds.
     failure: Mutex<Option<String>>,
 }
 
 #[derive(Clone, Debug)]
-struct Known {
-    program: Program,
+struct CachedToken {
+    program: OidcApplication,
     until_s: u64,
 }
 
 /// An application authenticated by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
+pub struct OidcApplication {
     /// Client ID of the application.
     pub name: Arc<str>,
     /// The user on whose behalf the application acts; `None` if the token is the client's own.
-    pub person: Option<Person>,
+    pub person: Option<OidcUser>,
     /// Roles mapped from the groups in the token. The client's own token also has those of `client:NAME`.
     pub roles: Arc<[Arc<str>]>,
     /// Expiry of the token, as Unix time in seconds.
@@ -76,7 +76,7 @@ pub struct Program {
 
 /// A user who has logged in to an application.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Person {
+pub struct OidcUser {
     /// Stable ID of the account (`sub`); empty if the token has none.
     pub id: Arc<str>,
     /// Name of the account, or its ID as a fallback.
@@ -85,7 +85,7 @@ pub struct Person {
 
 /// The redirect that starts a login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Departure {
+pub struct LoginRedirect {
     /// URL of the provider's login page.
     pub url: String,
     /// The cookie that the browser must keep, for [`COOKIE_S`].
@@ -94,7 +94,7 @@ pub struct Departure {
 
 /// Parameters of the provider's callback request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Return<'a> {
+pub struct CallbackParams<'a> {
     /// The flow cookie sent by the browser.
     pub cookie: Option<&'a str>,
     /// Parameter `state`.
@@ -109,9 +109,9 @@ pub struct Return<'a> {
 
 /// A completed login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arrival {
+pub struct CompletedLogin {
     /// The account.
-    pub login: CompanyLogin,
+    pub login: ExternalLogin,
     /// Page of the console to return to.
     pub page: String,
 }
@@ -133,13 +133,13 @@ pub enum OidcError {
     Invalid,
 }
 
-impl OidcLogins {
+impl OidcAuthenticator {
     /// Creates an authenticator for this provider. Blocks while it reads the files named in the settings.
     ///
     /// # Errors
     /// A file is unreadable or invalid.
-    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcLogins, SetUpError> {
-        Ok(OidcLogins {
+    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcAuthenticator, SetUpError> {
+        Ok(OidcAuthenticator {
             provider: Provider::new(settings, proxy).map_err(SetUpError)?,
             settings: settings.clone(),
             programs: Mutex::default(),
@@ -151,8 +151,8 @@ impl OidcLogins {
     ///
     /// # Errors
     /// The provider is unresponsive.
-    pub async fn begin(&self, key: &FlowKey, page: &str) -> Result<Departure, OidcError> {
-        let description = self.noted(self.provider.present_description().await)?;
+    pub async fn begin(&self, key: &FlowKey, page: &str) -> Result<LoginRedirect, OidcError> {
+        let description = self.track_availability(self.provider.fresh_metadata().await)?;
         let flow = Flow::begin(page, now_s());
         let query: [(&str, &str); 8] = [
             ("response_type", "code"),
@@ -164,7 +164,7 @@ impl OidcLogins {
             ("code_challenge", &flow.challenge(key)),
             ("code_challenge_method", "S256"),
         ];
-        Ok(Departure {
+        Ok(LoginRedirect {
             url: with_query(&description.authorization_endpoint, &query),
             cookie: flow.cookie().to_owned(),
         })
@@ -174,14 +174,21 @@ impl OidcLogins {
     ///
     /// # Errors
     /// The login failed. Nothing was changed.
-    pub async fn finish(&self, key: &FlowKey, back: &Return<'_>) -> Result<Arrival, OidcError> {
+    pub async fn finish(
+        &self,
+        key: &FlowKey,
+        back: &CallbackParams<'_>,
+    ) -> Result<CompletedLogin, OidcError> {
         let flow = back
             .cookie
             .and_then(|cookie| Flow::resume(cookie, now_s()))
             .ok_or(OidcError::Late)?;
         // CSRF protection: only this browser has the cookie, so a user cannot be tricked into completing another user's
         // login.
-        if !back.state.is_some_and(|state| is_equal(state, &flow.state(key))) {
+        if !back
+            .state
+            .is_some_and(|state| constant_time_eq(state, &flow.state(key)))
+        {
             return Err(OidcError::Late);
         }
         if let settings::Provider::Issuer(issuer) = &self.settings.provider
@@ -190,20 +197,20 @@ impl OidcLogins {
             return Err(invalid("the callback came from a different issuer"));
         }
         if let Some(error) = back.error {
-            tracing::info!("identity provider rejected a login: {}", plain(error));
+            tracing::info!("identity provider rejected a login: {}", sanitize_for_log(error));
             return Err(OidcError::Refused);
         }
         let code = back.code.ok_or(OidcError::Refused)?;
         let (verifier, url) = (flow.verifier(key), &self.settings.redirect_url);
         let tokens = self.provider.exchange(code, &verifier, url).await;
-        let tokens = self.noted(tokens)?.ok_or(OidcError::Refused)?;
+        let tokens = self.track_availability(tokens)?.ok_or(OidcError::Refused)?;
         let login = match &self.settings.provider {
             settings::Provider::Issuer(issuer) => {
                 self.with_id_token(issuer, &tokens, &flow.nonce(key)).await?
             }
             settings::Provider::Plain { .. } => self.with_access_token(&tokens).await?,
         };
-        Ok(Arrival {
+        Ok(CompletedLogin {
             login,
             page: flow.page().to_owned(),
         })
@@ -211,21 +218,24 @@ impl OidcLogins {
 
     /// Verifies the signature, issuer and validity period of a token. The outer error means that the provider is
     /// unresponsive.
-    async fn checked(
+    async fn verify_token(
         &self,
-        token: &Unchecked<'_>,
+        token: &UnverifiedToken<'_>,
         issuer: &str,
-    ) -> Result<Result<Claims, token::Invalid>, OidcError> {
+    ) -> Result<Result<Claims, token::InvalidProviderToken>, OidcError> {
         if let Err(why) = token.check_algorithm() {
             return Ok(Err(why));
         }
-        let keys = self.noted(self.provider.keys_with(token.key_id()).await)?;
+        let keys = self.track_availability(self.provider.keys_with(token.key_id()).await)?;
         let checked = token.check(&keys, issuer, now_s());
-        if !matches!(checked, Err(token::Invalid::Signature | token::Invalid::NoKey)) {
+        if !matches!(
+            checked,
+            Err(token::InvalidProviderToken::Signature | token::InvalidProviderToken::NoKey)
+        ) {
             return Ok(checked);
         }
         // The provider may have replaced a key and kept its ID.
-        let keys = self.noted(self.provider.newer_keys().await)?;
+        let keys = self.track_availability(self.provider.refresh_keys().await)?;
         Ok(token.check(&keys, issuer, now_s()))
     }
 
@@ -234,20 +244,20 @@ impl OidcLogins {
         issuer: &str,
         tokens: &Value,
         nonce: &str,
-    ) -> Result<CompanyLogin, OidcError> {
+    ) -> Result<ExternalLogin, OidcError> {
         let text = tokens["id_token"]
             .as_str()
             .ok_or_else(|| invalid("the response contains no ID token"))?;
-        let token = Unchecked::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
-        let checked = self.checked(&token, issuer).await?;
-        let checked = checked.and_then(|claims| claims.of_login(&self.settings.client_id, nonce));
+        let token = UnverifiedToken::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
+        let checked = self.verify_token(&token, issuer).await?;
+        let checked = checked.and_then(|claims| claims.validate_id_token(&self.settings.client_id, nonce));
         let Claims(claims) = checked.map_err(|why| invalid(&format!("invalid ID token: {why}")))?;
         let has = |name: &String| claim(&claims, name).is_some();
         let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
         let access_token = tokens["access_token"].as_str().filter(|_| !is_whole);
         let info = match access_token {
-            Some(token) => self.noted(self.provider.user_info(token).await)?,
+            Some(token) => self.track_availability(self.provider.user_info(token).await)?,
             None => None,
         };
         // Otherwise the user info could describe another user (OpenID Connect Core 1.0, section 5.3.2).
@@ -261,11 +271,11 @@ impl OidcLogins {
     }
 
     /// Plain OAuth 2 has no ID token, so the provider is queried for the owner of the access token.
-    async fn with_access_token(&self, tokens: &Value) -> Result<CompanyLogin, OidcError> {
+    async fn with_access_token(&self, tokens: &Value) -> Result<ExternalLogin, OidcError> {
         let token = tokens["access_token"]
             .as_str()
             .ok_or_else(|| invalid("the response contains no access token"))?;
-        let info = self.noted(self.provider.user_info(token).await)?;
+        let info = self.track_availability(self.provider.user_info(token).await)?;
         let info = info.ok_or_else(|| {
             invalid("the UserInfo request was rejected, or its response is not a JSON object")
         })?;
@@ -279,7 +289,7 @@ impl OidcLogins {
         self.login(&id, &[&info])
     }
 
-    fn login(&self, id: &str, claims: &[&Value]) -> Result<CompanyLogin, OidcError> {
+    fn login(&self, id: &str, claims: &[&Value]) -> Result<ExternalLogin, OidcError> {
         let find = |name: &str| claims.iter().find_map(|claims| claim(claims, name));
         let text = |name: &str| {
             find(name)
@@ -298,17 +308,17 @@ impl OidcLogins {
             tracing::warn!(
                 "identity provider sent no {} claim for {}; no roles are granted from groups (docs/logins.md)",
                 self.settings.groups_claim,
-                plain(user)
+                sanitize_for_log(user)
             );
         }
         let shown = text(&self.settings.display_name_claim).unwrap_or(user);
-        Ok(CompanyLogin {
+        Ok(ExternalLogin {
             user: user.trim().to_lowercase().into(),
-            company: CompanyUser {
+            company: ExternalUser {
                 account: Account {
                     source: self.settings.provider.source().into(),
                     id: id.into(),
-                    name: plain(shown).into(),
+                    name: sanitize_for_log(shown).into(),
                 },
                 roles: self.roles(&groups_of(groups)),
                 lacks_groups: is_missing,
@@ -321,56 +331,67 @@ impl OidcLogins {
     /// True if any group is mapped to a role.
     fn needs_groups(&self) -> bool {
         let mut groups = self.settings.roles.groups();
-        groups.any(|(_, group)| !group.starts_with(CLIENT))
+        groups.any(|(_, group)| !group.starts_with(CLIENT_PREFIX))
     }
 
     fn roles(&self, groups: &[String]) -> Arc<[Arc<str>]> {
         let roles = self
             .settings
             .roles
-            .of_member(|group| groups.iter().any(|one| one == group));
+            .roles_for_member(|group| groups.iter().any(|one| one == group));
         roles.into_iter().map(Arc::from).collect()
     }
 
     /// Authenticates an application by its access token. `None` if the token is not from this provider, or if access
     /// tokens are disabled for applications.
-    pub async fn program(&self, token: &str) -> Option<Result<Program, ProgramError>> {
+    pub async fn authenticate_application(
+        &self,
+        token: &str,
+    ) -> Option<Result<OidcApplication, AccessTokenError>> {
         let audience = self.settings.audience.as_deref()?;
         let hash: [u8; 32] = Sha256::digest(token).into();
         let now_s = now_s();
-        if let Some(known) = self.programs().get(&hash).filter(|known| now_s < known.until_s) {
+        if let Some(known) = self
+            .token_cache()
+            .get(&hash)
+            .filter(|known| now_s < known.until_s)
+        {
             return Some(Ok(known.program.clone()));
         }
         let issuer = self.settings.provider.source();
-        let unchecked = Unchecked::parse(token).filter(|token| token.claims_issuer(issuer))?;
-        let Ok(checked) = self.checked(&unchecked, issuer).await else {
-            return Some(Err(ProgramError::Silent));
+        let unchecked = UnverifiedToken::parse(token).filter(|token| token.claims_issuer(issuer))?;
+        let Ok(checked) = self.verify_token(&unchecked, issuer).await else {
+            return Some(Err(AccessTokenError::Silent));
         };
         Some(
-            match checked.and_then(|claims| self.program_of(&claims, audience)) {
+            match checked.and_then(|claims| self.application_from_claims(&claims, audience)) {
                 Ok(program) => {
-                    let mut programs = self.programs();
-                    if programs.len() >= PROGRAMS_MAX {
+                    let mut programs = self.token_cache();
+                    if programs.len() >= CACHED_TOKENS_MAX {
                         programs.clear();
                     }
-                    let known = Known {
+                    let known = CachedToken {
                         program: program.clone(),
-                        until_s: program.ends_s.min(now_s + PROGRAM_S_MAX),
+                        until_s: program.ends_s.min(now_s + TOKEN_CACHE_TTL_S),
                     };
                     programs.insert(hash, known);
                     Ok(program)
                 }
-                Err(token::Invalid::Expired) => Err(ProgramError::Expired),
+                Err(token::InvalidProviderToken::Expired) => Err(AccessTokenError::Expired),
                 Err(why) => {
                     tracing::warn!(target: "rnacos::audit", "rejected a token from the identity provider: {why}");
-                    Err(ProgramError::Refused)
+                    Err(AccessTokenError::Refused)
                 }
             },
         )
     }
 
-    fn program_of(&self, claims: &Claims, audience: &str) -> Result<Program, token::Invalid> {
-        let name = claims.of_program(audience)?;
+    fn application_from_claims(
+        &self,
+        claims: &Claims,
+        audience: &str,
+    ) -> Result<OidcApplication, token::InvalidProviderToken> {
+        let name = claims.validate_access_token(audience)?;
         let mut groups = groups_of(claim(&claims.0, &self.settings.groups_claim));
         // Application tokens also have these two claims.
         let mut user_claims = self
@@ -380,20 +401,20 @@ impl OidcLogins {
             .map(|name| &**name)
             .filter(|name| !matches!(*name, "sub" | "oid"));
         let names_user = user_claims.any(|name| claim(&claims.0, name).is_some_and(|value| !value.is_null()));
-        let person =
-            (!subject::is_client_itself(&claims.0, name, names_user)).then(|| self.person_of(claims));
+        let person = (!subject::is_client_credentials_token(&claims.0, name, names_user))
+            .then(|| self.user_from_claims(claims));
         if person.is_none() {
-            groups.push(format!("{CLIENT}{name}"));
+            groups.push(format!("{CLIENT_PREFIX}{name}"));
         }
-        Ok(Program {
-            name: plain(name).into(),
+        Ok(OidcApplication {
+            name: sanitize_for_log(name).into(),
             person,
             roles: self.roles(&groups),
-            ends_s: claims.ends_s(),
+            ends_s: claims.expires_s(),
         })
     }
 
-    fn person_of(&self, Claims(claims): &Claims) -> Person {
+    fn user_from_claims(&self, Claims(claims): &Claims) -> OidcUser {
         let text = |name: &str| {
             claim(claims, name)?
                 .as_str()
@@ -404,9 +425,9 @@ impl OidcLogins {
         let names = self.settings.user_claims.iter().map(|name| &**name);
         let names = names.filter(|name| *name != "sub");
         let mut names = names.chain(["preferred_username", "upn", "username", "email", "sub"]);
-        Person {
+        OidcUser {
             id: text("sub").unwrap_or_default().into(),
-            name: plain(names.find_map(text).unwrap_or("without a name")).into(),
+            name: sanitize_for_log(names.find_map(text).unwrap_or("without a name")).into(),
         }
     }
 
@@ -435,7 +456,7 @@ impl OidcLogins {
     /// # Errors
     /// The provider is unresponsive.
     pub async fn logout_url(&self) -> Result<Option<String>, OidcError> {
-        let description = self.noted(self.provider.description().await)?;
+        let description = self.track_availability(self.provider.description().await)?;
         let client = [("client_id", &*self.settings.client_id)];
         Ok(description
             .end_session_endpoint
@@ -444,20 +465,20 @@ impl OidcLogins {
     }
 
     /// Records whether the provider responded.
-    fn noted<T>(&self, answer: Outcome<T>) -> Result<T, OidcError> {
+    fn track_availability<T>(&self, answer: Outcome<T>) -> Result<T, OidcError> {
         match answer {
             Ok(answer) => {
-                self.note_failure(None);
+                self.record_failure(None);
                 Ok(answer)
             }
             Err(why) => {
-                self.note_failure(Some(why));
+                self.record_failure(Some(why));
                 Err(OidcError::Silent)
             }
         }
     }
 
-    fn note_failure(&self, failure: Option<String>) {
+    fn record_failure(&self, failure: Option<String>) {
         let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
         match &failure {
             Some(why) if *known != failure => {
@@ -469,17 +490,17 @@ impl OidcLogins {
         *known = failure;
     }
 
-    fn programs(&self) -> MutexGuard<'_, HashMap<[u8; 32], Known>> {
+    fn token_cache(&self) -> MutexGuard<'_, HashMap<[u8; 32], CachedToken>> {
         self.programs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Prefix of the names by which the settings map roles to applications.
-const CLIENT: &str = "client:";
+const CLIENT_PREFIX: &str = "client:";
 
 /// Reason why the token of an application is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProgramError {
+pub enum AccessTokenError {
     /// The provider is unresponsive, so the token cannot be verified.
     Silent,
     /// The token has expired.
@@ -490,8 +511,8 @@ pub enum ProgramError {
 
 /// The groups in a claim. A group must not be able to impersonate an application.
 fn groups_of(claim: Option<&Value>) -> Vec<String> {
-    let mut groups = claim.map(texts).unwrap_or_default();
-    groups.retain(|group| !group.starts_with(CLIENT));
+    let mut groups = claim.map(string_values).unwrap_or_default();
+    groups.retain(|group| !group.starts_with(CLIENT_PREFIX));
     groups
 }
 
@@ -509,7 +530,7 @@ fn invalid(why: &str) -> OidcError {
 }
 
 /// Compares two strings in constant time.
-fn is_equal(one: &str, other: &str) -> bool {
+fn constant_time_eq(one: &str, other: &str) -> bool {
     let key = rand::random::<[u8; 32]>();
     let hash = |text: &str| Sha256::new().chain_update(key).chain_update(text).finalize();
     hash(one) == hash(other)

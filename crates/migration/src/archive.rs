@@ -4,12 +4,12 @@ use std::fs::File;
 use std::path::Path;
 
 use domain::ai::mcp::moved;
-use domain::archive::{About, Archive, Unreadable, kind_of};
+use domain::archive::{Archive, ArchiveError, ConfigDescriptor, kind_of};
 use domain::model::NamespaceId;
 
-use crate::item::{Config, Found, Item, Left, Name};
+use crate::item::{Config, Item, Name, SkippedItem, SourceEvent};
 use crate::notice::Topic;
-use crate::source::{Each, Result, SourceError};
+use crate::source::{ItemCallback, Result, SourceError};
 use client::{Attributes, is_cipher};
 
 /// Maximum size of a config. The server enforces and reports a lower limit.
@@ -23,10 +23,10 @@ const NOTHING_LISTED: &str = "it lists no configs";
 ///
 /// # Errors
 /// The file has another format or is corrupt.
-pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>) -> Result<()> {
+pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let no_config = |name: &str| {
-        Left::because(
+        SkippedItem::because(
             format!("file {name}"),
             "not listed as a config in the archive's metadata",
         )
@@ -34,18 +34,18 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     let mut archive = match Archive::open(Box::new(file)) {
         Ok(archive) => archive,
         // An export that matched no configs is not an error.
-        Err(Unreadable::Empty { unrecognized }) => {
+        Err(ArchiveError::Empty { unrecognized }) => {
             // An archive that contains only unrecognized files is an error.
             let why = "not in a group directory, or not listed in the archive's metadata";
-            let failed = |name| each(Left::failed(format!("file {name}"), why));
+            let failed = |name| each(SkippedItem::failed(format!("file {name}"), why));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(Unreadable::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
+        Err(ArchiveError::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
-        let name = |about: &About| Name::new(namespace, &about.group, &about.data_id);
+        let name = |about: &ConfigDescriptor| Name::new(namespace, &about.group, &about.data_id);
         let read = archive.config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| match is_utf16(&content) {
             true => Err("the content is UTF-16; save it as UTF-8".to_owned()),
@@ -60,16 +60,16 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
             } else {
                 Topic::LeftEncrypted
             };
-            each(Found::Notice(topic, Some(name(about).to_string())))?;
+            each(SourceEvent::Notice(topic, Some(name(about).to_string())))?;
             if !decrypts {
                 let why = "the archive has no encryption key for this config, so its content is either plain text or \
                      cannot be decrypted";
-                each(Left::failed(format!("config {}", name(about)), why))?;
+                each(SkippedItem::failed(format!("config {}", name(about)), why))?;
                 continue;
             }
         }
         let found = match read {
-            Ok((about, content)) => Found::Item(Item::Config(Box::new(Config {
+            Ok((about, content)) => SourceEvent::Item(Item::Config(Box::new(Config {
                 name: name(&about),
                 content: moved(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: attributes(&about),
@@ -78,7 +78,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
             Err(why) => {
                 let configs = archive.configs();
                 let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                Left::failed(format!("config {}", what.unwrap_or_default()), why)
+                SkippedItem::failed(format!("config {}", what.unwrap_or_default()), why)
             }
         };
         each(found)?;
@@ -86,7 +86,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     let (unlisted, missing) = archive.unlisted_and_missing();
     unlisted.iter().try_for_each(|name| each(no_config(name)))?;
     let lost = |name| {
-        Left::failed(
+        SkippedItem::failed(
             format!("file {name}"),
             "listed in the metadata but missing from the archive",
         )
@@ -100,7 +100,7 @@ pub fn is_utf16(text: &str) -> bool {
 }
 
 /// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
-fn attributes(about: &About) -> Attributes {
+fn attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == kind_of(&about.data_id) {
         attributes.kind.clear();

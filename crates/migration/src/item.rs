@@ -334,11 +334,11 @@ impl Item {
 
 /// An event that a source yields.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Found {
+pub enum SourceEvent {
     /// An item that can be imported.
     Item(Item),
     /// An item that cannot be imported.
-    Left(Left),
+    Left(SkippedItem),
     /// The number of configs that follow, unless configs are created or deleted in the meantime.
     Configs(usize),
     /// A notice to read before migrating, with the name of the affected item.
@@ -348,7 +348,7 @@ pub enum Found {
 /// An item that is not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Left {
+pub struct SkippedItem {
     /// Description of the item.
     pub what: String,
     /// Reason why the item is not imported.
@@ -358,10 +358,10 @@ pub struct Left {
     pub is_failure: bool,
 }
 
-impl Left {
+impl SkippedItem {
     /// Reports an item that could not be read.
-    pub fn failed(what: impl Into<String>, why: impl Into<String>) -> Found {
-        Found::Left(Left {
+    pub fn failed(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
+        SourceEvent::Left(SkippedItem {
             what: what.into(),
             why: why.into(),
             is_failure: true,
@@ -369,8 +369,8 @@ impl Left {
     }
 
     /// Reports an item that is skipped.
-    pub fn because(what: impl Into<String>, why: impl Into<String>) -> Found {
-        Found::Left(Left {
+    pub fn because(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
+        SourceEvent::Left(SkippedItem {
             what: what.into(),
             why: why.into(),
             is_failure: false,
@@ -378,14 +378,14 @@ impl Left {
     }
 }
 
-impl std::fmt::Display for Left {
+impl std::fmt::Display for SkippedItem {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {}", self.what, self.why)
     }
 }
 
-impl From<Item> for Found {
-    fn from(item: Item) -> Found {
-        Found::Item(item)
+impl From<Item> for SourceEvent {
+    fn from(item: Item) -> SourceEvent {
+        SourceEvent::Item(item)
     }
 }

@@ -1,17 +1,17 @@
 //! Migrates data between registries: the sources, their items, and the import report.
 
 pub mod archive;
-pub mod base;
-pub mod intake;
+pub mod batcher;
 pub mod item;
-pub mod left_behind;
+pub mod live_server;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 pub mod notice;
 pub mod r_nacos;
 pub mod report;
-pub mod running;
+pub mod skipped;
 pub mod source;
+pub mod sync_base;
 pub mod writing;
 
 #[cfg(test)]

@@ -13,22 +13,22 @@ use tokio::sync::mpsc::Sender;
 use self::rows::{attributes, content, is_enabled, text, variant_of_table};
 pub use self::zone::Zone;
 use crate::item::{
-    Config, Found, Item, Left, Name, Namespace, Permission, Role, User, Variant, default_as_empty,
-    default_as_public,
+    Config, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User, Variant,
+    default_as_empty, default_as_public,
 };
 use crate::source::{Result, SourceError};
 
 /// Table of all gray versions, since Nacos 2.5.
-const VARIANTS: &str = "config_info_gray";
+const GRAY_TABLE: &str = "config_info_gray";
 /// The two gray version tables before Nacos 2.5. Newer versions may leave long-stopped gray versions in them.
-const OLD_VARIANTS: &[&str] = &["config_info_beta", "config_info_tag"];
+const LEGACY_GRAY_TABLES: &[&str] = &["config_info_beta", "config_info_tag"];
 
 /// MySQL error code for a table that does not exist.
 const NO_TABLE: u16 = 1146;
 
 /// Database credentials.
 #[derive(Clone)]
-pub struct Login {
+pub struct DatabaseCredentials {
     /// Name of the database user.
     pub user: String,
     /// Password in clear text.
@@ -42,21 +42,21 @@ pub struct Login {
 /// The database does not respond, rejects the credentials, or is not a Nacos database.
 pub async fn read(
     url: &str,
-    login: Option<Login>,
+    login: Option<DatabaseCredentials>,
     zone: Option<Zone>,
     now_ms: i64,
-    out: &Sender<Found>,
+    out: &Sender<SourceEvent>,
 ) -> Result<()> {
-    let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(|error| broken(&error))?);
-    if let Some(Login { user, password }) = login {
+    let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(|error| mysql_error(&error))?);
+    if let Some(DatabaseCredentials { user, password }) = login {
         opts = opts.user(Some(user)).pass(Some(password));
     }
-    let mut connection = Conn::new(opts).await.map_err(|error| broken(&error))?;
+    let mut connection = Conn::new(opts).await.map_err(|error| mysql_error(&error))?;
     if zone.is_some() {
         connection
             .query_drop("SET time_zone = '+00:00'")
             .await
-            .map_err(|error| broken(&error))?;
+            .map_err(|error| mysql_error(&error))?;
     }
     let mut reader = Reader {
         connection,
@@ -66,15 +66,15 @@ pub async fn read(
     };
     reader.namespaces().await?;
     reader.configs().await?;
-    if !reader.variants(VARIANTS).await? {
-        for table in OLD_VARIANTS {
+    if !reader.variants(GRAY_TABLE).await? {
+        for table in LEGACY_GRAY_TABLES {
             reader.variants(table).await?;
         }
     }
     reader.accounts().await?;
     reader.resources().await?;
     reader
-        .hand(Left::because(
+        .emit(SkippedItem::because(
             "services",
             "Nacos does not store them in its database; import them from the Nacos URL",
         ))
@@ -88,11 +88,11 @@ struct Reader<'a> {
     connection: Conn,
     zone: Option<Zone>,
     now_ms: i64,
-    out: &'a Sender<Found>,
+    out: &'a Sender<SourceEvent>,
 }
 
 impl Reader<'_> {
-    async fn hand(&self, found: impl Into<Found>) -> Result<()> {
+    async fn emit(&self, found: impl Into<SourceEvent>) -> Result<()> {
         self.out
             .send(found.into())
             .await
@@ -104,7 +104,7 @@ impl Reader<'_> {
         match self.connection.query(format!("SELECT * FROM {name}")).await {
             Ok(rows) => Ok(Some(rows)),
             Err(Error::Server(error)) if error.code == NO_TABLE => Ok(None),
-            Err(error) => Err(broken(&error)),
+            Err(error) => Err(mysql_error(&error)),
         }
     }
 
@@ -113,7 +113,7 @@ impl Reader<'_> {
             let id = default_as_empty(&text(&row, "tenant_id")).to_owned();
             if !id.is_empty() {
                 let (name, description) = (text(&row, "tenant_name"), text(&row, "tenant_desc"));
-                self.hand(Item::Namespace(Namespace {
+                self.emit(Item::Namespace(Namespace {
                     id,
                     name,
                     description,
@@ -135,7 +135,7 @@ impl Reader<'_> {
             let name = name(&row);
             let found = match variant_of_table(table, &row) {
                 Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => match content(&row) {
-                    Ok(content) => Found::Item(Item::Variant(Box::new(Variant {
+                    Ok(content) => SourceEvent::Item(Item::Variant(Box::new(Variant {
                         variant,
                         rule,
                         config: Config {
@@ -145,12 +145,12 @@ impl Reader<'_> {
                             ..Config::default()
                         },
                     }))),
-                    Err(why) => Left::failed(format!("variant {variant} of {name}"), why),
+                    Err(why) => SkippedItem::failed(format!("variant {variant} of {name}"), why),
                 },
                 Ok(_) => continue,
-                Err(why) => Left::because(format!("a gray version of {name}"), why),
+                Err(why) => SkippedItem::because(format!("a gray version of {name}"), why),
             };
-            self.hand(found).await?;
+            self.emit(found).await?;
         }
         Ok(true)
     }
@@ -165,7 +165,7 @@ impl Reader<'_> {
                 Some(_) => "the database table does not contain the content; import it from the Nacos URL",
                 None => "rnacos does not import this resource type from table ai_resource",
             };
-            self.hand(Left::because(what, why)).await?;
+            self.emit(SkippedItem::because(what, why)).await?;
         }
         Ok(())
     }
@@ -175,18 +175,21 @@ impl Reader<'_> {
             let user = text(&row, "username");
             if is_enabled(&row) {
                 let password = text(&row, "password");
-                self.hand(Item::User(User { user, password })).await?;
+                self.emit(Item::User(User { user, password })).await?;
             } else {
-                self.hand(Left::because(format!("user {user}"), "the user is disabled"))
-                    .await?;
+                self.emit(SkippedItem::because(
+                    format!("user {user}"),
+                    "the user is disabled",
+                ))
+                .await?;
             }
         }
         for row in self.table("roles").await?.unwrap_or_default() {
             let (role, user) = (text(&row, "role"), text(&row, "username"));
-            self.hand(Item::Role(Role { role, user })).await?;
+            self.emit(Item::Role(Role { role, user })).await?;
         }
         for row in self.table("permissions").await?.unwrap_or_default() {
-            self.hand(Item::Permission(Permission {
+            self.emit(Item::Permission(Permission {
                 role: text(&row, "role"),
                 resource: text(&row, "resource"),
                 action: text(&row, "action"),
@@ -205,6 +208,6 @@ fn name(row: &Row) -> Name {
     )
 }
 
-fn broken(error: &dyn std::error::Error) -> SourceError {
+fn mysql_error(error: &dyn std::error::Error) -> SourceError {
     SourceError::Unreadable(error.to_string())
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::item::{Left, Name};
+use crate::item::{Name, SkippedItem};
 use crate::notice::Notices;
 
 /// The outcome of importing an item, or the predicted outcome in a dry run.
@@ -37,7 +37,7 @@ impl Outcome {
 
 /// The result of importing an item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Imported {
+pub struct ItemImportResult {
     /// The outcome for the item.
     pub outcome: Outcome,
     /// The reason for the outcome, or a description of the differences.
@@ -48,11 +48,11 @@ pub struct Imported {
     pub is_newer: bool,
 }
 
-impl Imported {
+impl ItemImportResult {
     /// Creates a result with a reason.
-    pub fn new(outcome: Outcome, why: impl Into<String>) -> Imported {
+    pub fn new(outcome: Outcome, why: impl Into<String>) -> ItemImportResult {
         let why = why.into();
-        Imported {
+        ItemImportResult {
             outcome,
             why,
             is_newer: false,
@@ -60,9 +60,9 @@ impl Imported {
     }
 }
 
-impl From<Outcome> for Imported {
-    fn from(outcome: Outcome) -> Imported {
-        Imported::new(outcome, "")
+impl From<Outcome> for ItemImportResult {
+    fn from(outcome: Outcome) -> ItemImportResult {
+        ItemImportResult::new(outcome, "")
     }
 }
 
@@ -74,13 +74,13 @@ pub struct Report {
     names_max: Option<usize>,
     /// Per outcome, the total number of items and the number listed in `items`.
     counts: BTreeMap<Outcome, (usize, usize)>,
-    items: Vec<(String, Imported)>,
-    left: Vec<Left>,
+    items: Vec<(String, ItemImportResult)>,
+    left: Vec<SkippedItem>,
     left_count: usize,
     /// Whether any part of the source could not be read.
     has_failures: bool,
     /// Items that exist only in the target.
-    surplus: Vec<Left>,
+    surplus: Vec<SkippedItem>,
     /// Notices to read before migrating applications.
     pub notices: Notices,
     /// MD5s of the source's configs.
@@ -103,7 +103,7 @@ impl Report {
     }
 
     /// Adds an item with its result.
-    pub fn add(&mut self, item: String, imported: Imported) {
+    pub fn add(&mut self, item: String, imported: ItemImportResult) {
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
         if imported.is_newer {
@@ -117,7 +117,7 @@ impl Report {
     }
 
     /// Adds a skipped item.
-    pub fn leave(&mut self, left: Left) {
+    pub fn add_skipped(&mut self, left: SkippedItem) {
         self.left_count += 1;
         self.has_failures |= left.is_failure;
         if self.names_max.is_none_or(|most| self.left.len() < most) {
@@ -128,7 +128,7 @@ impl Report {
     /// Adds an item that exists only in the target.
     pub fn add_surplus(&mut self, what: String, why: &str) {
         if self.names_max.is_none_or(|most| self.surplus.len() < most) {
-            self.surplus.push(Left {
+            self.surplus.push(SkippedItem {
                 what,
                 why: why.to_owned(),
                 is_failure: false,
@@ -149,17 +149,17 @@ impl Report {
     }
 
     /// Items that exist only in the target.
-    pub fn surplus(&self) -> &[Left] {
+    pub fn surplus(&self) -> &[SkippedItem] {
         &self.surplus
     }
 
     /// The listed items, with their results.
-    pub fn items(&self) -> &[(String, Imported)] {
+    pub fn items(&self) -> &[(String, ItemImportResult)] {
         &self.items
     }
 
     /// The skipped items.
-    pub fn left(&self) -> &[Left] {
+    pub fn left(&self) -> &[SkippedItem] {
         &self.left
     }
 
@@ -174,7 +174,7 @@ impl Report {
     }
 
     /// Whether any item conflicts with one in the target or cannot be stored.
-    pub fn has_obstacles(&self) -> bool {
+    pub fn has_conflicts_or_rejections(&self) -> bool {
         self.count(Outcome::Kept) + self.count(Outcome::Refused) > 0
     }
 
@@ -232,7 +232,7 @@ impl Report {
     }
 
     /// Total number of skipped items.
-    pub fn left_count(&self) -> usize {
+    pub fn skipped_count(&self) -> usize {
         self.left_count
     }
 }
@@ -242,12 +242,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_brief_report_counts_all_and_names_some() {
+    fn brief_report_counts_all_items_and_lists_some() {
         let mut report = Report::brief(2);
         for number in 0..5 {
             report.add(format!("config {number}"), Outcome::Created.into());
             report.add(format!("config e{number}"), Outcome::Equal.into());
-            report.leave(Left {
+            report.add_skipped(SkippedItem {
                 what: format!("user {number}"),
                 why: String::new(),
                 is_failure: number == 4,
@@ -255,7 +255,7 @@ mod tests {
         }
         report.add(
             "config r".to_owned(),
-            Imported::new(Outcome::Refused, "it is too long"),
+            ItemImportResult::new(Outcome::Refused, "it is too long"),
         );
         let named: Vec<_> = report.items().iter().map(|(item, _)| item.as_str()).collect();
         assert_eq!(named, ["config 0", "config 1", "config r"]);
@@ -263,8 +263,8 @@ mod tests {
             (report.count(Outcome::Created), report.count(Outcome::Equal)),
             (5, 5)
         );
-        assert_eq!((report.left().len(), report.left_count()), (2, 5));
-        assert!(report.has_obstacles() && report.is_incomplete());
+        assert_eq!((report.left().len(), report.skipped_count()), (2, 5));
+        assert!(report.has_conflicts_or_rejections() && report.is_incomplete());
         assert_eq!(
             report.json(true)["counts"],
             json!({"created": 5, "changed": 0, "equal": 5, "kept": 0, "refused": 1})
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn configs_differ_if_the_target_has_another_text_or_none() {
+    fn changed_or_missing_target_config_differs() {
         let mut report = Report::default();
         for name in ["same", "other", "none"] {
             report.md5s.insert(Name::new("", "g", name), "1".to_owned());

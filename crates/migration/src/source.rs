@@ -5,7 +5,7 @@ use std::path::Path;
 
 use tokio::sync::mpsc::Sender;
 
-use crate::item::Found;
+use crate::item::SourceEvent;
 use client::ClientError;
 
 /// Reason why a source could not be read completely.
@@ -34,15 +34,15 @@ impl SourceError {
 pub type Result<T> = std::result::Result<T, SourceError>;
 
 /// Callback that receives the items of a source one by one. It returns [`SourceError::Stopped`] to stop reading.
-pub type Each<'a> = &'a mut dyn FnMut(Found) -> Result<()>;
+pub type ItemCallback<'a> = &'a mut dyn FnMut(SourceEvent) -> Result<()>;
 
 /// Runs a file reader on a blocking thread.
 ///
 /// # Errors
 /// Returns the reader's error.
 pub async fn read_blocking(
-    out: Sender<Found>,
-    read: impl FnOnce(Each<'_>) -> Result<()> + Send + 'static,
+    out: Sender<SourceEvent>,
+    read: impl FnOnce(ItemCallback<'_>) -> Result<()> + Send + 'static,
 ) -> Result<()> {
     let read = tokio::task::spawn_blocking(move || {
         read(&mut |found| out.blocking_send(found).map_err(|_| SourceError::Stopped))

@@ -10,7 +10,7 @@ use crate::item::{Instance, Permission, Role, Service};
 /// Number of attempts to update a cluster. In Nacos 1, a new service becomes visible only shortly after the response.
 const ATTEMPTS: u32 = 20;
 /// Delay between attempts to update a cluster.
-const PAUSE: Duration = Duration::from_millis(250);
+const CLUSTER_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// Creates a service, or changes its settings. See [`set_clusters`] for those of its clusters.
 ///
@@ -60,7 +60,9 @@ pub async fn set_clusters(client: &mut Client, service: &Service) -> Result<()> 
         let mut attempt = 1;
         loop {
             match set_cluster(client, service, name, cluster).await {
-                Err(ClientError::NotFound(_)) if attempt < ATTEMPTS => tokio::time::sleep(PAUSE).await,
+                Err(ClientError::NotFound(_)) if attempt < ATTEMPTS => {
+                    tokio::time::sleep(CLUSTER_RETRY_DELAY).await
+                }
                 done => break done?,
             }
             attempt += 1;

@@ -9,9 +9,9 @@ use std::process::Command;
 
 use domain::model::{ConfigType, Md5};
 use migration::archive::read_archive;
-use migration::item::{Config, Found, Instance, Item, Left, Name};
-use migration::r_nacos::{read_file, read_folder, read_transfer};
-use migration::source::Each;
+use migration::item::{Config, Instance, Item, Name, SkippedItem, SourceEvent};
+use migration::r_nacos::{read_data_dir, read_file, read_transfer};
+use migration::source::ItemCallback;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -38,9 +38,9 @@ fn samples() -> (TempDir, Value) {
     (folder, serde_json::from_reader(expected).expect("JSON"))
 }
 
-fn read(folder: &Path, name: &str, namespace: &str) -> Vec<Found> {
+fn read(folder: &Path, name: &str, namespace: &str) -> Vec<SourceEvent> {
     let mut found = Vec::new();
-    let each: Each<'_> = &mut |one| {
+    let each: ItemCallback<'_> = &mut |one| {
         found.push(one);
         Ok(())
     };
@@ -48,7 +48,7 @@ fn read(folder: &Path, name: &str, namespace: &str) -> Vec<Found> {
     let read = if name.ends_with(".zip") {
         read_archive(&path, namespace, true, each)
     } else if path.is_dir() {
-        read_folder(&path, each)
+        read_data_dir(&path, each)
     } else {
         read_file(&path, each)
     };
@@ -57,7 +57,7 @@ fn read(folder: &Path, name: &str, namespace: &str) -> Vec<Found> {
 }
 
 /// The expected value of a config field in the file: the stored value, unless `differs` overrides it.
-fn wanted(file: &Value, config: &Value, key: &str, field: &str) -> String {
+fn expected_field(file: &Value, config: &Value, key: &str, field: &str) -> String {
     let own = file["differs"][key].get(field);
     own.unwrap_or(&config[field])
         .as_str()
@@ -79,7 +79,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
             .any(|one| one == field)
     };
     let attributes = &found.attributes;
-    let kind = wanted(file, config, key, "type");
+    let kind = expected_field(file, config, key, "type");
     if carries("type") && !kind.is_empty() {
         // A type that can be inferred from the Data ID may be omitted.
         let found = attributes.stored(&found.name.name).kind;
@@ -91,7 +91,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
         ("tags", &attributes.tags),
     ] {
         let wanted = if carries(field) {
-            wanted(file, config, key, field)
+            expected_field(file, config, key, field)
         } else {
             String::new()
         };
@@ -108,10 +108,10 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
     }
 }
 
-fn check_file(name: &str, file: &Value, expected: &Value, found: &[Found]) {
+fn check_file(name: &str, file: &Value, expected: &Value, found: &[SourceEvent]) {
     let mut configs: BTreeMap<&Name, &Config> = BTreeMap::new();
     for one in found {
-        if let Found::Item(Item::Config(config)) = one {
+        if let SourceEvent::Item(Item::Config(config)) = one {
             assert!(
                 configs.insert(&config.name, config).is_none(),
                 "{} comes twice",
@@ -153,7 +153,7 @@ fn check_file(name: &str, file: &Value, expected: &Value, found: &[Found]) {
 }
 
 #[test]
-fn each_file_means_what_was_stored() {
+fn sample_files_yield_stored_data() {
     let (folder, expected) = samples();
     for (name, file) in expected["files"].as_object().expect("files") {
         if name.ends_with(".db") && !cfg!(feature = "sqlite") {
@@ -169,14 +169,14 @@ fn each_file_means_what_was_stored() {
 }
 
 #[test]
-fn users_and_instances_of_r_nacos_come_along() {
+fn r_nacos_users_and_instances_are_imported() {
     let (folder, expected) = samples();
     for name in ["rnacos-transfer.data", "rnacos-data-folder.tar.gz", UNPACKED] {
         let found = read(folder.path(), name, "");
         let items = || {
             found.iter().filter_map(|one| match one {
-                Found::Item(item) => Some(item),
-                Found::Left(_) | Found::Configs(_) | Found::Notice(..) => None,
+                SourceEvent::Item(item) => Some(item),
+                SourceEvent::Left(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
             })
         };
         let lines: Vec<_> = items().map(Item::label).collect();
@@ -216,7 +216,7 @@ fn users_and_instances_of_r_nacos_come_along() {
 }
 
 #[test]
-fn damaged_files_are_no_smaller_ones() {
+fn corrupt_files_are_not_read_as_partial_data() {
     let (folder, _) = samples();
     let whole = std::fs::read(folder.path().join("rnacos-sqlite-to-data.data")).expect("a file");
     for end in (0..whole.len()).step_by(97) {
@@ -229,12 +229,12 @@ fn damaged_files_are_no_smaller_ones() {
         assert!(read.is_err() || count > 0, "cut off after {end} bytes");
     }
     assert!(read_transfer(&b"PK"[..], &mut |_| Ok(())).is_err());
-    assert!(read_folder(folder.path(), &mut |_| Ok(())).is_err());
-    assert!(matches!(Left::because("a", "b"), Found::Left(_)));
+    assert!(read_data_dir(folder.path(), &mut |_| Ok(())).is_err());
+    assert!(matches!(SkippedItem::because("a", "b"), SourceEvent::Left(_)));
 }
 
 #[test]
-fn a_file_of_another_kind_is_named() {
+fn wrong_file_format_is_reported() {
     let (folder, _) = samples();
     let path = folder.path().join("file");
     let refused = |bytes: &[u8]| {
@@ -269,34 +269,34 @@ fn a_file_of_another_kind_is_named() {
 
 #[cfg(feature = "sqlite")]
 mod sqlite {
-    use super::{Found, read, samples};
+    use super::{SourceEvent, read, samples};
     use migration::item::Item;
     use migration::r_nacos::read_file;
     use rusqlite::Connection;
 
-    fn left(found: &[Found], what: &str) -> bool {
+    fn is_skipped(found: &[SourceEvent], what: &str) -> bool {
         found
             .iter()
-            .any(|one| matches!(one, Found::Left(left) if left.what == what))
+            .any(|one| matches!(one, SourceEvent::Left(left) if left.what == what))
     }
 
     #[test]
-    fn nobody_gets_more_permissions_than_before() {
+    fn import_never_widens_permissions() {
         let (folder, _) = samples();
         let found = read(folder.path(), "rnacos-sqlite.db", "");
         let roles = found.iter().filter_map(|one| match one {
-            Found::Item(Item::Role(role)) => Some(format!("{} of {}", role.role, role.user)),
+            SourceEvent::Item(Item::Role(role)) => Some(format!("{} of {}", role.role, role.user)),
             _ => None,
         });
         assert_eq!(
             roles.collect::<Vec<_>>(),
             ["ROLE_ADMIN of admin", "ROLE_ADMIN of ops.lead"]
         );
-        assert!(left(&found, "permissions of anna-dev"), "{found:#?}");
+        assert!(is_skipped(&found, "permissions of anna-dev"), "{found:#?}");
     }
 
     #[test]
-    fn a_file_that_was_not_written_to_its_end_is_named() {
+    fn incomplete_file_is_reported() {
         let (folder, _) = samples();
         let path = folder.path().join("rnacos-sqlite.db");
         let database = Connection::open(&path).expect("a database");
@@ -305,7 +305,7 @@ mod sqlite {
         assert!(
             found
                 .iter()
-                .any(|one| matches!(one, Found::Left(left) if left.is_failure))
+                .any(|one| matches!(one, SourceEvent::Left(left) if left.is_failure))
         );
         database.execute("DROP TABLE tb_user", ()).expect("a table");
         let read = read_file(&path, &mut |_| Ok(()));

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use domain::ai::resource::{Content, Contents, Resource, ResourceRefusal, State};
+use domain::ai::resource::{AiResourceError, Content, Contents, Resource, State};
 use domain::ai::version::{Version, compare};
 use domain::ai::{Object, agent, mcp};
 use domain::model::Md5;
@@ -22,7 +22,7 @@ const VERSIONS: [&str; 6] = ["0.0.1", "1.0.0", "1.0.0-rc.1", "1.0.10", "1.0.9", 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     if let Ok(object) = serde_json::from_slice::<Object>(data) {
-        of_programs(&object);
+        check_client_json(&object);
     }
     let mut input = Input::new(data);
     let (mut resource, mut stored) = (Resource::default(), BTreeSet::new());
@@ -39,11 +39,11 @@ pub fn check(data: &[u8]) {
             }
             Err(_) => assert_eq!(resource, before, "a refused change"),
         }
-        holds(&resource, &stored);
+        check_invariants(&resource, &stored);
     }
 }
 
-fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, ResourceRefusal> {
+fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, AiResourceError> {
     let version = VERSIONS[input.below(VERSIONS.len())];
     let content = |input: &mut Input<'_>| {
         let bytes = Bytes::copy_from_slice(input.bytes(2));
@@ -59,7 +59,7 @@ fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, Reso
     match input.below(9) {
         0 => {
             let wanted = input.flag().then_some(version);
-            let made = resource.make_draft(wanted, input.flag(), content(input));
+            let made = resource.create_draft(wanted, input.flag(), content(input));
             made.map(|(_, contents)| contents)
         }
         1 => resource.change_draft(content(input)),
@@ -75,7 +75,7 @@ fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, Reso
     }
 }
 
-fn holds(resource: &Resource, stored: &BTreeSet<Box<str>>) {
+fn check_invariants(resource: &Resource, stored: &BTreeSet<Box<str>>) {
     let versions: BTreeSet<_> = resource.versions.iter().map(|one| one.version.clone()).collect();
     assert_eq!(versions.len(), resource.versions.len(), "a version occurs twice");
     assert_eq!(versions, *stored, "versions and their contents");
@@ -93,7 +93,7 @@ fn holds(resource: &Resource, stored: &BTreeSet<Box<str>>) {
     }
 }
 
-fn of_programs(object: &Object) {
+fn check_client_json(object: &Object) {
     if let Ok(card) = agent::complete(object.clone()) {
         let again = agent::complete(card.clone());
         assert_eq!(again.as_ref(), Ok(&card), "a card that is completed again");

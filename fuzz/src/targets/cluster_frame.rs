@@ -13,7 +13,7 @@ use raft::{ADDRESS_BYTES_MAX, Append, Body, Configuration, Message};
 use crate::alloc::bounded;
 use crate::damage::Damage;
 use crate::input::Input;
-use crate::messages::{Near, message};
+use crate::messages::{ReceiverState, message};
 
 /// Maximum memory per byte of input; see [`super::command`].
 const EXPANSION_MAX: usize = 160;
@@ -27,16 +27,16 @@ pub fn check(data: &[u8]) {
     if let Ok(message) = decoded {
         assert_eq!(decode(&frame(&message)).as_ref(), Ok(&message));
     }
-    a_message(data);
+    check_generated_message(data);
 }
 
-fn a_message(data: &[u8]) {
+fn check_generated_message(data: &[u8]) {
     let mut input = Input::new(data);
-    let message = message(&mut input, &Near::default());
+    let message = message(&mut input, &ReceiverState::default());
     let frame = frame(&message);
     match decode(&frame) {
         Ok(decoded) => assert_eq!(decoded, message),
-        Err(error) => assert!(!is_sound(&message), "{error}: {message:?}"),
+        Err(error) => assert!(!is_consistent(&message), "{error}: {message:?}"),
     }
     let mut damaged = frame.clone();
     for _ in 0..1 + input.below(3) {
@@ -62,10 +62,10 @@ fn frame(message: &Message) -> Vec<u8> {
 }
 
 /// True if the message is consistent, as every message from a correct peer is.
-fn is_sound(message: &Message) -> bool {
+fn is_consistent(message: &Message) -> bool {
     match &message.body {
         Body::Append(append) => is_chained(append),
-        Body::Snapshot(chunk) => is_membership(&chunk.meta.configuration),
+        Body::Snapshot(chunk) => is_valid_membership(&chunk.meta.configuration),
         _ => true,
     }
 }
@@ -80,7 +80,7 @@ fn is_chained(append: &Append) -> bool {
     contiguous && pairs.into_iter().all(|pair| pair[0].checksum == pair[1].previous)
 }
 
-fn is_membership(configuration: &Configuration) -> bool {
+fn is_valid_membership(configuration: &Configuration) -> bool {
     let known = |id| configuration.members.contains_key(id);
     let short = |member: &raft::Member| member.address.len() <= ADDRESS_BYTES_MAX;
     configuration
@@ -99,7 +99,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         for n in 0..40u8 {
             bytes.extend([n, 3, n.wrapping_mul(7), 1]);
         }
-        let message = message(&mut Input::new(&bytes), &Near::default());
+        let message = message(&mut Input::new(&bytes), &ReceiverState::default());
         seeds.push((format!("seed-frame-{kind:02}"), frame(&message)));
         seeds.push((format!("seed-made-{kind:02}"), bytes));
     }

@@ -9,8 +9,10 @@ mod naming;
 
 use bytes::Bytes;
 use domain::config::batch::{Expected, Step};
-use domain::config::{Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, Variant};
-use domain::lock::{Asker, Edit, Kind, LockKey};
+use domain::config::{
+    Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, VersionSelector,
+};
+use domain::lock::{Edit, Kind, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceData;
 use domain::state::{
@@ -31,14 +33,14 @@ const KINDS: usize = 12 + naming::KINDS;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    any_bytes(data);
+    check_raw_bytes(data);
     let mut enveloped = vec![ENVELOPE_VERSION];
     enveloped.extend_from_slice(data);
-    any_bytes(&enveloped);
-    a_command(data);
+    check_raw_bytes(&enveloped);
+    check_generated_command(data);
 }
 
-fn any_bytes(data: &[u8]) {
+fn check_raw_bytes(data: &[u8]) {
     let payload = Bytes::copy_from_slice(data);
     let bytes_max = EXPANSION_MAX * data.len() + (4 << 10);
     let decoded = bounded("an envelope", bytes_max, || Envelope::decode(&payload));
@@ -56,7 +58,7 @@ fn any_bytes(data: &[u8]) {
         assert!(key.is_storable(), "{key} cannot be stored");
         assert_eq!(ConfigKey::from_bytes(key.as_bytes()).as_ref(), Some(key));
     }
-    for place in naming::places(command) {
+    for place in naming::names_in_command(command) {
         assert!(place.is_storable(), "{place:?} cannot be stored");
     }
     // Commands written by this version must encode to the same bytes again.
@@ -80,7 +82,7 @@ fn keys(command: &Command) -> Vec<&ConfigKey> {
     }
 }
 
-fn a_command(data: &[u8]) {
+fn check_generated_command(data: &[u8]) {
     let mut input = Input::new(data);
     let operation = OperationId {
         node: NodeId(input.number()),
@@ -97,8 +99,10 @@ fn a_command(data: &[u8]) {
         (Some(operation), low_watermark)
     );
     let impossible = keys(&command).iter().any(|key| !key.is_storable())
-        || naming::places(&command).iter().any(|place| !place.is_storable())
-        || !naming::numbers_are_possible(&command)
+        || naming::names_in_command(&command)
+            .iter()
+            .any(|place| !place.is_storable())
+        || !naming::numbers_are_valid(&command)
         || matches!(&command, Command::NamespaceCreate(wanted) if wanted.id.as_str().contains('\0'))
         || matches!(&command, Command::Naming(NamingCommand::SwitchPut { name, .. }) if name.is_empty() || name.contains('\0'));
     match envelope.command {
@@ -119,7 +123,7 @@ fn lock(input: &mut Input<'_>) -> Edit {
         name: format!("lock {}", input.below(9)).into(),
     };
     let owner = Box::from(["a", "b"][input.below(2)]);
-    let asker = Asker {
+    let asker = LockRequester {
         connection: "c".into(),
         owner: Box::clone(&owner),
     };
@@ -225,12 +229,12 @@ fn publish(input: &mut Input<'_>) -> Publish {
             expression: input.text().into(),
             priority: input.u32() as i32,
         };
-        Variant::Gray {
+        VersionSelector::Gray {
             name: input.text().into(),
             rule,
         }
     } else {
-        Variant::Formal
+        VersionSelector::Formal
     };
     Publish {
         kind: [Text, Json, Xml, Yaml, Html, Properties, Toml, Unset][input.below(8)],
@@ -238,10 +242,10 @@ fn publish(input: &mut Input<'_>) -> Publish {
         tags: input
             .flag()
             .then(|| (0..input.below(4)).map(|_| input.text().into()).collect()),
-        description: given(input),
-        purpose: given(input),
-        effect: given(input),
-        schema: given(input),
+        description: optional_text(input),
+        purpose: optional_text(input),
+        effect: optional_text(input),
+        schema: optional_text(input),
         encrypted_data_key: input.text(),
         expectation,
         variant,
@@ -250,7 +254,7 @@ fn publish(input: &mut Input<'_>) -> Publish {
 }
 
 /// Generates an optional string; an empty one becomes `None`.
-fn given(input: &mut Input<'_>) -> Option<String> {
+fn optional_text(input: &mut Input<'_>) -> Option<String> {
     Some(input.text()).filter(|text| !text.is_empty())
 }
 

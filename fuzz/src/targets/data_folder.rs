@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use migration::r_nacos::read_folder;
+use migration::r_nacos::read_data_dir;
 
 use super::temp_dir;
 
@@ -19,7 +19,7 @@ pub fn check(data: &[u8]) {
         fs::write(folder.path().join(name), content).expect("a file");
     }
     // An error is one of the two allowed results.
-    drop(read_folder(folder.path(), &mut |_| Ok(())));
+    drop(read_data_dir(folder.path(), &mut |_| Ok(())));
 }
 
 /// Entries of each kind.

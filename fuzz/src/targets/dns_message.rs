@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Host, Instance, Origin, Owner, Registry, StampClock};
-use engine::zone::{Budgets, FREE_FACTOR, Lookup, Scratch, Transport, Zone};
+use engine::zone::{Budgets, FREE_AMPLIFICATION_FACTOR, Lookup, Scratch, Transport, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};
 use hickory_proto::rr::rdata::opt::EdnsOption;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
@@ -20,44 +20,44 @@ use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 
 use crate::alloc::bounded;
 
-const ASKER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+const CLIENT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 /// Memory for one response, including the first lookup of the largest service.
 const MEMORY_BYTES_MAX: usize = 128 << 10;
 
-struct Site {
+struct DnsFixture {
     zone: Zone,
     registry: Registry,
-    /// Budgets in which the budget of [`ASKER`] is exhausted.
+    /// Budgets in which the budget of [`CLIENT_ADDRESS`] is exhausted.
     spent: Budgets,
 }
 
 thread_local! {
-    static SITE: RefCell<Site> = RefCell::new(Site::new());
+    static SITE: RefCell<DnsFixture> = RefCell::new(DnsFixture::new());
 }
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     SITE.with_borrow_mut(
-        |Site {
+        |DnsFixture {
              zone,
              registry,
              spent,
          }| {
-            let mut ask = |transport: Transport<'_>| answer(zone, registry, data, transport);
+            let mut ask = |transport: Transport<'_>| respond(zone, registry, data, transport);
             let over_tcp = ask(Transport::Tcp);
             let over_udp = ask(udp(&mut Budgets::default()));
             let limited = ask(udp(spent));
             if over_tcp.is_empty() {
                 return assert!(over_udp.is_empty() && limited.is_empty());
             }
-            assert!(limited.len() <= FREE_FACTOR * data.len());
+            assert!(limited.len() <= FREE_AMPLIFICATION_FACTOR * data.len());
             if let Ok(question) = Message::from_vec(data) {
                 assert!(over_udp.len() <= usize::from(question.max_payload()));
             }
             assert!(!read(data, &over_tcp).truncation);
             read(data, &over_udp);
             read(data, &limited);
-            assert_eq!(answer(zone, registry, &over_udp, Transport::Tcp), [0; 0]);
+            assert_eq!(respond(zone, registry, &over_udp, Transport::Tcp), [0; 0]);
         },
     );
 }
@@ -66,11 +66,11 @@ fn udp(budgets: &mut Budgets) -> Transport<'_> {
     Transport::Udp { budgets, now_ms: 0 }
 }
 
-fn answer(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Transport<'_>) -> Vec<u8> {
+fn respond(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Transport<'_>) -> Vec<u8> {
     bounded("an answer", MEMORY_BYTES_MAX, || {
         let scratch = &mut Scratch::default();
         let look_up = |name: &str| Lookup::Found(registry.dns_entry(name));
-        zone.answer(message, ASKER, transport, scratch, look_up);
+        zone.answer(message, CLIENT_ADDRESS, transport, scratch, look_up);
         scratch.answer().to_vec()
     })
 }
@@ -91,25 +91,28 @@ fn read(question: &[u8], answer: &[u8]) -> Message {
     answer
 }
 
-impl Site {
-    fn new() -> Site {
+impl DnsFixture {
+    fn new() -> DnsFixture {
         let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
-        registry.keep_dns_names(&Namespaces::All);
+        registry.enable_dns_names(&Namespaces::All);
         let few = ["10.0.0.1", "::1", "db.example"].map(|host| ("", "s", host.to_owned()));
         let wide = (0..40).map(|number| ("g", "wide", Ipv6Addr::from_bits(number).to_string()));
         for (group, name, host) in few.into_iter().chain(wide) {
-            let service = ServiceKey::of_client(&NamespaceId::default(), group, name);
+            let service = ServiceKey::from_client(&NamespaceId::default(), group, name);
             let place = Endpoint::new(&host, 80, "");
             let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
-        let (zone, mut spent) = (Zone::new("nacos", 5, Host::Address(ASKER)), Budgets::default());
+        let (zone, mut spent) = (
+            Zone::new("nacos", 5, Host::Address(CLIENT_ADDRESS)),
+            Budgets::default(),
+        );
         // The response to the second query exceeds the free size by one byte, which exhausts the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = bytes(&question(name, kind));
-            while answer(&zone, &mut registry, &message, udp(&mut spent)).len() > message.len() {}
+            while respond(&zone, &mut registry, &message, udp(&mut spent)).len() > message.len() {}
         }
-        Site {
+        DnsFixture {
             zone,
             registry,
             spent,

@@ -28,30 +28,30 @@ const JSON_EXPANSION_MAX: usize = 320;
 const PAYLOAD_EXPANSION_MAX: usize = 64;
 
 /// Additional memory that is allowed for any input.
-const SMALL: usize = 4 << 10;
+const FIXED_OVERHEAD_BYTES: usize = 4 << 10;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     stream(data);
     payload(data);
     json(data);
-    made(data);
+    check_generated_request(data);
 }
 
 fn stream(data: &[u8]) {
     // The limit is twice the received bytes, since the last chunk exists while it is copied to the message. Memory
     // reserved for a partial message is added to that, but must not depend on the announced length.
-    let bound = 3 * data.len() + (64 << 10) + SMALL;
-    let (whole, end) = bounded("frames", bound, || cut(data, data.len().max(1)));
+    let bound = 3 * data.len() + (64 << 10) + FIXED_OVERHEAD_BYTES;
+    let (whole, end) = bounded("frames", bound, || split_frames(data, data.len().max(1)));
     let size = 1 + usize::from(data.len() as u8 % 7);
-    assert_eq!(cut(data, size), (whole.clone(), end), "pieces of {size}");
+    assert_eq!(split_frames(data, size), (whole.clone(), end), "pieces of {size}");
     for Frame { message, .. } in whole {
         assert!(message.len() <= MESSAGE_BYTES_MAX);
         payload(&message);
     }
 }
 
-fn cut(data: &[u8], size: usize) -> (Vec<Frame>, Option<FrameError>) {
+fn split_frames(data: &[u8], size: usize) -> (Vec<Frame>, Option<FrameError>) {
     let mut decoder = FrameDecoder::default();
     let mut frames = Vec::new();
     for piece in data.chunks(size) {
@@ -69,7 +69,7 @@ fn cut(data: &[u8], size: usize) -> (Vec<Frame>, Option<FrameError>) {
 
 fn payload(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
-    let bound = PAYLOAD_EXPANSION_MAX * data.len() + SMALL;
+    let bound = PAYLOAD_EXPANSION_MAX * data.len() + FIXED_OVERHEAD_BYTES;
     let ours = bounded("a payload", bound, || Payload::decode(bytes));
     if let Ok(ours) = &ours {
         // None of these functions may panic, for any message.
@@ -123,11 +123,11 @@ fn json(text: &[u8]) {
         NamingFuzzyWatchSyncRequest NamingFuzzyWatchChangeNotifyRequest InstanceResponse ServiceListResponse
     }
     // The last digit of a number with a decimal point may change.
-    are_written::<InstanceRequest<'_>>(text);
-    are_written::<PersistentInstanceRequest<'_>>(text);
-    are_written::<BatchInstanceRequest<'_>>(text);
-    are_written::<NotifySubscriberRequest<'_>>(text);
-    are_written::<QueryServiceResponse<'_>>(text);
+    check_serializes::<InstanceRequest<'_>>(text);
+    check_serializes::<PersistentInstanceRequest<'_>>(text);
+    check_serializes::<BatchInstanceRequest<'_>>(text);
+    check_serializes::<NotifySubscriberRequest<'_>>(text);
+    check_serializes::<QueryServiceResponse<'_>>(text);
     if let Some(ack) = read::<Ack<'_>>(text) {
         let _ = ack.is_success();
     }
@@ -135,14 +135,14 @@ fn json(text: &[u8]) {
     drop(read::<ClientConfigMetricResponse<'_>>(text));
 }
 
-fn are_written<'a, M: Message + serde::Deserialize<'a>>(text: &'a [u8]) {
+fn check_serializes<'a, M: Message + serde::Deserialize<'a>>(text: &'a [u8]) {
     if let Some(message) = read::<M>(text) {
         drop(written(&message));
     }
 }
 
 fn read<'a, M: serde::Deserialize<'a>>(text: &'a [u8]) -> Option<M> {
-    let bound = JSON_EXPANSION_MAX * text.len() + SMALL;
+    let bound = JSON_EXPANSION_MAX * text.len() + FIXED_OVERHEAD_BYTES;
     bounded("a message", bound, || nacos::read::<M>(text)).ok()
 }
 
@@ -164,7 +164,7 @@ fn has_null(value: &serde_json::Value) -> bool {
 }
 
 /// Checks that the server reads a request as the client has encoded it. The request is generated from the input.
-fn made(data: &[u8]) {
+fn check_generated_request(data: &[u8]) {
     let mut input = Input::new(data);
     let headers: Vec<(String, String)> = (0..input.below(4))
         .map(|_| (input.text(), input.text()))
@@ -177,7 +177,7 @@ fn made(data: &[u8]) {
         ..Default::default()
     };
     let framed = nacos::request_frame(&request, &headers, &client_ip);
-    let (frames, end) = cut(&framed, framed.len());
+    let (frames, end) = split_frames(&framed, framed.len());
     assert_eq!((frames.len(), end), (1, None));
     let payload = Payload::decode(frames[0].message.clone()).expect("a payload");
     assert_eq!(payload.client_ip(), client_ip);

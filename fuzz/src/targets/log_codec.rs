@@ -19,11 +19,11 @@ const OVERHEAD_BYTES: usize = 128;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    any_bytes(data);
-    a_record(data);
+    check_raw_bytes(data);
+    check_generated_record(data);
 }
 
-fn any_bytes(data: &[u8]) {
+fn check_raw_bytes(data: &[u8]) {
     let shared = Bytes::copy_from_slice(data);
     let decoded = bounded("decode", OVERHEAD_BYTES, || codec::decode(&shared));
     let copied = bounded("decode_slice", data.len() + OVERHEAD_BYTES, || {
@@ -44,7 +44,7 @@ fn any_bytes(data: &[u8]) {
     }
 }
 
-fn a_record(data: &[u8]) {
+fn check_generated_record(data: &[u8]) {
     let mut input = Input::new(data);
     let id = EntryId {
         term: Term(input.number()),

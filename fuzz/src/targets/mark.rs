@@ -23,15 +23,15 @@ const FLIPS_MAX: usize = 3;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    any_bytes(data);
-    a_file(data);
+    check_raw_bytes(data);
+    check_generated_file(data);
 }
 
-fn any_bytes(data: &[u8]) {
+fn check_raw_bytes(data: &[u8]) {
     let slot = bounded("decode_slot", 0, || decode_slot(data));
     let parsed = bounded("Slots::parse", 0, || Slots::parse(data));
     let second = decode_slot(data.get(STRIDE..).unwrap_or_default());
-    assert_eq!(parsed, better(slot, second));
+    assert_eq!(parsed, select_slot(slot, second));
     if let Ok((sequence, mark)) = slot {
         let again = encode_slot(sequence, &mark);
         assert_eq!(decode_slot(&again), Ok((sequence, mark)));
@@ -44,7 +44,7 @@ fn any_bytes(data: &[u8]) {
 }
 
 /// An independent implementation of the slot selection rule.
-fn better(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), SlotError>) -> Slots {
+fn select_slot(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), SlotError>) -> Slots {
     let one_bad = first.is_err() || second.is_err();
     let newest = [first, second]
         .into_iter()
@@ -62,7 +62,7 @@ fn better(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), Slo
 }
 
 /// Checks a file written by the log writer, after simulated disk errors.
-fn a_file(data: &[u8]) {
+fn check_generated_file(data: &[u8]) {
     let mut input = Input::new(data);
     let sequence = input.number().min(u64::MAX - 1);
     let marks = [mark_from(&mut input), mark_from(&mut input)];
@@ -79,13 +79,13 @@ fn a_file(data: &[u8]) {
         file[slot * STRIDE..slot * STRIDE + SLOT_BYTES].copy_from_slice(&bytes);
     }
     expect(&file, newer, marks, [false; 2]);
-    every_flip(&file, newer, marks, input.below(8));
+    check_bit_flips(&file, newer, marks, input.below(8));
     let damaged = [damage(&mut input, &mut file, 0), damage(&mut input, &mut file, 1)];
     expect(&file, newer, marks, damaged);
 }
 
 /// Flips one bit of each byte in each slot, a different one in each run.
-fn every_flip(file: &[u8], newer: usize, marks: [Mark; 2], bit: usize) {
+fn check_bit_flips(file: &[u8], newer: usize, marks: [Mark; 2], bit: usize) {
     let mut file = file.to_vec();
     for slot in 0..2 {
         let mut damaged = [false; 2];

@@ -88,7 +88,7 @@ mod tests {
 
     /// The corpus must stay small enough to review.
     #[test]
-    fn the_corpus_is_small_and_holds_every_seed() {
+    fn corpus_is_small_and_contains_every_seed() {
         let mut bytes = 0;
         let mut files = 0;
         for target in TARGETS {

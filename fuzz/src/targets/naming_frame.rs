@@ -7,10 +7,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use domain::distro::{Heard, Lacks, Message};
+use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Batch, Body, Bucket, Delta, Instance, Kind, Origin, Owner, RecordKey, Revision, Stamp, Times,
+    BUCKETS, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
+    Revision, Stamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
 use engine::discovery::wire::{decode_forward, decode_message, encode_forward, encode_message};
@@ -54,11 +55,11 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 const ORIGIN: Origin = Origin { node: 2, boot: 7 };
 
 fn messages() -> Vec<Message> {
-    let times = Times {
+    let times = LogicalTimes {
         lists: Stamp(1_790_000_060_000),
         records: Stamp(1_790_000_000_000),
     };
-    let heard = |absent_ms| Heard {
+    let heard = |absent_ms| OriginDigest {
         origin: ORIGIN,
         known: Revision(300),
         newest: Revision(302),
@@ -70,7 +71,7 @@ fn messages() -> Vec<Message> {
         Message::Hello {
             origin: ORIGIN,
             knows: Some((Origin { node: 1, boot: 3 }, Revision(12))),
-            lacks: Some(Lacks { awaits_ms: 14_000 }),
+            lacks: Some(IncompleteData { awaits_ms: 14_000 }),
         },
         Message::Changes(Arc::new(Batch {
             origin: ORIGIN,
@@ -101,7 +102,7 @@ fn messages() -> Vec<Message> {
             buckets: vec![7],
             after: deltas().pop().map(|delta| delta.key),
         },
-        Message::Bucket(Bucket {
+        Message::Bucket(BucketPage {
             origin: ORIGIN,
             bucket: 7,
             through: Revision(4),

@@ -15,13 +15,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     AppendReply, Body, Boot, Change, Checksum, Config, Configuration, Entry, EntryId, EntryKind, HardState,
-    Identity, Index, Input as Step, Load, LoadWhat, Loaded, LogBase, Message, NodeId, Persist, Proposal,
+    Identity, Index, Input as Step, Load, LoadTarget, Loaded, LogBase, Message, NodeId, Persist, Proposal,
     ProposalId, Raft, ReadId, Recovered, SnapshotMeta, SnapshotWork, Space, Status, Term, Token,
 };
 
 use crate::input::Input;
-use crate::messages::{Near, configuration, incarnation, member, membership, message};
-use crate::mutate::Dice;
+use crate::messages::{ReceiverState, configuration, incarnation, member, membership, message};
+use crate::mutate::SplitMix64;
 
 /// Number of inputs in a run.
 const STEPS_MAX: usize = 600;
@@ -39,12 +39,12 @@ pub fn check(data: &[u8]) {
         node.act(&mut input);
         // Sometimes several inputs are processed before the effects are taken.
         if !input.one_in(6) {
-            node.turn();
+            node.process_effects();
         }
     }
-    node.turn();
+    node.process_effects();
     node.restart(usize::MAX);
-    node.turn();
+    node.process_effects();
 }
 
 // --- the disk -------------------------------------------------------------------------------------
@@ -52,7 +52,7 @@ pub fn check(data: &[u8]) {
 /// Contents of the simulated disk.
 #[derive(Clone, Debug, Default)]
 struct Disk {
-    log: Near,
+    log: ReceiverState,
     /// The membership in effect at the log base.
     configuration: Configuration,
     hard: HardState,
@@ -146,7 +146,7 @@ impl Disk {
     /// True if the log writer would abort the process instead of writing entries with a different checksum chain. Only
     /// a faulty leader can cause this, and only if entries are replaced whose predecessor is no longer in memory. In
     /// all other cases the core drops such entries itself.
-    fn refuses(&self, persist: &Persist) -> bool {
+    fn would_abort(&self, persist: &Persist) -> bool {
         let Some((from, first)) = persist.truncate_from.zip(persist.entries.first()) else {
             return false;
         };
@@ -262,7 +262,7 @@ impl Node {
         match input.u8() % 32 {
             0..=2 => (0..=input.below(8)).for_each(|_| self.raft.step(Step::Tick)),
             3..=14 => {
-                let message = message(input, &self.near());
+                let message = message(input, &self.receiver_state());
                 self.raft.step(Step::Message(message));
             }
             15 | 16 => self.propose(input),
@@ -291,15 +291,15 @@ impl Node {
                 self.raft.step(Step::Space(space));
             }
             _ if input.one_in(4) => {
-                self.turn();
+                self.process_effects();
                 self.restart(input.below(4));
             }
             _ => self.confirm(usize::MAX),
         }
     }
 
-    fn near(&self) -> Near {
-        Near {
+    fn receiver_state(&self) -> ReceiverState {
+        ReceiverState {
             term: self.raft.status().term.0,
             boot: self.boot,
             ..self.page.log.clone()
@@ -362,12 +362,12 @@ impl Node {
         };
         let result = match (load.what, input.u8()) {
             (_, 0xf8..) => Loaded::Gone,
-            (LoadWhat::Entries { range, bytes_max }, odd) => {
+            (LoadTarget::Entries { range, bytes_max }, odd) => {
                 let first = range.start.0.saturating_sub(u64::from(odd == 0xf7));
                 self.entries(first, range.end.0, bytes_max, odd == 0xf6)
             }
             (
-                LoadWhat::Chunk {
+                LoadTarget::Chunk {
                     meta,
                     offset,
                     bytes_max,
@@ -451,7 +451,7 @@ impl Node {
             self.disk.write(&persist, Boot(self.boot));
             let is_cut = persist.truncate_from.is_some() || persist.reset_to.is_some();
             for (to, message) in &persist.then_send {
-                self.expect_true(*to, message, is_cut);
+                self.expect_durable(*to, message, is_cut);
             }
             confirmed = Some(persist.token);
         }
@@ -484,18 +484,18 @@ impl Node {
     // --- invariants -----------------------------------------------------------------------------
 
     /// Takes the effects of a step, checks them, and stores them.
-    fn turn(&mut self) {
+    fn process_effects(&mut self) {
         let effects = self.raft.take_effects();
         if effects
             .persist
             .as_ref()
-            .is_some_and(|persist| self.page.refuses(persist))
+            .is_some_and(|persist| self.page.would_abort(persist))
         {
             self.restart(usize::MAX);
             return;
         }
         for (to, message) in &effects.send {
-            self.expect_true(*to, message, false);
+            self.expect_durable(*to, message, false);
         }
         for entry in effects.apply {
             assert!(
@@ -573,7 +573,7 @@ impl Node {
 
     /// Checks that everything a message reports is on disk when it is sent. `is_cut` means that the same write has
     /// truncated the log. An acknowledgement in it may then refer to an entry that the leader has since replaced.
-    fn expect_true(&mut self, to: NodeId, message: &Message, is_cut: bool) {
+    fn expect_durable(&mut self, to: NodeId, message: &Message, is_cut: bool) {
         assert!(to != ME, "a message to itself");
         assert!(message.sender.id == ME && message.sender.boot == Boot(self.boot));
         let hard = self.disk.hard;
@@ -694,7 +694,7 @@ fn disk(choice: u8) -> Disk {
 /// Inputs with random bytes for each initial state.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let run = |n: u8| {
-        let mut dice = Dice::new(u64::from(n));
+        let mut dice = SplitMix64::new(u64::from(n));
         let length = 300 + dice.below(900);
         let mut bytes = dice.bytes(length);
         bytes[0] = n;

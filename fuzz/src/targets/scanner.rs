@@ -20,19 +20,19 @@ type Operation = (u64, Vec<u8>, Vec<u8>, bool);
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    any_bytes(data);
-    a_journal(data);
+    check_raw_bytes(data);
+    check_generated_journal(data);
 }
 
 // --- any bytes ------------------------------------------------------------------------------------
 
-fn any_bytes(data: &[u8]) {
+fn check_raw_bytes(data: &[u8]) {
     let found = bounded("scan", 0, || scan(data));
     let (again, operations) = scan_all(data);
     assert_eq!(found, again);
     assert_eq!(
         (found.batches, found.valid_bytes, operations.clone()),
-        plainly(data)
+        reference_scan(data)
     );
     let (intact, same) = scan_all(&data[..found.valid_bytes as usize]);
     assert_eq!(
@@ -75,10 +75,10 @@ fn owned(item: &Item<'_>) -> Operation {
 
 /// A minimal reference reader for the format in storage/src/journal.rs. Returns the number of batches, bytes and
 /// operations.
-fn plainly(data: &[u8]) -> (u64, u64, Vec<Operation>) {
+fn reference_scan(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     let (mut batches, mut end, mut operations) = (0, 0, Vec::new());
     let mut last = None;
-    while let Some((sequence, length, more)) = plain_batch(&data[end..]) {
+    while let Some((sequence, length, more)) = reference_batch(&data[end..]) {
         let follows = last.is_none_or(|last| sequence > last && sequence - last <= 1 << 32);
         if !follows || sequence >= 1 << 62 {
             break;
@@ -91,7 +91,7 @@ fn plainly(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     (batches, end as u64, operations)
 }
 
-fn plain_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
+fn reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
     let number = |at: usize, length: usize| {
         let bytes = data.get(at..at + length)?;
         Some(
@@ -141,7 +141,7 @@ struct Journal {
     operations: Vec<Operation>,
 }
 
-fn a_journal(data: &[u8]) {
+fn check_generated_journal(data: &[u8]) {
     let mut input = Input::new(data);
     let journal = Journal::write(&mut input);
     let whole = scan_all(&journal.bytes);

@@ -19,10 +19,10 @@ pub fn check(data: &[u8]) {
     let mut input = Input::new(data);
     let files = files(&mut input);
     let mut packed = skill::pack_files(&files, "tidy/").expect("a few small files");
-    if let Some(found) = unpack(&packed).and_then(|files| Skill::of_files(files).ok()) {
+    if let Some(found) = unpack(&packed).and_then(|files| Skill::from_files(files).ok()) {
         let stored = found.pack().expect("a few small files");
         assert_eq!(found.pack().as_ref(), Ok(&stored), "packed again");
-        let again = Skill::of_files(unpack(&stored).expect("files")).expect("a skill");
+        let again = Skill::from_files(unpack(&stored).expect("files")).expect("a skill");
         assert_eq!(again, found);
     }
     if let Some(damage) = Damage::choose(&mut input, packed.len()) {

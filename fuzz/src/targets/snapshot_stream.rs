@@ -28,7 +28,7 @@ struct Read {
 pub fn check(data: &[u8]) {
     let found = bounded("a snapshot", 8 * data.len() + OVERHEAD_BYTES, || read(data));
     assert!(found.rows.is_sorted_by(|a, b| a.0 < b.0), "rows out of order");
-    a_file(data);
+    check_generated_file(data);
 }
 
 fn read(data: &[u8]) -> Read {
@@ -54,7 +54,7 @@ fn read(data: &[u8]) -> Read {
     found
 }
 
-fn a_file(data: &[u8]) {
+fn check_generated_file(data: &[u8]) {
     let mut input = Input::new(data);
     let point = LogBase {
         id: EntryId {
@@ -202,9 +202,9 @@ mod tests {
 
     /// The minimal writer above uses the real format: a file written by `storage` gives the same result.
     #[test]
-    fn the_plain_writer_writes_what_storage_writes() {
+    fn reference_writer_matches_storage() {
         let dir = tempfile::tempdir().expect("a folder");
-        let mut folder = storage::Folder::open(dir.path()).expect("a folder");
+        let mut folder = storage::DataDir::open(dir.path()).expect("a folder");
         let configuration = membership(1);
         let (cluster, incarnation) = (storage::ClusterId(1), Incarnation(71));
         folder
@@ -228,7 +228,7 @@ mod tests {
         batch.commit(point).expect("written");
         let meta = opened
             .snapshots
-            .make(&opened.tables.view(), &configuration)
+            .create_from_view(&opened.tables.view(), &configuration)
             .expect("a snapshot");
         let all = opened
             .snapshots

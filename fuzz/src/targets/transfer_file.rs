@@ -3,7 +3,7 @@
 //! * Any bytes give an error, or items that round-trip through JSON, the form in which they are sent to the server.
 //! * Memory usage stays within a multiple of the input, regardless of the declared lengths.
 
-use migration::item::{Found, Item};
+use migration::item::{Item, SourceEvent};
 use migration::r_nacos::{MAGIC, read_transfer};
 
 use crate::alloc::bounded;
@@ -21,8 +21,8 @@ pub fn check(data: &[u8]) {
         drop(bounded("a transfer file", bytes_max, || {
             read_transfer(file, &mut |found| {
                 items.extend(match found {
-                    Found::Item(item) => Some(item),
-                    Found::Left(_) | Found::Configs(_) | Found::Notice(..) => None,
+                    SourceEvent::Item(item) => Some(item),
+                    SourceEvent::Left(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
                 });
                 Ok(())
             })

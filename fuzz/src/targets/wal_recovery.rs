@@ -1,4 +1,4 @@
-//! `storage::Folder::start`: a real data directory with arbitrary damage, opened twice.
+//! `storage::DataDir::start`: a real data directory with arbitrary damage, opened twice.
 //!
 //! * The directory is opened, or rejected with an explanation. Nothing panics.
 //! * The log and the rows after opening are a prefix of what was written, and never other data.
@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, Persist, Term, Token};
 use storage::mark::{Mark, Slots};
-use storage::{ClusterId, Completion, Folder, Opened, Options, Table, Volume, WriterHandle};
+use storage::{ClusterId, Completion, DataDir, OpenedStorage, Options, Table, Volume, WriterHandle};
 
 use crate::damage::Damage;
 use crate::input::Input;
@@ -36,7 +36,7 @@ const DAMAGES_MAX: usize = 3;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    quiet_third_parties();
+    ignore_third_party_panics();
     let mut input = Input::new(data);
     let images = images();
     let image = &images[input.below(images.len())];
@@ -114,7 +114,7 @@ impl Image {
     }
 
     fn open(&self, dir: &Path, files: &[Content], mark: Option<Mark>) -> Outcome {
-        let opened = match Folder::open(dir).and_then(|folder| folder.start(options())) {
+        let opened = match DataDir::open(dir).and_then(|folder| folder.start(options())) {
             Ok(opened) => opened,
             Err(error) => {
                 assert!(error.to_string().len() > 20, "refused without a word: {error}");
@@ -147,7 +147,7 @@ impl Image {
     }
 
     /// Checks that the log is a part of what was written.
-    fn expect_prefix(&self, opened: &Opened) {
+    fn expect_prefix(&self, opened: &OpenedStorage) {
         let (base, last) = (opened.recovered.base, opened.recovered.last);
         assert_eq!(opened.identity.id, NodeId(1));
         for (point, what) in [(base.id, "base"), (last, "end")] {
@@ -181,7 +181,7 @@ impl Image {
 
     /// Checks that the state matches its applied point: it must have the rows of all entries up to that point, and no
     /// others.
-    fn expect_rows(&self, opened: &Opened) {
+    fn expect_rows(&self, opened: &OpenedStorage) {
         let applied = opened.tables.applied().id.index;
         assert!(applied <= self.applied, "applied {applied} of {}", self.applied);
         let mut expected = self.entries.iter().take(applied.0 as usize);
@@ -227,7 +227,13 @@ fn content<'a>(files: &'a [Content], name: &str) -> &'a [u8] {
 
 fn images() -> &'static [Image] {
     static IMAGES: OnceLock<Vec<Image>> = OnceLock::new();
-    IMAGES.get_or_init(|| vec![make(false, false), make(true, false), make(true, true)])
+    IMAGES.get_or_init(|| {
+        vec![
+            create_image(false, false),
+            create_image(true, false),
+            create_image(true, true),
+        ]
+    })
 }
 
 /// A running log writer.
@@ -276,9 +282,9 @@ impl Writer {
 
 /// Creates a data directory. `is_closed`: the writer was shut down cleanly, so the mark is at the end. `is_cut`: a
 /// snapshot was taken halfway, and the log starts after it.
-fn make(is_closed: bool, is_cut: bool) -> Image {
+fn create_image(is_closed: bool, is_cut: bool) -> Image {
     let dir = super::temp_dir();
-    let mut folder = Folder::open(dir.path()).expect("a folder");
+    let mut folder = DataDir::open(dir.path()).expect("a folder");
     folder
         .begin(NodeId(1), incarnation(1), Some(CLUSTER))
         .expect("begun");
@@ -330,7 +336,7 @@ fn make(is_closed: bool, is_cut: bool) -> Image {
         let configuration = membership([1, 2, 3]);
         let meta = opened
             .snapshots
-            .make(&opened.tables.view(), &configuration)
+            .create_from_view(&opened.tables.view(), &configuration)
             .expect("a snapshot");
         let base = LogBase {
             id: meta.last,
@@ -459,7 +465,7 @@ impl Image {
 /// fjall panics on some kinds of damage. `storage` catches these panics and converts them to errors, but libFuzzer's
 /// hook would abort the process. So the hook ignores panics that originate in third-party code. If such a panic is not
 /// caught, the run still fails.
-fn quiet_third_parties() {
+fn ignore_third_party_panics() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let usual = Mutex::new(panic::take_hook());
@@ -499,7 +505,7 @@ mod tests {
 
     /// A check that accepts every rejection would never fail. So undamaged directories must open.
     #[test]
-    fn an_undamaged_folder_is_healthy_and_whole() {
+    fn undamaged_directory_is_healthy_and_complete() {
         for image in images() {
             let dir = super::super::temp_dir();
             image.write(dir.path(), &image.files);
@@ -513,7 +519,7 @@ mod tests {
 
     /// A member recovers from most damage, so random inputs rarely lead to a rejection.
     #[test]
-    fn a_folder_without_format_file_and_mark_is_refused() {
+    fn directory_without_format_file_and_mark_is_rejected() {
         for image in images() {
             let mut files = image.files.clone();
             files.retain(|file| file.name != Path::new("FORMAT") && file.name != Path::new("mark"));
@@ -524,10 +530,10 @@ mod tests {
     }
 
     #[test]
-    fn random_damage_leaves_some_folders_healthy_and_makes_others_suspect() {
-        quiet_third_parties();
+    fn random_damage_yields_healthy_and_suspect_directories() {
+        ignore_third_party_panics();
         let mut seen = [0; 3];
-        let mut dice = crate::mutate::Dice::new(7);
+        let mut dice = crate::mutate::SplitMix64::new(7);
         for _ in 0..80 {
             let data = dice.bytes(24);
             let mut input = Input::new(&data);

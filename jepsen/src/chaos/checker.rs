@@ -11,15 +11,15 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::history::{ABSENT, Action, Answer, Operation};
+use super::history::{ABSENT, Action, Operation, OperationResult};
 
 /// Maximum number of cached (linearized operations, state) pairs per register, about 100 bytes each. Above this limit
 /// the register is undecided and the run is inconclusive.
-const CONFIGURATIONS_MAX: usize = 3_000_000;
+const VISITED_STATES_MAX: usize = 3_000_000;
 
 /// Result of checking a register.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Finding {
+pub enum CheckResult {
     /// Some order of the operations is consistent with all responses.
     Linearizable,
     /// No order is consistent with all responses. The message names the operation that could not be linearized in the
@@ -32,7 +32,7 @@ pub enum Finding {
 /// Checks each register of a history independently. This is sufficient, since linearizability is a local property
 /// (Herlihy and Wing 1990).
 #[must_use]
-pub fn check(operations: &[Operation]) -> BTreeMap<u32, Finding> {
+pub fn check(operations: &[Operation]) -> BTreeMap<u32, CheckResult> {
     let mut of_key: BTreeMap<u32, Vec<&Operation>> = BTreeMap::new();
     for operation in operations {
         of_key.entry(operation.key).or_default().push(operation);
@@ -45,41 +45,43 @@ pub fn check(operations: &[Operation]) -> BTreeMap<u32, Finding> {
 
 /// Checks the operations of one register.
 #[must_use]
-pub fn check_register(operations: &[&Operation]) -> Finding {
+pub fn check_register(operations: &[&Operation]) -> CheckResult {
     let all: Vec<&Operation> = operations
         .iter()
         .copied()
-        .filter(|operation| says_something(operation))
+        .filter(|operation| is_informative(operation))
         .collect();
     let seen: HashSet<u32> = all.iter().copied().flat_map(observed).collect();
     let without_unseen: Vec<&Operation> = all
         .iter()
         .copied()
         .filter(|operation| match (operation.answer, operation.action) {
-            (Answer::Unknown, Action::Write(value) | Action::Cas { new: value, .. }) => seen.contains(&value),
+            (OperationResult::Unknown, Action::Write(value) | Action::Cas { new: value, .. }) => {
+                seen.contains(&value)
+            }
             _ => true,
         })
         .collect();
     match Search::new(&without_unseen).run() {
-        found if found == Finding::Linearizable || without_unseen.len() == all.len() => found,
+        found if found == CheckResult::Linearizable || without_unseen.len() == all.len() => found,
         _ => Search::new(&all).run(),
     }
 }
 
 /// Rejected operations had no effect, and a read without a response gives no information.
-fn says_something(operation: &Operation) -> bool {
+fn is_informative(operation: &Operation) -> bool {
     match operation.answer {
-        Answer::Refused => false,
-        Answer::Unknown => operation.action != Action::Read,
-        Answer::Value(_) | Answer::Applied | Answer::Mismatch => true,
+        OperationResult::Refused => false,
+        OperationResult::Unknown => operation.action != Action::Read,
+        OperationResult::Value(_) | OperationResult::Applied | OperationResult::Mismatch => true,
     }
 }
 
 /// Values that must have been in the register, according to this operation.
 fn observed(operation: &Operation) -> Option<u32> {
     match (operation.action, operation.answer) {
-        (Action::Read, Answer::Value(value)) => Some(value),
-        (Action::Cas { expected, .. }, Answer::Applied | Answer::Unknown) => Some(expected),
+        (Action::Read, OperationResult::Value(value)) => Some(value),
+        (Action::Cas { expected, .. }, OperationResult::Applied | OperationResult::Unknown) => Some(expected),
         _ => None,
     }
 }
@@ -88,10 +90,10 @@ fn observed(operation: &Operation) -> Option<u32> {
 /// `value`.
 fn apply(operation: &Operation, value: u32) -> Option<u32> {
     match (operation.action, operation.answer) {
-        (Action::Read, Answer::Value(read)) => (read == value).then_some(value),
+        (Action::Read, OperationResult::Value(read)) => (read == value).then_some(value),
         (Action::Write(new), _) => Some(new),
         (Action::Delete, _) => Some(ABSENT),
-        (Action::Cas { expected, .. }, Answer::Mismatch) => (expected != value).then_some(value),
+        (Action::Cas { expected, .. }, OperationResult::Mismatch) => (expected != value).then_some(value),
         (Action::Cas { expected, new }, _) => (expected == value).then_some(new),
         (Action::Read, _) => None,
     }
@@ -118,7 +120,7 @@ impl State {
             return None;
         }
         let value = apply(operation, self.value)?;
-        let unknown = operation.answer == Answer::Unknown;
+        let unknown = operation.answer == OperationResult::Unknown;
         if unknown && value == self.value {
             return None;
         }
@@ -131,12 +133,12 @@ impl State {
 
 /// Operations linearized so far, as bit sets.
 #[derive(Debug)]
-struct Placed {
+struct LinearizedSet {
     known: Vec<u64>,
     unknown: Vec<u64>,
 }
 
-impl Placed {
+impl LinearizedSet {
     fn none(operations: usize) -> Self {
         let words = operations.div_ceil(64);
         Self {
@@ -158,16 +160,16 @@ impl Placed {
 
 /// Cache of the (linearized operations, state) pairs that were already visited.
 #[derive(Debug, Default)]
-struct Remembered {
+struct VisitedCache {
     /// For each set of known operations and state: the sets of unknown operations that were linearized to reach it.
     spent: HashMap<(Vec<u64>, State), Vec<Vec<u64>>>,
     count: usize,
 }
 
-impl Remembered {
+impl VisitedCache {
     /// Caches a pair. Returns false if it can be pruned: the same known operations and state were already reached with
     /// a subset of these unknown operations, which allows at least the same continuations.
-    fn insert(&mut self, placed: &Placed, state: State) -> bool {
+    fn insert(&mut self, placed: &LinearizedSet, state: State) -> bool {
         let spent = self.spent.entry((placed.known.clone(), state)).or_default();
         let covers = |less: &Vec<u64>| {
             less.iter()
@@ -217,7 +219,7 @@ impl<'a> Search<'a> {
                     returns: false,
                 },
             ));
-            if operation.answer != Answer::Unknown {
+            if operation.answer != OperationResult::Unknown {
                 moments.push((
                     operation.returned.order,
                     HistoryEvent {
@@ -247,7 +249,7 @@ impl<'a> Search<'a> {
         let mut last_delete = None;
         for event in events.iter().skip(1) {
             let Operation { action, answer, .. } = operations[event.operation];
-            if *action == Action::Delete && *answer == Answer::Unknown {
+            if *action == Action::Delete && *answer == OperationResult::Unknown {
                 delete_before[event.operation] = last_delete.replace(event.operation);
             }
         }
@@ -265,9 +267,9 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn run(mut self) -> Finding {
-        let mut remembered = Remembered::default();
-        let mut placed = Placed::none(self.operations.len());
+    fn run(mut self) -> CheckResult {
+        let mut remembered = VisitedCache::default();
+        let mut placed = LinearizedSet::none(self.operations.len());
         let mut taken: Vec<(usize, State)> = Vec::new();
         let mut state = State {
             value: ABSENT,
@@ -284,7 +286,7 @@ impl<'a> Search<'a> {
             if !returns {
                 let known = self.return_of[operation] != 0;
                 let after = state.after(self.operations[operation]);
-                if let Some(after) = after.filter(|_| self.is_its_turn(operation, &placed)) {
+                if let Some(after) = after.filter(|_| self.is_next_in_delete_order(operation, &placed)) {
                     placed.set(operation, known, true);
                     if remembered.insert(&placed, after) {
                         taken.push((at, state));
@@ -303,25 +305,29 @@ impl<'a> Search<'a> {
             if taken.len() >= deepest {
                 (deepest, stuck) = (taken.len(), operation);
             }
-            if remembered.count > CONFIGURATIONS_MAX {
-                return Finding::Undecided;
+            if remembered.count > VISITED_STATES_MAX {
+                return CheckResult::Undecided;
             }
-            let Some(before) = self.take_back(&mut taken, &mut placed) else {
-                return Finding::Violation(format!(
+            let Some(before) = self.backtrack(&mut taken, &mut placed) else {
+                return CheckResult::Violation(format!(
                     "no valid linearization for {:?}",
                     self.operations[stuck]
                 ));
             };
             (at, state) = before;
         }
-        Finding::Linearizable
+        CheckResult::Linearizable
     }
 
     /// Undoes the last choice. Returns the position at which the search resumes, and the state at that point.
     ///
     /// A read is undone together with the preceding choice. A read changes nothing, so if it is valid at one point,
     /// linearizing it later cannot yield additional results.
-    fn take_back(&mut self, taken: &mut Vec<(usize, State)>, placed: &mut Placed) -> Option<(usize, State)> {
+    fn backtrack(
+        &mut self,
+        taken: &mut Vec<(usize, State)>,
+        placed: &mut LinearizedSet,
+    ) -> Option<(usize, State)> {
         loop {
             let (place, before) = taken.pop()?;
             let operation = self.events[place].operation;
@@ -335,7 +341,7 @@ impl<'a> Search<'a> {
 
     /// Deletes with unknown outcomes all have the same effect, and remain possible once invoked. It is therefore
     /// sufficient to try them in invocation order.
-    fn is_its_turn(&self, operation: usize, placed: &Placed) -> bool {
+    fn is_next_in_delete_order(&self, operation: usize, placed: &LinearizedSet) -> bool {
         self.delete_before[operation]
             .is_none_or(|before| placed.unknown[before / 64] & (1 << (before % 64)) != 0)
     }
@@ -376,11 +382,11 @@ impl<'a> Search<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chaos::history::Moment;
-    use loadtest::content::Dice;
+    use crate::chaos::history::HistoryTimestamp;
+    use loadtest::content::SeededRng;
 
-    fn operation(action: Action, answer: Answer, from: u64, to: u64) -> Operation {
-        let moment = |order| Moment { order, micros: order };
+    fn operation(action: Action, answer: OperationResult, from: u64, to: u64) -> Operation {
+        let moment = |order| HistoryTimestamp { order, micros: order };
         Operation {
             client: 0,
             node: 0,
@@ -392,50 +398,56 @@ mod tests {
         }
     }
 
-    fn finding(operations: &[Operation]) -> Finding {
+    fn finding(operations: &[Operation]) -> CheckResult {
         check_register(&operations.iter().collect::<Vec<_>>())
     }
 
     fn write(value: u32, from: u64, to: u64) -> Operation {
-        operation(Action::Write(value), Answer::Applied, from, to)
+        operation(Action::Write(value), OperationResult::Applied, from, to)
     }
 
     fn read(value: u32, from: u64, to: u64) -> Operation {
-        operation(Action::Read, Answer::Value(value), from, to)
+        operation(Action::Read, OperationResult::Value(value), from, to)
     }
 
     #[test]
-    fn a_read_after_a_write_sees_it() {
-        assert_eq!(finding(&[write(1, 0, 1), read(1, 2, 3)]), Finding::Linearizable);
+    fn read_observes_preceding_write() {
+        assert_eq!(
+            finding(&[write(1, 0, 1), read(1, 2, 3)]),
+            CheckResult::Linearizable
+        );
         assert!(matches!(
             finding(&[write(1, 0, 1), read(0, 2, 3)]),
-            Finding::Violation(_)
+            CheckResult::Violation(_)
         ));
-        assert_eq!(finding(&[write(1, 0, 3), read(0, 1, 2)]), Finding::Linearizable);
+        assert_eq!(
+            finding(&[write(1, 0, 3), read(0, 1, 2)]),
+            CheckResult::Linearizable
+        );
     }
 
     #[test]
-    fn two_reads_do_not_go_back_in_time() {
+    fn reads_are_monotonic() {
         let back = [write(1, 0, 1), write(2, 2, 9), read(2, 3, 4), read(1, 5, 6)];
-        assert!(matches!(finding(&back), Finding::Violation(_)));
+        assert!(matches!(finding(&back), CheckResult::Violation(_)));
         let forth = [write(1, 0, 1), write(2, 2, 9), read(1, 3, 4), read(2, 5, 6)];
-        assert_eq!(finding(&forth), Finding::Linearizable);
+        assert_eq!(finding(&forth), CheckResult::Linearizable);
     }
 
     #[test]
-    fn an_unknown_write_may_happen_late_or_never_but_not_early_and_not_twice() {
-        let unknown = |from, to| operation(Action::Write(7), Answer::Unknown, from, to);
+    fn unknown_write_applies_at_most_once_after_invocation() {
+        let unknown = |from, to| operation(Action::Write(7), OperationResult::Unknown, from, to);
         assert_eq!(
             finding(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5), read(7, 6, 8)]),
-            Finding::Linearizable
+            CheckResult::Linearizable
         );
         assert_eq!(
             finding(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5)]),
-            Finding::Linearizable
+            CheckResult::Linearizable
         );
         assert!(matches!(
             finding(&[read(7, 0, 1), unknown(2, 3)]),
-            Finding::Violation(_)
+            CheckResult::Violation(_)
         ));
         let twice = [
             unknown(0, 1),
@@ -444,43 +456,55 @@ mod tests {
             read(1, 6, 7),
             read(7, 8, 9),
         ];
-        assert!(matches!(finding(&twice), Finding::Violation(_)));
+        assert!(matches!(finding(&twice), CheckResult::Violation(_)));
     }
 
     #[test]
-    fn an_unseen_write_may_be_what_a_mismatch_met() {
-        let cas = operation(Action::Cas { expected: 1, new: 2 }, Answer::Mismatch, 4, 5);
+    fn unread_write_can_explain_cas_mismatch() {
+        let cas = operation(
+            Action::Cas { expected: 1, new: 2 },
+            OperationResult::Mismatch,
+            4,
+            5,
+        );
         assert!(matches!(
             finding(&[write(1, 0, 1), cas.clone()]),
-            Finding::Violation(_)
+            CheckResult::Violation(_)
         ));
-        let unseen = operation(Action::Write(3), Answer::Unknown, 2, 3);
-        assert_eq!(finding(&[write(1, 0, 1), unseen, cas]), Finding::Linearizable);
+        let unseen = operation(Action::Write(3), OperationResult::Unknown, 2, 3);
+        assert_eq!(finding(&[write(1, 0, 1), unseen, cas]), CheckResult::Linearizable);
     }
 
     #[test]
-    fn of_two_cas_with_the_same_expectation_one_succeeds() {
-        let cas = |new, from, to| operation(Action::Cas { expected: 1, new }, Answer::Applied, from, to);
+    fn only_one_of_two_competing_cas_succeeds() {
+        let cas = |new, from, to| {
+            operation(
+                Action::Cas { expected: 1, new },
+                OperationResult::Applied,
+                from,
+                to,
+            )
+        };
         assert_eq!(
             finding(&[write(1, 0, 1), cas(2, 2, 3), read(2, 4, 5)]),
-            Finding::Linearizable
+            CheckResult::Linearizable
         );
         assert!(matches!(
             finding(&[write(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
-            Finding::Violation(_)
+            CheckResult::Violation(_)
         ));
     }
 
     #[test]
-    fn a_deleted_register_is_absent() {
-        let delete = operation(Action::Delete, Answer::Applied, 2, 3);
+    fn deleted_register_is_absent() {
+        let delete = operation(Action::Delete, OperationResult::Applied, 2, 3);
         assert_eq!(
             finding(&[write(1, 0, 1), delete.clone(), read(0, 4, 5)]),
-            Finding::Linearizable
+            CheckResult::Linearizable
         );
         assert!(matches!(
             finding(&[write(1, 0, 1), delete, read(1, 4, 5)]),
-            Finding::Violation(_)
+            CheckResult::Violation(_)
         ));
     }
 
@@ -488,13 +512,13 @@ mod tests {
     /// was overwritten before the read began, they must be rejected. This tests the checker against the definition,
     /// since the generator knows when each operation took effect.
     #[test]
-    fn histories_of_a_real_register_are_accepted_and_stale_ones_refused() {
+    fn valid_histories_are_accepted_and_stale_reads_rejected() {
         for seed in 0..100 {
-            let mut history = real_history(seed);
-            assert_eq!(finding(&history), Finding::Linearizable, "seed {seed}");
+            let mut history = linearizable_history(seed);
+            assert_eq!(finding(&history), CheckResult::Linearizable, "seed {seed}");
             if make_one_read_stale(&mut history, seed) {
                 assert!(
-                    matches!(finding(&history), Finding::Violation(_)),
+                    matches!(finding(&history), CheckResult::Violation(_)),
                     "seed {seed}: {history:?}"
                 );
             }
@@ -502,8 +526,8 @@ mod tests {
     }
 
     /// Generates operations that take effect in the middle of their duration. One in fourteen has an unknown outcome.
-    fn real_history(seed: u64) -> Vec<Operation> {
-        let mut dice = Dice::new(seed);
+    fn linearizable_history(seed: u64) -> Vec<Operation> {
+        let mut dice = SeededRng::new(seed);
         let mut history = Vec::new();
         let mut value = ABSENT;
         for number in 1..=100_u32 {
@@ -514,8 +538,8 @@ mod tests {
             let to = effect + dice.between(0, 3) * 1000 + 500 + unique;
             let unknown = dice.chance(7);
             let (action, answer) = match dice.below(4) {
-                0 => (Action::Read, Answer::Value(value)),
-                1 => (Action::Delete, Answer::Applied),
+                0 => (Action::Read, OperationResult::Value(value)),
+                1 => (Action::Delete, OperationResult::Applied),
                 2 => {
                     let expected = if dice.chance(50) { value } else { number + 1000 };
                     let hit = expected == value;
@@ -524,20 +548,26 @@ mod tests {
                             expected,
                             new: number,
                         },
-                        if hit { Answer::Applied } else { Answer::Mismatch },
+                        if hit {
+                            OperationResult::Applied
+                        } else {
+                            OperationResult::Mismatch
+                        },
                     )
                 }
-                _ => (Action::Write(number), Answer::Applied),
+                _ => (Action::Write(number), OperationResult::Applied),
             };
             let happens = !unknown || dice.chance(50);
             match (action, answer) {
-                (Action::Write(new) | Action::Cas { new, .. }, Answer::Applied) if happens => value = new,
+                (Action::Write(new) | Action::Cas { new, .. }, OperationResult::Applied) if happens => {
+                    value = new
+                }
                 (Action::Delete, _) if happens => value = ABSENT,
                 _ => {}
             }
             history.push(operation(
                 action,
-                if unknown { Answer::Unknown } else { answer },
+                if unknown { OperationResult::Unknown } else { answer },
                 from,
                 to,
             ));
@@ -551,15 +581,15 @@ mod tests {
         let finished: Vec<(u32, u64, u64)> = history
             .iter()
             .filter_map(|operation| match (operation.action, operation.answer) {
-                (Action::Write(value), Answer::Applied) => {
+                (Action::Write(value), OperationResult::Applied) => {
                     Some((value, operation.invoked.order, operation.returned.order))
                 }
                 _ => None,
             })
             .collect();
-        let mut dice = Dice::new(seed ^ 0xBAD);
+        let mut dice = SeededRng::new(seed ^ 0xBAD);
         let mut reads: Vec<usize> = (0..history.len())
-            .filter(|at| matches!(history[*at].answer, Answer::Value(_)))
+            .filter(|at| matches!(history[*at].answer, OperationResult::Value(_)))
             .collect();
         while !reads.is_empty() {
             let at = reads.swap_remove(dice.below(reads.len()));
@@ -570,7 +600,7 @@ mod tests {
                     .any(|(_, invoked, over)| invoked > returned && *over < began)
             });
             if let Some((value, _, _)) = stale {
-                history[at].answer = Answer::Value(*value);
+                history[at].answer = OperationResult::Value(*value);
                 return true;
             }
         }

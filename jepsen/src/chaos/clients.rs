@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use super::history::{ABSENT, Action, Answer, History, Operation};
+use super::history::{ABSENT, Action, History, Operation, OperationResult};
 use crate::api::{Client, Outcome};
 
 /// Number of registers in use at the same time. It is small, so that several clients use each of them.
@@ -17,20 +17,20 @@ const REGISTERS: usize = 5;
 
 /// Number of operations after which a register is replaced by a new one. The cost of the check grows steeply with the
 /// length of a register's history.
-const LIFE: (u64, u64) = (100, 300);
+const OPERATIONS_PER_REGISTER: (u64, u64) = (100, 300);
 
 /// Delay between two operations of a client, in milliseconds.
 const PAUSE: (u64, u64) = (2, 30);
 
 /// Probability, in percent, that a client uses the same register again.
-const SAME_REGISTER: u64 = 40;
+const SAME_REGISTER_PERCENT: u64 = 40;
 
 /// Delay after a rejected operation, so that a client does not reconnect to a stopped node in a busy loop.
-const REFUSED_PAUSE: Duration = Duration::from_millis(50);
+const REJECTED_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy)]
-enum Habit {
+enum ClientKind {
     /// Always uses the same node, with a timeout of one second.
     Bound,
     /// Uses a random node for each operation, with a timeout of one second.
@@ -39,12 +39,12 @@ enum Habit {
     Patient,
 }
 
-impl Habit {
+impl ClientKind {
     fn of(client: usize) -> Self {
         [Self::Bound, Self::Roaming, Self::Patient][client % 3]
     }
 
-    fn patience(self) -> Duration {
+    fn request_timeout(self) -> Duration {
         match self {
             Self::Bound | Self::Roaming => Duration::from_secs(1),
             Self::Patient => Duration::from_secs(8),
@@ -86,16 +86,21 @@ struct Slots {
     /// The number of each register, and its remaining operation count.
     current: Vec<(u32, u64)>,
     next: u32,
-    dice: Dice,
+    dice: SeededRng,
 }
 
 impl Registers {
     /// Creates the first registers.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let current = (0..REGISTERS as u32)
-            .map(|key| (key, dice.between(LIFE.0, LIFE.1)))
+            .map(|key| {
+                (
+                    key,
+                    dice.between(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1),
+                )
+            })
             .collect();
         Self {
             slots: Mutex::new(Slots {
@@ -112,7 +117,9 @@ impl Registers {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         let slot = slot % REGISTERS;
         if slots.current[slot].1 == 0 {
-            let life = slots.dice.between(LIFE.0, LIFE.1);
+            let life = slots
+                .dice
+                .between(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1);
             slots.current[slot] = (slots.next, life);
             slots.next += 1;
         }
@@ -151,14 +158,14 @@ impl Clients {
         let stop = Arc::new(AtomicBool::new(false));
         let tasks = (0..count)
             .map(|number| {
-                let one = OneClient {
+                let one = ClientWorker {
                     number,
-                    habit: Habit::of(number),
+                    habit: ClientKind::of(number),
                     clients: addresses
                         .iter()
-                        .map(|address| Client::new(*address, Habit::of(number).patience()))
+                        .map(|address| Client::new(*address, ClientKind::of(number).request_timeout()))
                         .collect(),
-                    dice: Dice::new(seed ^ ((number as u64 + 1) << 40)),
+                    dice: SeededRng::new(seed ^ ((number as u64 + 1) << 40)),
                     slot: 0,
                     seen: (0, ABSENT),
                     registers: Arc::clone(registers),
@@ -181,12 +188,12 @@ impl Clients {
     }
 }
 
-struct OneClient {
+struct ClientWorker {
     number: usize,
-    habit: Habit,
+    habit: ClientKind,
     /// One client per node.
     clients: Vec<Client>,
-    dice: Dice,
+    dice: SeededRng,
     /// Position of the register that was used last.
     slot: usize,
     /// The register that was read last, and its value. A compare-and-set expects this value.
@@ -195,22 +202,22 @@ struct OneClient {
     history: Arc<History>,
 }
 
-impl OneClient {
+impl ClientWorker {
     async fn run(mut self, stop: Arc<AtomicBool>) {
         while !stop.load(Ordering::Relaxed) {
             // Often the same register is used again, so that a compare-and-set can follow a read.
-            if !self.dice.chance(SAME_REGISTER) {
+            if !self.dice.chance(SAME_REGISTER_PERCENT) {
                 self.slot = self.dice.below(REGISTERS);
             }
             let key = self.registers.draw(self.slot);
             let node = match self.habit {
-                Habit::Bound => self.number % self.clients.len(),
-                Habit::Roaming | Habit::Patient => self.dice.below(self.clients.len()),
+                ClientKind::Bound => self.number % self.clients.len(),
+                ClientKind::Roaming | ClientKind::Patient => self.dice.below(self.clients.len()),
             };
             let action = self.choose(key);
-            let answer = self.carry_out(key, node, action).await;
-            if answer == Answer::Refused {
-                sleep(REFUSED_PAUSE).await;
+            let answer = self.execute(key, node, action).await;
+            if answer == OperationResult::Refused {
+                sleep(REJECTED_BACKOFF).await;
             }
             sleep(Duration::from_millis(self.dice.between(PAUSE.0, PAUSE.1))).await;
         }
@@ -234,37 +241,37 @@ impl OneClient {
         }
     }
 
-    async fn carry_out(&mut self, key: u32, node: usize, action: Action) -> Answer {
+    async fn execute(&mut self, key: u32, node: usize, action: Action) -> OperationResult {
         let client = &mut self.clients[node];
         let id = data_id(key);
         let invoked = self.history.now();
         let answer = match action {
             Action::Read => match client.get(&id, true).await {
-                Outcome::Done(None) => Answer::Value(ABSENT),
+                Outcome::Done(None) => OperationResult::Value(ABSENT),
                 // Content that no client wrote maps to a value that matches no write.
-                Outcome::Done(Some(found)) => Answer::Value(value(&found).unwrap_or(u32::MAX)),
-                Outcome::Refused(_) | Outcome::Unknown(_) => Answer::Unknown,
+                Outcome::Done(Some(found)) => OperationResult::Value(value(&found).unwrap_or(u32::MAX)),
+                Outcome::Refused(_) | Outcome::Unknown(_) => OperationResult::Unknown,
             },
             Action::Write(value) => {
                 let outcome = client.publish(&id, &content(value)).await;
-                self.written(outcome.map(|()| true))
+                self.write_result(outcome.map(|()| true))
             }
             Action::Delete => {
                 let outcome = client.remove(&id).await;
-                self.written(outcome.map(|()| true))
+                self.write_result(outcome.map(|()| true))
             }
             Action::Cas { expected, new } => {
                 let outcome = client
                     .compare_and_set(&id, &content(expected), &content(new))
                     .await;
-                self.written(outcome)
+                self.write_result(outcome)
             }
         };
         let returned = self.history.now();
-        if let Answer::Value(found) = answer {
+        if let OperationResult::Value(found) = answer {
             self.seen = (key, found);
         }
-        self.history.note(Operation {
+        self.history.record_operation(Operation {
             client: self.number,
             node,
             key,
@@ -277,17 +284,17 @@ impl OneClient {
     }
 
     /// Converts the outcome of a write. `true` means that it was applied.
-    fn written(&self, outcome: Outcome<bool>) -> Answer {
+    fn write_result(&self, outcome: Outcome<bool>) -> OperationResult {
         match outcome {
-            Outcome::Done(true) => Answer::Applied,
-            Outcome::Done(false) => Answer::Mismatch,
+            Outcome::Done(true) => OperationResult::Applied,
+            Outcome::Done(false) => OperationResult::Mismatch,
             Outcome::Refused(why) => {
                 if why.contains("space") {
-                    self.history.note_refused_for_space();
+                    self.history.record_disk_full_rejection();
                 }
-                Answer::Refused
+                OperationResult::Refused
             }
-            Outcome::Unknown(_) => Answer::Unknown,
+            Outcome::Unknown(_) => OperationResult::Unknown,
         }
     }
 }
@@ -297,13 +304,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contents_are_read_back_as_values_and_others_are_not() {
+    fn values_round_trip_and_foreign_content_is_rejected() {
         assert_eq!(value(&content(17)), Some(17));
         assert_eq!(value("something else"), None);
     }
 
     #[test]
-    fn a_register_lives_as_long_as_was_drawn() {
+    fn register_is_replaced_after_its_operation_count() {
         let registers = Registers::new(1);
         let mut lives = std::collections::BTreeMap::new();
         for _ in 0..5000 {
@@ -312,7 +319,9 @@ mod tests {
         lives.pop_last();
         assert!(lives.len() > 10);
         assert!(
-            lives.values().all(|life| (LIFE.0..LIFE.1).contains(life)),
+            lives
+                .values()
+                .all(|life| (OPERATIONS_PER_REGISTER.0..OPERATIONS_PER_REGISTER.1).contains(life)),
             "{lives:?}"
         );
     }

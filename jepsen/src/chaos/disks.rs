@@ -10,7 +10,7 @@ use crate::node::Spec;
 
 /// How long servers keep running after their disk has failed, before they are killed. This is long enough for a server
 /// that ignores fsync errors to acknowledge a write.
-const ON_A_DEAD_DISK: Duration = Duration::from_millis(200);
+const FAILED_DISK_KILL_DELAY: Duration = Duration::from_millis(200);
 
 /// One disk per node, if disks can be mounted.
 #[derive(Debug, Default)]
@@ -57,12 +57,12 @@ impl Disks {
         for place in places {
             if self.off.insert(*place) {
                 cluster.nodes[*place]
-                    .hold_for(|| self.disks[*place].cut())
+                    .while_paused(|| self.disks[*place].cut())
                     .await?;
             }
         }
         if !processes_first {
-            tokio::time::sleep(ON_A_DEAD_DISK).await;
+            tokio::time::sleep(FAILED_DISK_KILL_DELAY).await;
             cluster.kill(places)?;
         }
         Ok(())
@@ -74,13 +74,13 @@ impl Disks {
             if self.off.remove(place) {
                 self.disks[*place].power_on()?;
                 // The disk may have been filled when its power was cut.
-                self.disks[*place].make_room()?;
+                self.disks[*place].free_space()?;
             }
         }
         Ok(())
     }
 
-    /// Fills the disks of these nodes until only `left_bytes` are free. Skips disks that have no power.
+    /// Fills the disks of these nodes until only `remaining_bytes` are free. Skips disks that have no power.
     pub fn fill(&self, places: &[usize], left_bytes: u64) -> anyhow::Result<()> {
         places
             .iter()
@@ -89,9 +89,9 @@ impl Disks {
     }
 
     /// Frees the space again.
-    pub fn make_room(&self, places: &[usize]) -> anyhow::Result<()> {
+    pub fn free_space(&self, places: &[usize]) -> anyhow::Result<()> {
         for place in places.iter().filter(|place| self.is_on(**place)) {
-            self.disks[*place].make_room()?;
+            self.disks[*place].free_space()?;
         }
         Ok(())
     }

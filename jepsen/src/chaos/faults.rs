@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use serde::Serialize;
 
 /// Groups of faults that can be requested for a run.
@@ -72,10 +72,10 @@ pub(super) enum Fault {
 const MANY_NODES: usize = 5;
 
 /// Fault, its group, its name, and the minimum number of nodes.
-pub(super) type Row = (Fault, Group, &'static str, usize);
+pub(super) type FaultSpec = (Fault, Group, &'static str, usize);
 
 /// All faults. The first fault of each group comes before the second one of any group.
-const FAULTS: [Row; 20] = [
+const FAULTS: [FaultSpec; 20] = [
     (Fault::KillLeader, Group::Kill, "kill leader", 1),
     (Fault::IsolateLeader, Group::Partition, "isolate leader", 1),
     (Fault::PauseLeader, Group::Pause, "pause leader", 1),
@@ -110,14 +110,14 @@ const FAULTS: [Row; 20] = [
 
 /// The remaining faults. Each pass contains every fault once, in random order.
 #[derive(Debug)]
-pub(super) struct Passes {
+pub(super) struct FaultSchedule {
     groups: BTreeSet<Group>,
     nodes: usize,
-    pass: Vec<Row>,
+    pass: Vec<FaultSpec>,
     is_first: bool,
 }
 
-impl Passes {
+impl FaultSchedule {
     pub(super) fn new(groups: &BTreeSet<Group>, nodes: usize) -> Self {
         Self {
             groups: groups.clone(),
@@ -129,7 +129,7 @@ impl Passes {
 
     /// Returns the next fault. The first pass begins with one fault of each group, so that a short run has all
     /// groups.
-    pub(super) fn draw(&mut self, dice: &mut Dice) -> Option<Row> {
+    pub(super) fn draw(&mut self, dice: &mut SeededRng) -> Option<FaultSpec> {
         if self.pass.is_empty() {
             let mut all: Vec<_> = FAULTS
                 .into_iter()
@@ -155,12 +155,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_group_comes_first_and_every_kind_in_each_pass() {
+    fn schedule_starts_with_each_group_and_covers_all_faults() {
         let all: BTreeSet<Group> = Group::ALL.into();
         let without_disks: BTreeSet<Group> = [Group::Kill, Group::Pause, Group::Partition].into();
         for seed in 0..50 {
             for (groups, nodes, kinds) in [(&all, 5, 20), (&all, 3, 18), (&without_disks, 3, 13)] {
-                let (mut passes, mut dice) = (Passes::new(groups, nodes), Dice::new(seed));
+                let (mut passes, mut dice) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
                 let pass: Vec<_> = (0..kinds).filter_map(|_| passes.draw(&mut dice)).collect();
                 let first: BTreeSet<_> = pass.iter().take(groups.len()).map(|row| row.1).collect();
                 assert_eq!(first, *groups, "seed {seed}: {pass:?}");
@@ -171,10 +171,10 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_asked_for_is_drawn() {
-        let mut dice = Dice::new(3);
-        let mut passes = Passes::new(&[Group::Pause].into(), 3);
+    fn only_requested_faults_are_scheduled() {
+        let mut dice = SeededRng::new(3);
+        let mut passes = FaultSchedule::new(&[Group::Pause].into(), 3);
         assert!((0..20).all(|_| passes.draw(&mut dice).is_some_and(|row| row.1 == Group::Pause)));
-        assert!(Passes::new(&BTreeSet::new(), 3).draw(&mut dice).is_none());
+        assert!(FaultSchedule::new(&BTreeSet::new(), 3).draw(&mut dice).is_none());
     }
 }

@@ -31,7 +31,7 @@ pub enum Action {
 /// Outcome of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Answer {
+pub enum OperationResult {
     /// Value returned by a read.
     Value(u32),
     /// The write, delete or compare-and-set was applied.
@@ -46,7 +46,7 @@ pub enum Answer {
 
 /// A timestamp, consisting of a sequence number and the time since the start of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Moment {
+pub struct HistoryTimestamp {
     /// Unique sequence number. Timestamps taken by one process are in real-time order.
     pub order: u64,
     /// Microseconds since the start of the run.
@@ -65,18 +65,18 @@ pub struct Operation {
     /// The operation.
     pub action: Action,
     /// When the request was sent. The operation cannot have taken effect before.
-    pub invoked: Moment,
+    pub invoked: HistoryTimestamp,
     /// When the response arrived or the client timed out. Unless the outcome is unknown, the operation cannot have
     /// taken effect later.
-    pub returned: Moment,
+    pub returned: HistoryTimestamp,
     /// Outcome.
-    pub answer: Answer,
+    pub answer: OperationResult,
 }
 
 /// A component that is unavailable during a fault. Nodes are identified by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Broken {
+pub enum Outage {
     /// The node is not running, or is shutting down.
     Dead(usize),
     /// The process of the node is paused.
@@ -91,7 +91,7 @@ pub struct FaultSpan {
     /// Name of the fault and of the affected node.
     pub name: String,
     /// The components that were unavailable.
-    pub broken: Vec<Broken>,
+    pub broken: Vec<Outage>,
     /// Start time, in microseconds since the start of the run.
     pub from: u64,
     /// End time, in microseconds since the start of the run.
@@ -131,7 +131,7 @@ impl History {
 
     /// Start of the run. All times are relative to it.
     #[must_use]
-    pub fn begun(&self) -> Instant {
+    pub fn started_at(&self) -> Instant {
         self.start
     }
 
@@ -140,9 +140,9 @@ impl History {
     /// IMPORTANT: call this *before* sending a request, and again *after* reading its response. Only then does "A
     /// returned before B was invoked" in the history imply the same in real time, which is the only ordering that the
     /// checker may use.
-    pub fn now(&self) -> Moment {
+    pub fn now(&self) -> HistoryTimestamp {
         let order = self.order.fetch_add(1, Ordering::SeqCst);
-        Moment {
+        HistoryTimestamp {
             order,
             micros: self.micros(),
         }
@@ -155,9 +155,9 @@ impl History {
     }
 
     /// Records an operation.
-    pub fn note(&self, operation: Operation) {
-        let is_applied = operation.answer == Answer::Applied;
-        if is_applied || matches!(operation.answer, Answer::Value(_)) {
+    pub fn record_operation(&self, operation: Operation) {
+        let is_applied = operation.answer == OperationResult::Applied;
+        if is_applied || matches!(operation.answer, OperationResult::Value(_)) {
             self.counts.successes.fetch_add(1, Ordering::Relaxed);
         }
         if is_applied && matches!(operation.action, Action::Cas { .. }) {
@@ -177,23 +177,23 @@ impl History {
 
     /// Number of successful compare-and-set operations.
     #[must_use]
-    pub fn compared(&self) -> usize {
+    pub fn cas_successes(&self) -> usize {
         self.counts.compared.load(Ordering::Relaxed)
     }
 
     /// Number of writes that were rejected because a disk was nearly full.
     #[must_use]
-    pub fn refused_for_space(&self) -> usize {
+    pub fn disk_full_rejections(&self) -> usize {
         self.counts.refused_for_space.load(Ordering::Relaxed)
     }
 
     /// Counts a write that was rejected because of low disk space.
-    pub fn note_refused_for_space(&self) {
+    pub fn record_disk_full_rejection(&self) {
         self.counts.refused_for_space.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records a fault that ends now.
-    pub fn note_fault(&self, name: String, broken: Vec<Broken>, from: u64) {
+    pub fn record_fault(&self, name: String, broken: Vec<Outage>, from: u64) {
         let span = FaultSpan {
             name,
             broken,

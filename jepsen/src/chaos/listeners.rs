@@ -17,12 +17,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::clients::{Registers, content, data_id, value};
-use super::history::{ABSENT, Action, Answer, History, Moment, Operation};
+use super::history::{ABSENT, Action, History, HistoryTimestamp, Operation, OperationResult};
 use crate::api::{Client, Outcome};
 use crate::node::POLL;
 use crate::verdict::Report;
@@ -31,11 +31,11 @@ use crate::verdict::Report;
 const PER_NODE: usize = 1;
 
 /// Time for which the server may hold a poll, the same as in SDKs.
-const HOLD: Duration = Duration::from_millis(29_500);
+const POLL_HOLD_TIME: Duration = Duration::from_millis(29_500);
 
 /// Request timeout of a listener: the poll duration, plus a margin for a node that is paused or slow when the poll
 /// expires.
-const PATIENCE: Duration = Duration::from_secs(45);
+const LISTENER_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Pause after a poll that reported a change. Registers change all the time, and the servers also need time for other
 /// requests.
@@ -46,7 +46,7 @@ const FAILED_PAUSE: Duration = Duration::from_millis(100);
 
 /// The values that a listener has cached, and the errors that it has found.
 #[derive(Debug, Default)]
-struct Notes {
+struct ListenerState {
     has: BTreeMap<u32, u32>,
     wrong: Vec<String>,
 }
@@ -55,7 +55,7 @@ struct Notes {
 #[derive(Debug)]
 pub struct Listeners {
     tasks: Vec<JoinHandle<()>>,
-    notes: Vec<Arc<Mutex<Notes>>>,
+    notes: Vec<Arc<Mutex<ListenerState>>>,
     told: Arc<AtomicUsize>,
 }
 
@@ -64,10 +64,10 @@ struct Listener {
     /// Index of the only node that the listener uses; `None` if it uses all nodes.
     bound: Option<usize>,
     clients: Vec<Client>,
-    dice: Dice,
+    dice: SeededRng,
     registers: Arc<Registers>,
     history: Arc<History>,
-    notes: Arc<Mutex<Notes>>,
+    notes: Arc<Mutex<ListenerState>>,
     told: Arc<AtomicUsize>,
 }
 
@@ -90,9 +90,9 @@ impl Listeners {
                 bound,
                 clients: addresses
                     .iter()
-                    .map(|address| Client::new(*address, PATIENCE))
+                    .map(|address| Client::new(*address, LISTENER_TIMEOUT))
                     .collect(),
-                dice: Dice::new(seed ^ ((number as u64 + 1) << 48)),
+                dice: SeededRng::new(seed ^ ((number as u64 + 1) << 48)),
                 registers: Arc::clone(registers),
                 history: Arc::clone(history),
                 notes: Arc::default(),
@@ -106,29 +106,39 @@ impl Listeners {
 
     /// Number of changes reported so far.
     #[must_use]
-    pub fn told(&self) -> usize {
+    pub fn notification_count(&self) -> usize {
         self.told.load(Ordering::Relaxed)
     }
 
     /// Waits until every listener has these values. Reports the listeners that do not have them after `patience`, and
     /// all errors that listeners have found.
-    pub async fn settle(self, last: &BTreeMap<u32, u32>, patience: Duration, report: &mut Report) {
+    pub async fn wait_for_convergence(
+        self,
+        last: &BTreeMap<u32, u32>,
+        patience: Duration,
+        report: &mut Report,
+    ) {
         let begun = Instant::now();
-        while begun.elapsed() < patience && self.notes.iter().any(|notes| lacks(notes, last).is_some()) {
+        while begun.elapsed() < patience
+            && self
+                .notes
+                .iter()
+                .any(|notes| first_stale_register(notes, last).is_some())
+        {
             sleep(POLL).await;
         }
         for (number, notes) in self.notes.iter().enumerate() {
-            if let Some((key, has)) = lacks(notes, last) {
-                report.violate(format!(
+            if let Some((key, has)) = first_stale_register(notes, last) {
+                report.add_violation(format!(
                     "listener {number} was not notified of the last value of register {key} within {} s: it has \
                      {has:?}",
                     patience.as_secs()
                 ));
             }
             let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
-            notes.wrong.iter().for_each(|wrong| report.violate(wrong));
+            notes.wrong.iter().for_each(|wrong| report.add_violation(wrong));
         }
-        report.figure("change notifications to listeners", self.told());
+        report.figure("change notifications to listeners", self.notification_count());
         report.figure(
             "listeners received the final values after",
             format!("{} ms", begun.elapsed().as_millis()),
@@ -137,7 +147,10 @@ impl Listeners {
 }
 
 /// Returns the first register whose final value the listener is missing, and the value that it has instead.
-fn lacks(notes: &Mutex<Notes>, last: &BTreeMap<u32, u32>) -> Option<(u32, Option<u32>)> {
+fn first_stale_register(
+    notes: &Mutex<ListenerState>,
+    last: &BTreeMap<u32, u32>,
+) -> Option<(u32, Option<u32>)> {
     let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
     last.iter()
         .find(|(key, value)| notes.has.get(key) != Some(value))
@@ -173,20 +186,20 @@ impl Listener {
         };
         let polled = self.history.now();
         let has = has.iter().map(|(id, content)| (id.as_str(), content.as_deref()));
-        let told = match self.clients[node].poll(has, HOLD).await {
+        let told = match self.clients[node].poll(has, POLL_HOLD_TIME).await {
             Outcome::Done(told) => told,
             Outcome::Refused(_) | Outcome::Unknown(_) => return false,
         };
         for id in told {
             match (0..self.registers.used()).find(|key| data_id(*key) == id) {
                 Some(key) => self.read(node, key, polled).await,
-                None => self.complain(format!("was notified of {id}, which it does not listen to")),
+                None => self.record_error(format!("was notified of {id}, which it does not listen to")),
             }
         }
         true
     }
 
-    async fn read(&mut self, node: usize, key: u32, polled: Moment) {
+    async fn read(&mut self, node: usize, key: u32, polled: HistoryTimestamp) {
         let client = &mut self.clients[node];
         let connections = client.connections();
         let Outcome::Done(found) = client.get(&data_id(key), false).await else {
@@ -208,23 +221,23 @@ impl Listener {
         // Values are unique, so reading the same value again is an error. An absent register may have been created and
         // deleted again in between.
         if had == Some(found) && found != ABSENT {
-            self.complain(format!(
+            self.record_error(format!(
                 "was notified by node {} of a change to register {key}, but its value is still {found}",
                 node + 1
             ));
         }
-        self.history.note(Operation {
+        self.history.record_operation(Operation {
             client: self.number,
             node,
             key,
             action: Action::Read,
             invoked: polled,
             returned,
-            answer: Answer::Value(found),
+            answer: OperationResult::Value(found),
         });
     }
 
-    fn complain(&self, what: String) {
+    fn record_error(&self, what: String) {
         let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
         notes.wrong.push(format!("listener {} {what}", self.number));
     }

@@ -9,34 +9,34 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep};
 
-use crate::agreement;
 use crate::api::{Client, Outcome};
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, Writers};
 use crate::node::{Node, POLL, Spec};
-use crate::verdict::{Report, tell};
+use crate::state_consistency;
+use crate::verdict::{Report, log_progress};
 use clients::{Clients, Registers, content, data_id};
 use disks::Disks;
+use evaluation::Counts;
 use faults::Group;
-use history::{Action, Answer, History, Operation};
-use judge::Counts;
+use history::{Action, History, Operation, OperationResult};
 use listeners::Listeners;
-use nemesis::{Ground, Nemesis};
+use nemesis::{FaultTargets, Nemesis};
 use network::{Kind, Network};
 
 pub mod checker;
 pub mod clients;
-pub mod cutter;
 pub mod disks;
+pub mod evaluation;
 pub mod faults;
 pub mod history;
-pub mod judge;
 pub mod listeners;
 pub mod nemesis;
 pub mod network;
+pub mod partition_proxy;
 pub mod timeline;
 
 /// Number of clients that use the registers.
@@ -69,13 +69,13 @@ pub struct Plan {
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
     /// Timeouts.
-    pub limits: Limits,
+    pub limits: ChaosTimeouts,
 }
 
 /// Timeouts for steps that the servers must complete eventually. They are not guarantees to users; other scenarios
 /// measure those on otherwise idle machines.
 #[derive(Debug, Clone, Copy)]
-pub struct Limits {
+pub struct ChaosTimeouts {
     /// From the start of a node until it accepts writes.
     pub start: Duration,
     /// From the end of the last fault until the nodes agree on a leader and a state. The same time applies again
@@ -90,11 +90,11 @@ pub struct Limits {
     pub prolonged: Duration,
 }
 
-impl Default for Limits {
+impl Default for ChaosTimeouts {
     fn default() -> Self {
         Self {
-            start: START_PATIENCE,
-            heal: HEAL_PATIENCE,
+            start: START_TIMEOUT,
+            heal: HEAL_TIMEOUT,
             listeners: Duration::from_secs(25),
             terminates: Duration::from_secs(20),
             prolonged: Duration::from_secs(60),
@@ -102,10 +102,10 @@ impl Default for Limits {
     }
 }
 
-impl Limits {
+impl ChaosTimeouts {
     /// Scales the default timeouts for a slow machine, except for the listener timeout, which has an upper bound.
     #[must_use]
-    pub fn times(patience: u32) -> Self {
+    pub fn scaled_by(patience: u32) -> Self {
         let usual = Self::default();
         Self {
             start: usual.start * patience,
@@ -137,24 +137,25 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     let listeners = Listeners::start(CLIENTS + 1, &addresses, plan.seed, &registers, &history);
     let end = Instant::now() + plan.duration;
     let latest = end + plan.limits.prolonged;
-    let mut ground = Ground {
+    let mut ground = FaultTargets {
         cluster: &mut cluster,
         network: &mut network,
         disks: &mut disks,
         history: &history,
         terminates: plan.limits.terminates,
     };
-    let raged = nemesis.rage(&mut ground, end, latest).await;
+    let raged = nemesis.inject_faults(&mut ground, end, latest).await;
     let healed = Instant::now();
     if let Err(error) = raged {
-        report.violate(format!("{error:#}"));
+        report.add_violation(format!("{error:#}"));
     }
-    while Instant::now() < latest && !Counts::new(&history, &ledger, &listeners).suffice(plan.duration) {
+    while Instant::now() < latest && !Counts::new(&history, &ledger, &listeners).are_sufficient(plan.duration)
+    {
         sleep(POLL).await;
     }
     clients.stop().await;
     writers.stop().await;
-    ledger.settle().await;
+    ledger.wait_for_pending_writes().await;
     let counts = Counts::new(&history, &ledger, &listeners);
     match heal(&mut cluster, plan.limits).await {
         Ok(()) => {
@@ -162,20 +163,22 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
                 "converged after the last fault within",
                 format!("{} ms", healed.elapsed().as_millis()),
             );
-            let last = last_words(&cluster, &registers, &history, plan.limits, &mut report).await;
-            listeners.settle(&last, plan.limits.listeners, &mut report).await;
+            let last = write_final_values(&cluster, &registers, &history, plan.limits, &mut report).await;
+            listeners
+                .wait_for_convergence(&last, plan.limits.listeners, &mut report)
+                .await;
             ledger.check(&addresses, &mut report).await;
-            agreement::judge(&addresses, plan.limits.heal, &mut report).await;
+            state_consistency::check_consistency(&addresses, plan.limits.heal, &mut report).await;
         }
-        Err(error) => report.violate(format!("after healing: {error:#}")),
+        Err(error) => report.add_violation(format!("after healing: {error:#}")),
     }
     let leader_changes = term(&mut cluster).await.saturating_sub(first_term);
     report.figure("new Raft terms", leader_changes);
     drop(cluster);
-    judge::faults(&nemesis, &history, leader_changes, &mut report);
-    judge::history(&history, &mut report);
-    counts.judge(plan.duration, &mut report);
-    leave(output, plan, &history, &report)?;
+    evaluation::check_fault_coverage(&nemesis, &history, leader_changes, &mut report);
+    evaluation::check_history(&history, &mut report);
+    counts.check_activity(plan.duration, &mut report);
+    write_artifacts(output, plan, &history, &report)?;
     Ok(report)
 }
 
@@ -198,7 +201,7 @@ async fn set_up(
         spec.extra.extend(plan.environment.iter().cloned());
     }
     let (disks, faults) = disks(plan, &mut specs, directory, report);
-    let network = Network::make(plan.network, &mut specs, directory).await?;
+    let network = Network::create(plan.network, &mut specs, directory).await?;
     report.figure("partition method", network.kind());
     let cluster = form(specs, &network, plan.limits).await?;
     Ok((disks, faults, network, cluster))
@@ -219,7 +222,7 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
         Err(error) => {
             let why = format!("{error:#}");
             if plan.faults.is_some() {
-                report.void(format!(
+                report.mark_inconclusive(format!(
                     "failed to mount a disk image (requires root and loop devices): {why}"
                 ));
             }
@@ -235,16 +238,20 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
 
 /// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
 /// connects to its peers immediately.
-pub(crate) async fn form(specs: Vec<Spec>, network: &Network, limits: Limits) -> anyhow::Result<Cluster> {
+pub(crate) async fn form(
+    specs: Vec<Spec>,
+    network: &Network,
+    limits: ChaosTimeouts,
+) -> anyhow::Result<Cluster> {
     let mut cluster = Cluster {
         nodes: specs.into_iter().map(Node::new).collect(),
     };
     for place in 0..cluster.nodes.len() {
         cluster.nodes[place].start()?;
-        network.know(&cluster.nodes.iter().map(Node::pid).collect::<Vec<_>>());
-        cluster.nodes[place].wait_until_it_writes(limits.start).await?;
+        network.set_pids(&cluster.nodes.iter().map(Node::pid).collect::<Vec<_>>());
+        cluster.nodes[place].wait_until_writable(limits.start).await?;
     }
-    cluster.wait_until_equal(limits.heal).await?;
+    cluster.wait_until_converged(limits.heal).await?;
     Ok(cluster)
 }
 
@@ -259,10 +266,10 @@ async fn term(cluster: &mut Cluster) -> u64 {
         .unwrap_or(0)
 }
 
-async fn heal(cluster: &mut Cluster, limits: Limits) -> anyhow::Result<()> {
+async fn heal(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::Result<()> {
     cluster.repair(limits.start).await?;
     cluster.wait_for_leader(limits.heal).await?;
-    cluster.wait_until_equal(limits.heal).await
+    cluster.wait_until_converged(limits.heal).await
 }
 
 /// Last value of a register. It differs for each register, and is far above all values written during a run.
@@ -272,11 +279,11 @@ fn last_value(key: u32) -> u32 {
 
 /// After healing, reads and writes each register until both succeed. All attempts are recorded, so the checker verifies
 /// them too. All nodes must then return the same values for local reads. Returns the final values.
-async fn last_words(
+async fn write_final_values(
     cluster: &Cluster,
     registers: &Registers,
     history: &History,
-    limits: Limits,
+    limits: ChaosTimeouts,
     report: &mut Report,
 ) -> BTreeMap<u32, u32> {
     let patience = Duration::from_secs(10);
@@ -287,8 +294,10 @@ async fn last_words(
         let node = key as usize % count;
         let deadline = Instant::now() + limits.heal;
         for action in [Action::Read, Action::Write(last_value(key))] {
-            if let Err(why) = until_done(&mut of_node[node], node, key, action, history, deadline).await {
-                report.violate(format!(
+            if let Err(why) =
+                retry_until_success(&mut of_node[node], node, key, action, history, deadline).await
+            {
+                report.add_violation(format!(
                     "after healing, register {key}: {action:?} on node {} failed: {why}",
                     node + 1
                 ));
@@ -306,7 +315,7 @@ async fn last_words(
                 found = client.get(&data_id(key), false).await;
             }
             if found != expected {
-                report.violate(format!(
+                report.add_violation(format!(
                     "after healing, node {} has {found:?} in register {key} instead of its last value",
                     place + 1
                 ));
@@ -317,7 +326,7 @@ async fn last_words(
 }
 
 /// Retries an operation until it succeeds. Each attempt is recorded as a separate operation.
-async fn until_done(
+async fn retry_until_success(
     client: &mut Client,
     node: usize,
     key: u32,
@@ -333,17 +342,17 @@ async fn until_done(
                     let value = found.map_or(history::ABSENT, |found| {
                         clients::value(&found).unwrap_or(u32::MAX)
                     });
-                    (Answer::Value(value), String::new())
+                    (OperationResult::Value(value), String::new())
                 }
-                Outcome::Refused(why) | Outcome::Unknown(why) => (Answer::Unknown, why),
+                Outcome::Refused(why) | Outcome::Unknown(why) => (OperationResult::Unknown, why),
             },
             _ => match client.publish(&data_id(key), &content(last_value(key))).await {
-                Outcome::Done(()) => (Answer::Applied, String::new()),
-                Outcome::Refused(why) => (Answer::Refused, why),
-                Outcome::Unknown(why) => (Answer::Unknown, why),
+                Outcome::Done(()) => (OperationResult::Applied, String::new()),
+                Outcome::Refused(why) => (OperationResult::Refused, why),
+                Outcome::Unknown(why) => (OperationResult::Unknown, why),
             },
         };
-        history.note(Operation {
+        history.record_operation(Operation {
             client: CLIENTS,
             node,
             key,
@@ -352,7 +361,7 @@ async fn until_done(
             returned: history.now(),
             answer,
         });
-        if matches!(answer, Answer::Value(_) | Answer::Applied) {
+        if matches!(answer, OperationResult::Value(_) | OperationResult::Applied) {
             return Ok(());
         }
         if Instant::now() > deadline {
@@ -362,7 +371,7 @@ async fn until_done(
     }
 }
 
-fn leave(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyhow::Result<()> {
+fn write_artifacts(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyhow::Result<()> {
     let (operations, faults) = (history.operations(), history.faults());
     let create = |name: &str| {
         File::create(output.join(name))
@@ -381,7 +390,7 @@ fn leave(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyh
         report.verdict()
     );
     timeline::write(&mut create("timeline.html")?, &title, &operations, &faults)?;
-    tell(format!("history and timeline are in {}", output.display()));
+    log_progress(format!("history and timeline are in {}", output.display()));
     Ok(())
 }
 
@@ -392,5 +401,5 @@ pub fn fresh_seed() -> u64 {
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap_or_default();
     // The seed is short, since people type it to repeat a run.
-    Dice::new(u64::try_from(now.as_nanos()).unwrap_or(0)).roll() % 1_000_000_000
+    SeededRng::new(u64::try_from(now.as_nanos()).unwrap_or(0)).next_u64() % 1_000_000_000
 }

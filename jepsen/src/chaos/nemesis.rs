@@ -3,36 +3,36 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep_until};
 
 use super::disks::Disks;
-use super::faults::{Fault, Group, Passes};
-use super::history::{Broken, History};
+use super::faults::{Fault, FaultSchedule, Group};
+use super::history::{History, Outage};
 use super::network::Network;
 use crate::cluster::Cluster;
 use crate::node::Node;
-use crate::verdict::tell;
+use crate::verdict::log_progress;
 
 /// Interval between the starts of two faults, in milliseconds.
 const GAP_MS: (u64, u64) = (1500, 4500);
 
 /// Duration of a fault, in milliseconds. It can exceed the interval between faults, so faults overlap.
-const LASTS_MS: (u64, u64) = (800, 5000);
+const FAULT_DURATION_MS: (u64, u64) = (800, 5000);
 
 /// Additional duration of a disk-full fault, in milliseconds, since servers check the free space only periodically.
-const FULL_LASTS_MS: u64 = 1500;
+const DISK_FULL_EXTRA_MS: u64 = 1500;
 
 /// Free space on a nearly full disk: one value below the reserve (a tenth of the disk), one below a quarter of the
 /// reserve.
-const LEFT_BYTES: [u64; 2] = [100 << 20, 24 << 20];
+const REMAINING_FREE_BYTES: [u64; 2] = [100 << 20, 24 << 20];
 
 /// Initial period without faults, so that there is data to lose.
-const LEAD_IN: Duration = Duration::from_secs(2);
+const WARM_UP: Duration = Duration::from_secs(2);
 
 /// The components that faults affect, and the history that records the faults.
 #[derive(Debug)]
-pub struct Ground<'a> {
+pub struct FaultTargets<'a> {
     /// The servers.
     pub cluster: &'a mut Cluster,
     /// The links between them.
@@ -60,14 +60,14 @@ enum Undo {
 impl Undo {
     /// Returns the components that are unavailable during the fault. A nearly full disk makes nothing unavailable to
     /// other nodes.
-    fn broken(&self) -> Vec<Broken> {
+    fn broken(&self) -> Vec<Outage> {
         match self {
             Self::Start(places) | Self::PowerOn(places) => {
-                places.iter().map(|place| Broken::Dead(*place)).collect()
+                places.iter().map(|place| Outage::Dead(*place)).collect()
             }
-            Self::StartAfterEnd(place, _) => vec![Broken::Dead(*place)],
-            Self::Resume(place) => vec![Broken::Paused(*place)],
-            Self::Heal(links) => links.iter().map(|(from, to)| Broken::Cut(*from, *to)).collect(),
+            Self::StartAfterEnd(place, _) => vec![Outage::Dead(*place)],
+            Self::Resume(place) => vec![Outage::Paused(*place)],
+            Self::Heal(links) => links.iter().map(|(from, to)| Outage::Cut(*from, *to)).collect(),
             Self::MakeRoom(_) => Vec::new(),
         }
     }
@@ -75,7 +75,7 @@ impl Undo {
 
 /// A fault that has not ended yet.
 #[derive(Debug)]
-struct Active {
+struct ActiveFault {
     name: String,
     /// Start time, in microseconds since the start of the history.
     from: u64,
@@ -86,10 +86,10 @@ struct Active {
 /// Injects faults chosen by a seed.
 #[derive(Debug)]
 pub struct Nemesis {
-    dice: Dice,
+    dice: SeededRng,
     groups: BTreeSet<Group>,
-    passes: Passes,
-    active: Vec<Active>,
+    passes: FaultSchedule,
+    active: Vec<ActiveFault>,
     /// Number of faults of each group so far.
     done: BTreeMap<Group, usize>,
 }
@@ -100,8 +100,8 @@ impl Nemesis {
     pub fn new(seed: u64, groups: &[Group], nodes: usize) -> Self {
         let groups: BTreeSet<Group> = groups.iter().copied().collect();
         Self {
-            dice: Dice::new(seed),
-            passes: Passes::new(&groups, nodes),
+            dice: SeededRng::new(seed),
+            passes: FaultSchedule::new(&groups, nodes),
             groups,
             active: Vec::new(),
             done: BTreeMap::new(),
@@ -113,7 +113,7 @@ impl Nemesis {
     #[must_use]
     pub fn missing(&self, history: &History) -> Vec<Group> {
         let happened = |group: &Group| {
-            self.done.contains_key(group) && (*group != Group::Disk || history.refused_for_space() > 0)
+            self.done.contains_key(group) && (*group != Group::Disk || history.disk_full_rejections() > 0)
         };
         self.groups
             .iter()
@@ -130,28 +130,28 @@ impl Nemesis {
 
     /// Injects faults until `end`. If a requested group has not occurred by then, continues until `latest` at most, so
     /// that a slow machine makes the run longer instead of inconclusive. Then heals all faults.
-    pub async fn rage(
+    pub async fn inject_faults(
         &mut self,
-        ground: &mut Ground<'_>,
+        ground: &mut FaultTargets<'_>,
         end: Instant,
         latest: Instant,
     ) -> anyhow::Result<()> {
-        let mut next = Instant::now() + LEAD_IN;
+        let mut next = Instant::now() + WARM_UP;
         while next < end || (next < latest && !self.missing(ground.history).is_empty()) {
             let first_end = self.active.iter().map(|active| active.until).min();
             sleep_until(first_end.map_or(next, |until| until.min(next))).await;
             let now = Instant::now();
-            self.take_back(ground, |active| active.until <= now).await?;
+            self.heal_fault(ground, |active| active.until <= now).await?;
             if now >= next {
-                self.begin(ground).await?;
+                self.inject_next_fault(ground).await?;
                 next = Instant::now() + Duration::from_millis(self.dice.between(GAP_MS.0, GAP_MS.1));
             }
         }
         sleep_until(end).await;
-        self.take_back(ground, |_| true).await
+        self.heal_fault(ground, |_| true).await
     }
 
-    async fn begin(&mut self, ground: &mut Ground<'_>) -> anyhow::Result<()> {
+    async fn inject_next_fault(&mut self, ground: &mut FaultTargets<'_>) -> anyhow::Result<()> {
         let Some((fault, group, name, _)) = self.passes.draw(&mut self.dice) else {
             return Ok(());
         };
@@ -181,24 +181,29 @@ impl Nemesis {
                 (whom, Undo::Resume(whom))
             }
             Group::Power => {
-                let places = places(fault, leader, follower, count);
+                let places = affected_nodes(fault, leader, follower, count);
                 let processes_first = self.dice.chance(50);
                 ground.disks.cut(ground.cluster, &places, processes_first).await?;
                 (places[0], Undo::PowerOn(places))
             }
             Group::Disk => {
-                let places = places(fault, leader, follower, count);
-                let left_bytes = LEFT_BYTES[self.dice.below(LEFT_BYTES.len())];
+                let places = affected_nodes(fault, leader, follower, count);
+                let left_bytes = REMAINING_FREE_BYTES[self.dice.below(REMAINING_FREE_BYTES.len())];
                 ground.disks.fill(&places, left_bytes)?;
                 (places[0], Undo::MakeRoom(places))
             }
         };
         let name = format!("{name} (node {})", whom + 1);
-        tell(format!("{:>7.2} s  {name}", ground.history.micros() as f64 / 1e6));
+        log_progress(format!("{:>7.2} s  {name}", ground.history.micros() as f64 / 1e6));
         *self.done.entry(group).or_insert(0) += 1;
-        let longer = if group == Group::Disk { FULL_LASTS_MS } else { 0 };
-        let lasts = Duration::from_millis(longer + self.dice.between(LASTS_MS.0, LASTS_MS.1));
-        self.active.push(Active {
+        let longer = if group == Group::Disk {
+            DISK_FULL_EXTRA_MS
+        } else {
+            0
+        };
+        let lasts =
+            Duration::from_millis(longer + self.dice.between(FAULT_DURATION_MS.0, FAULT_DURATION_MS.1));
+        self.active.push(ActiveFault {
             name,
             from,
             until: Instant::now() + lasts,
@@ -207,23 +212,23 @@ impl Nemesis {
         Ok(())
     }
 
-    async fn take_back(
+    async fn heal_fault(
         &mut self,
-        ground: &mut Ground<'_>,
-        which: impl Fn(&Active) -> bool,
+        ground: &mut FaultTargets<'_>,
+        which: impl Fn(&ActiveFault) -> bool,
     ) -> anyhow::Result<()> {
-        let (over, active): (Vec<Active>, Vec<Active>) = self.active.drain(..).partition(which);
+        let (over, active): (Vec<ActiveFault>, Vec<ActiveFault>) = self.active.drain(..).partition(which);
         self.active = active;
-        for Active { name, from, undo, .. } in over {
+        for ActiveFault { name, from, undo, .. } in over {
             let broken = undo.broken();
             match undo {
                 Undo::StartAfterEnd(place, pid) => {
                     let node = &mut ground.cluster.nodes[place];
                     // Another fault may have killed the process meanwhile, and the node may have been started again.
-                    if node.runs() && node.pid() == pid {
+                    if node.is_running() && node.pid() == pid {
                         // Another fault may also have paused the process. A paused process cannot exit.
                         node.resume()?;
-                        let ended = node.wait_for_end(ground.terminates).await?;
+                        let ended = node.wait_for_exit(ground.terminates).await?;
                         let (id, seconds) = (place + 1, ground.terminates.as_secs());
                         anyhow::ensure!(
                             ended.is_some(),
@@ -242,12 +247,12 @@ impl Nemesis {
                     start(ground, &places)?;
                 }
                 Undo::MakeRoom(places) => {
-                    ground.disks.make_room(&places)?;
+                    ground.disks.free_space(&places)?;
                     // A server may have stopped because its disk was full. An operator would start it again.
                     start(ground, &places)?;
                 }
             }
-            ground.history.note_fault(name, broken, from);
+            ground.history.record_fault(name, broken, from);
         }
         Ok(())
     }
@@ -255,15 +260,15 @@ impl Nemesis {
 
 /// Starts each of these nodes that is not running. A node whose disk has no power is started when the power is
 /// restored.
-fn start(ground: &mut Ground<'_>, places: &[usize]) -> anyhow::Result<()> {
+fn start(ground: &mut FaultTargets<'_>, places: &[usize]) -> anyhow::Result<()> {
     for place in places {
         let node = &mut ground.cluster.nodes[*place];
-        if !node.runs() && ground.disks.is_on(*place) {
+        if !node.is_running() && ground.disks.is_on(*place) {
             node.start()?;
         }
     }
     let pids: Vec<_> = ground.cluster.nodes.iter().map(Node::pid).collect();
-    ground.network.know(&pids);
+    ground.network.set_pids(&pids);
     Ok(())
 }
 
@@ -271,20 +276,20 @@ fn kill(
     fault: Fault,
     leader: usize,
     follower: usize,
-    ground: &mut Ground<'_>,
+    ground: &mut FaultTargets<'_>,
 ) -> anyhow::Result<(usize, Undo)> {
     if fault == Fault::Terminate {
         let node = &mut ground.cluster.nodes[leader];
-        node.ask_to_end()?;
+        node.send_sigterm()?;
         return Ok((leader, Undo::StartAfterEnd(leader, node.pid())));
     }
-    let places = places(fault, leader, follower, ground.cluster.nodes.len());
+    let places = affected_nodes(fault, leader, follower, ground.cluster.nodes.len());
     ground.cluster.kill(&places)?;
     Ok((places[0], Undo::Start(places)))
 }
 
 /// Nodes affected by a fault. The fault is named after the first one.
-fn places(fault: Fault, leader: usize, follower: usize, count: usize) -> Vec<usize> {
+fn affected_nodes(fault: Fault, leader: usize, follower: usize, count: usize) -> Vec<usize> {
     match fault {
         Fault::KillAll | Fault::PowerAll | Fault::FillAll => {
             (0..count).map(|step| (leader + step) % count).collect()
@@ -333,7 +338,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn partitions_cut_what_they_say() {
+    fn partitions_cut_expected_links() {
         let cuts = |fault, count| links(fault, 1, 2, count).1;
         assert_eq!(cuts(Fault::IsolateLeader, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
         assert_eq!(cuts(Fault::MuteLeader, 3), [(1, 0), (1, 2)]);
@@ -347,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_has_happened_to_a_run_that_did_nothing() {
+    fn all_groups_are_missing_before_first_fault() {
         let nemesis = Nemesis::new(1, &Group::ALL, 3);
         assert_eq!(nemesis.missing(&History::begin()), Group::ALL);
     }

@@ -5,7 +5,7 @@
 //! no packet filter is needed. The entire run takes place inside a network namespace (created by `unshare` as root, or
 //! with `-Ur` as any user), so the host network is never changed, and everything is cleaned up when the harness exits.
 //!
-//! *Proxy*: a TCP proxy per node, for machines that do not allow namespaces; see [`super::cutter`].
+//! *Proxy*: a TCP proxy per node, for machines that do not allow namespaces; see [`super::partition_proxy`].
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -18,19 +18,19 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use loadtest::process::{Child, Program};
 
-use super::cutter::Cutter;
-use crate::disk::call;
+use super::partition_proxy::PartitionProxy;
+use crate::disk::run_to_completion;
 use crate::node::Spec;
 
 /// Environment variable that is set if the harness runs inside its own network namespace.
-const INSIDE: &str = "JEPSEN_INSIDE_NAMESPACE";
+const INSIDE_NAMESPACE_VAR: &str = "JEPSEN_INSIDE_NAMESPACE";
 
 /// Cluster secret for runs with namespaces. It is needed because the nodes do not reach each other over loopback
 /// there.
 const TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
 
 /// An unused MAC address.
-const NOBODY: &str = "02:00:00:00:00:01";
+const UNUSED_MAC_ADDRESS: &str = "02:00:00:00:00:01";
 
 /// How partitions are simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -57,7 +57,7 @@ enum Links {
         /// A sleeping process per node that keeps its namespace alive.
         holders: Vec<Child>,
     },
-    Cutter(Cutter),
+    Cutter(PartitionProxy),
 }
 
 /// If namespaces are requested and allowed, re-executes the command inside one and does not return. Otherwise returns
@@ -66,7 +66,7 @@ pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
     if kind == Kind::Cutter {
         return Ok(Kind::Cutter);
     }
-    if std::env::var_os(INSIDE).is_some() {
+    if std::env::var_os(INSIDE_NAMESPACE_VAR).is_some() {
         ip(&["link", "set", "lo", "up"])?;
         return Ok(Kind::Namespaces);
     }
@@ -86,7 +86,7 @@ pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
             .arg(options)
             .arg(myself)
             .args(std::env::args_os().skip(1))
-            .env(INSIDE, "1")
+            .env(INSIDE_NAMESPACE_VAR, "1")
             .exec();
         return Err(error).context("failed to re-execute inside a network namespace");
     }
@@ -99,12 +99,12 @@ pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
 
 impl Network {
     /// Creates the network and changes the specs of the nodes to use it.
-    pub async fn make(kind: Kind, specs: &mut [Spec], directory: &Path) -> anyhow::Result<Self> {
+    pub async fn create(kind: Kind, specs: &mut [Spec], directory: &Path) -> anyhow::Result<Self> {
         let links = match kind {
             Kind::Namespaces => Links::Namespaces {
-                holders: namespaces(specs, directory)?,
+                holders: create_namespaces(specs, directory)?,
             },
-            Kind::Auto | Kind::Cutter => Links::Cutter(Cutter::start(specs).await?),
+            Kind::Auto | Kind::Cutter => Links::Cutter(PartitionProxy::start(specs).await?),
         };
         let founder = specs[0].advertised.clone();
         specs
@@ -161,7 +161,7 @@ impl Network {
                         "replace",
                         &target,
                         "lladdr",
-                        NOBODY,
+                        UNUSED_MAC_ADDRESS,
                         "nud",
                         "permanent",
                         "dev",
@@ -170,16 +170,16 @@ impl Network {
                 } else {
                     &["neigh", "del", &target, "dev", "eth0"]
                 };
-                inside(&holders[from], words)?;
+                run_in_namespace(&holders[from], words)?;
             }
         }
         Ok(())
     }
 
     /// Registers the process behind each proxy. Not needed with namespaces.
-    pub fn know(&self, pids: &[Option<u32>]) {
+    pub fn set_pids(&self, pids: &[Option<u32>]) {
         if let Links::Cutter(cutter) = &self.links {
-            cutter.know(pids);
+            cutter.set_pids(pids);
         }
     }
 }
@@ -208,7 +208,7 @@ fn host(place: usize) -> IpAddr {
     IpAddr::from([10, 77, 0, u8::try_from(place + 1).unwrap_or(u8::MAX)])
 }
 
-fn namespaces(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Vec<Child>> {
+fn create_namespaces(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Vec<Child>> {
     ip(&["link", "add", "jepsen", "type", "bridge"])?;
     ip(&["addr", "add", "10.77.0.254/24", "dev", "jepsen"])?;
     ip(&["link", "set", "jepsen", "up"])?;
@@ -228,12 +228,16 @@ fn namespaces(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Vec<Child>
             "link", "add", &link, "type", "veth", "peer", "name", "eth0", "netns", &pid,
         ])?;
         ip(&["link", "set", &link, "master", "jepsen", "up"])?;
-        inside(&holder, &["addr", "add", &format!("{host}/24"), "dev", "eth0"])?;
-        inside(&holder, &["link", "set", "eth0", "up"])?;
-        inside(&holder, &["link", "set", "lo", "up"])?;
+        run_in_namespace(&holder, &["addr", "add", &format!("{host}/24"), "dev", "eth0"])?;
+        run_in_namespace(&holder, &["link", "set", "eth0", "up"])?;
+        run_in_namespace(&holder, &["link", "set", "lo", "up"])?;
         spec.host = host;
         spec.advertised = format!("{host}:{}", spec.grpc);
-        spec.wrapper = vec!["nsenter".into(), net_of(&holder).into(), "--".into()];
+        spec.wrapper = vec![
+            "nsenter".into(),
+            network_namespace_of(&holder).into(),
+            "--".into(),
+        ];
         spec.extra
             .push(("RNACOS_CLUSTER_TOKEN".to_owned(), TOKEN.to_owned()));
         holders.push(holder);
@@ -255,14 +259,19 @@ fn wait_for_namespace(pid: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn net_of(holder: &Child) -> String {
+fn network_namespace_of(holder: &Child) -> String {
     format!("--net=/proc/{}/ns/net", holder.pid())
 }
 
-fn inside(holder: &Child, words: &[&str]) -> anyhow::Result<()> {
-    call(Command::new("nsenter").arg(net_of(holder)).arg("ip").args(words))
+fn run_in_namespace(holder: &Child, words: &[&str]) -> anyhow::Result<()> {
+    run_to_completion(
+        Command::new("nsenter")
+            .arg(network_namespace_of(holder))
+            .arg("ip")
+            .args(words),
+    )
 }
 
 fn ip(words: &[&str]) -> anyhow::Result<()> {
-    call(Command::new("ip").args(words))
+    run_to_completion(Command::new("ip").args(words))
 }

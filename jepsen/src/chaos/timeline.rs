@@ -4,14 +4,14 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use super::history::{Action, Answer, FaultSpan, Operation};
+use super::history::{Action, FaultSpan, Operation, OperationResult};
 
 /// Template of the page. It draws on a canvas, because a run has tens of thousands of operations. The wheel zooms,
 /// dragging moves, and pointing at an operation shows its details. The page loads nothing from other sites.
 const PAGE: &str = include_str!("timeline.html");
 
 /// Placeholder for the data.
-const PLACE: &str = "/*DATA*/null";
+const DATA_PLACEHOLDER: &str = "/*DATA*/null";
 
 /// Writes the page.
 pub fn write(
@@ -27,7 +27,7 @@ pub fn write(
     });
     // A `<` in the data could end the script early.
     let data = data.to_string().replace('<', "\\u003c");
-    out.write_all(PAGE.replacen(PLACE, &data, 1).as_bytes())
+    out.write_all(PAGE.replacen(DATA_PLACEHOLDER, &data, 1).as_bytes())
 }
 
 /// Returns the client, node, start time, end time, outcome class and description of an operation.
@@ -48,11 +48,11 @@ fn row(operation: &Operation) -> Value {
         Action::Cas { expected, new } => format!("cas {expected} to {new}"),
     };
     let (class, answered) = match answer {
-        Answer::Value(value) => ("read", format!("= {value}")),
-        Answer::Applied => ("done", "done".to_owned()),
-        Answer::Mismatch => ("mismatch", "mismatch".to_owned()),
-        Answer::Unknown => ("unknown", "unknown".to_owned()),
-        Answer::Refused => ("refused", "refused".to_owned()),
+        OperationResult::Value(value) => ("read", format!("= {value}")),
+        OperationResult::Applied => ("done", "done".to_owned()),
+        OperationResult::Mismatch => ("mismatch", "mismatch".to_owned()),
+        OperationResult::Unknown => ("unknown", "unknown".to_owned()),
+        OperationResult::Refused => ("refused", "refused".to_owned()),
     };
     let who = if *client > super::CLIENTS {
         "listener, from its poll to its read,"
@@ -69,11 +69,11 @@ fn row(operation: &Operation) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chaos::history::Moment;
+    use crate::chaos::history::HistoryTimestamp;
 
     #[test]
-    fn the_page_holds_the_data_and_nothing_that_ends_its_script() {
-        let moment = Moment { order: 0, micros: 5 };
+    fn page_embeds_escaped_data() {
+        let moment = HistoryTimestamp { order: 0, micros: 5 };
         let operation = Operation {
             client: 1,
             node: 0,
@@ -81,13 +81,13 @@ mod tests {
             action: Action::Write(9),
             invoked: moment,
             returned: moment,
-            answer: Answer::Applied,
+            answer: OperationResult::Applied,
         };
         let mut page = Vec::new();
         write(&mut page, "</script><b>", &[operation], &[]).expect("to memory");
         let page = String::from_utf8(page).expect("text");
         assert!(page.contains("register 3: write 9 done"));
-        assert!(!page.contains(PLACE));
+        assert!(!page.contains(DATA_PLACEHOLDER));
         assert_eq!(page.matches("</script>").count(), 1);
     }
 }

@@ -172,7 +172,7 @@ impl Condition {
     pub(super) async fn complete(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
-            Self::TwoDamaged => repair::damage_others(bed).await?,
+            Self::TwoDamaged => repair::corrupt_other_nodes(bed).await?,
             Self::RestartedCutOff => bed.isolate(affected)?,
             Self::OldCopy => {
                 bed.stop(affected).await?;

@@ -34,9 +34,9 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
 
 /// Performs the writes that the affected node misses.
 pub(super) async fn diverge(trial: &Trial, admin: &Session) {
-    let mut dice = loadtest::content::Dice::new(1);
+    let mut dice = loadtest::content::SeededRng::new(1);
     let large: String = (0..LARGE_BYTES / 8)
-        .map(|_| format!("{:016x}", dice.roll()))
+        .map(|_| format!("{:016x}", dice.next_u64()))
         .collect();
     for (key, content) in [("large", &*large), (CHANGED, NEW), (CREATED, NEW)] {
         let publish = || trial.ledger.write(admin, key, Some(content));
@@ -58,7 +58,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
     let write = async |key: String, content| {
         let write = || trial.ledger.write(admin, &key, content);
         let is_written = trial.attempt("write", target.is_writable, write).await.is_some();
-        trial.check("write", stale_nodes_refuse(target, is_written));
+        trial.check("write", check_stale_node_rejects_write(target, is_written));
     };
     let register = async || {
         let (service, ip) = (format!("ephemeral-{node}"), "198.51.100.200");
@@ -77,7 +77,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
     );
 }
 
-fn stale_nodes_refuse(target: &Target, is_written: bool) -> anyhow::Result<()> {
+fn check_stale_node_rejects_write(target: &Target, is_written: bool) -> anyhow::Result<()> {
     anyhow::ensure!(
         !is_written || target.state == State::Current,
         "acknowledged by a node that is {}",

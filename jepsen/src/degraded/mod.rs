@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use loadtest::process::Scratch;
 use tokio::time::Instant;
 
@@ -31,7 +31,7 @@ use self::testbed::Template;
 use crate::chaos::fresh_seed;
 use crate::chaos::network::Kind;
 use crate::sdk::SDKS;
-use crate::verdict::{Report, tell};
+use crate::verdict::{Report, log_progress};
 
 /// Parameters of the scenario.
 #[derive(Debug, Clone, clap::Args)]
@@ -68,13 +68,15 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let seed = plan.seed.unwrap_or_else(fresh_seed);
     report.figure("seed", seed);
     if plan.network != Kind::Namespaces || !rustix::process::geteuid().is_root() || !plan.library.exists() {
-        report.void("this scenario needs root, network namespaces and the Debian package faketime");
+        report.mark_inconclusive(
+            "this scenario needs root, network namespaces and the Debian package faketime",
+        );
         return Ok(report);
     }
     let template = Template::create(server, &scratch.path().join("template")).await?;
     for condition in conditions(plan, seed) {
         let (began, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
-        let dice = Dice::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
+        let dice = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
         let result = Box::pin(trial::run(&template, &directory, plan, condition, dice))
             .await
             .with_context(|| format!("{condition} with seed {seed}"))?;
@@ -85,11 +87,11 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
             result.recovery,
             began.elapsed()
         );
-        tell(format!("{condition}: {summary}"));
+        log_progress(format!("{condition}: {summary}"));
         report.figure(&condition.to_string(), summary);
         for violation in result.violations {
-            tell(format!("  {violation}"));
-            report.violate(format!("{condition}: {violation}"));
+            log_progress(format!("  {violation}"));
+            report.add_violation(format!("{condition}: {violation}"));
         }
     }
     Ok(report)
@@ -100,8 +102,8 @@ fn conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
         true => Condition::value_variants().to_vec(),
         false => plan.only.clone(),
     };
-    let mut dice = Dice::new(seed);
-    conditions.sort_by_cached_key(|_| dice.roll());
+    let mut dice = SeededRng::new(seed);
+    conditions.sort_by_cached_key(|_| dice.next_u64());
     conditions.truncate(plan.count.unwrap_or(usize::MAX));
     conditions
 }

@@ -61,7 +61,7 @@ pub(super) async fn check_status(trial: &Trial, bed: &Testbed) {
     let expected = if trial.condition.needs_attention() { 4 } else { 0 };
     let status = async || {
         let output = bed
-            .administer((bed.affected + 1) % bed.nodes().len(), &["cluster", "status"])
+            .run_admin_command((bed.affected + 1) % bed.nodes().len(), &["cluster", "status"])
             .await?;
         anyhow::ensure!(
             output.code == Some(expected),

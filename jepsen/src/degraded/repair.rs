@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 
 use super::session::Session;
 use super::testbed::Testbed;
@@ -13,10 +13,10 @@ use super::testbed::Testbed;
 const MARKER: &str = "DAMAGE-HERE";
 
 pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
-    let mut dice = Dice::new(1);
+    let mut dice = SeededRng::new(1);
     let mut random = |words| {
         (0..words)
-            .map(|_| format!("{:016x}", dice.roll()))
+            .map(|_| format!("{:016x}", dice.next_u64()))
             .collect::<String>()
     };
     let marker = ("marker".to_owned(), format!("{MARKER}{}", random(250)));
@@ -31,7 +31,7 @@ pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
 }
 
 /// Stops the two running nodes, and flips a bit in the state of each.
-pub(super) async fn damage_others(bed: &mut Testbed) -> anyhow::Result<()> {
+pub(super) async fn corrupt_other_nodes(bed: &mut Testbed) -> anyhow::Result<()> {
     let others: Vec<usize> = bed.nodes().filter(|node| *node != bed.affected).collect();
     for node in &others {
         bed.stop(*node).await?;
@@ -60,7 +60,7 @@ fn flip_bit(tables: &Path) -> anyhow::Result<()> {
 
 pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     let intact = bed.affected;
-    let status = bed.administer(intact, &["cluster", "status"]).await?.text;
+    let status = bed.run_admin_command(intact, &["cluster", "status"]).await?.text;
     anyhow::ensure!(
         status.contains("Most members are damaged"),
         "the status does not mention the runbook: {status}"
@@ -73,7 +73,7 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     for node in bed.nodes() {
         bed.stop(node).await?;
     }
-    bed.administer(intact, &["recover", "force-single", "--with-log", log, "--yes"])
+    bed.run_admin_command(intact, &["recover", "force-single", "--with-log", log, "--yes"])
         .await?
         .success()?;
     let address = bed.spec(intact).advertised.clone();

@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 
 use super::http::NEW;
 use super::ledger::Item;
@@ -39,7 +39,7 @@ pub(super) struct Revocation {
 }
 
 impl Revocation {
-    pub(super) async fn prepare(admin: &Session, dice: &mut Dice) -> anyhow::Result<Revocation> {
+    pub(super) async fn prepare(admin: &Session, dice: &mut SeededRng) -> anyhow::Result<Revocation> {
         for (path, parameters) in GRANTS {
             admin.expect("POST", path, parameters).await?;
         }
@@ -81,7 +81,7 @@ impl Revocation {
         true
     }
 
-    pub(super) async fn write_everywhere(&self, trial: &Trial, bed: &Testbed) {
+    pub(super) async fn write_through_all_nodes(&self, trial: &Trial, bed: &Testbed) {
         let write = async |node: usize, credential: &str| {
             let token = match credential {
                 "login-token" => self.login_token.clone(),
@@ -98,7 +98,7 @@ impl Revocation {
                 },
                 format!("revoked-{credential}-{node}"),
             );
-            forbid(trial, &key, session.write(&key, Some(NEW)).await.is_done());
+            check_forbidden_write(trial, &key, session.write(&key, Some(NEW)).await.is_done());
         };
         let attempts = bed.nodes().flat_map(|node| {
             ["login-token", "api-token", "password"].map(|credential| write(node, credential))
@@ -108,7 +108,7 @@ impl Revocation {
 }
 
 /// Checks a write by a revoked user. Regardless of the response, the config must not exist at the end.
-pub(super) fn forbid(trial: &Trial, key: &str, is_acknowledged: bool) {
+pub(super) fn check_forbidden_write(trial: &Trial, key: &str, is_acknowledged: bool) {
     drop(trial.ledger.record(
         Item::config(key),
         Some(NEW),

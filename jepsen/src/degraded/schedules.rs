@@ -109,7 +109,7 @@ impl Schedules {
         );
         for name in own {
             let path = directory.join(name);
-            bed.administer(0, &["backup", "verify", &path.to_string_lossy()])
+            bed.run_admin_command(0, &["backup", "verify", &path.to_string_lossy()])
                 .await?
                 .success()?;
         }

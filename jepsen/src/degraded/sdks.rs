@@ -51,7 +51,7 @@ impl Applications {
                 sdk,
                 REVOKED,
                 &addresses[bed.affected..=bed.affected],
-                login(revocation::USER),
+                credentials(revocation::USER),
             )
             .await?;
             retry(AVAILABLE_WITHIN, || write(sdk, REVOKED, "permitted", Some(NEW))).await?;
@@ -61,7 +61,7 @@ impl Applications {
                     .write(admin, &key(sdk, "delete", node), Some(OLD))
                     .await?;
                 listen(sdk, &config_client(node), &addresses[node..=node]).await?;
-                provide(sdk, node, addresses[node]).await?;
+                register_and_subscribe(sdk, node, addresses[node]).await?;
             }
             anyhow::Ok(())
         };
@@ -73,7 +73,11 @@ impl Applications {
     pub(super) async fn write_as_revoked_user(&self, trial: &Trial) {
         let attempt = async |sdk: &Sdk| {
             let key = format!("revoked-{}", sdk.name);
-            revocation::forbid(trial, &key, write(sdk, REVOKED, &key, Some(NEW)).await.is_ok());
+            revocation::check_forbidden_write(
+                trial,
+                &key,
+                write(sdk, REVOKED, &key, Some(NEW)).await.is_ok(),
+            );
         };
         join_all(self.sdks.iter().map(attempt)).await;
     }
@@ -83,12 +87,12 @@ impl Applications {
     }
 
     /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
-    pub(super) async fn check_moved(&self, trial: &Trial, targets: &[Target]) {
+    pub(super) async fn check_failover(&self, trial: &Trial, targets: &[Target]) {
         if targets.iter().any(|target| target.state == State::Lagging) {
             for sdk in &self.sdks {
                 trial
                     .attempt("moving away from a lagging node", true, async || {
-                        is_notified(trial, sdk, ROAMING)
+                        check_notified(trial, sdk, ROAMING)
                     })
                     .await;
             }
@@ -99,7 +103,7 @@ impl Applications {
     pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
         for sdk in &self.sdks {
             for client in (0..self.nodes).map(config_client).chain([ROAMING.to_owned()]) {
-                is_notified(trial, sdk, &client)?;
+                check_notified(trial, sdk, &client)?;
                 let key = format!("recovered-{}-{client}", sdk.name);
                 let outcome = outcome_of(write(sdk, &client, &key, Some(NEW)).await);
                 trial.ledger.record(Item::Config(key), Some(NEW), outcome)?;
@@ -201,7 +205,7 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
 
 /// Checks that the last notification of a listener has the current content. SDKs differ in whether they send an initial
 /// notification.
-fn is_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
+fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
     let content = last.map_or_else(|| Some(OLD.to_owned()), |event| event.content);
     anyhow::ensure!(
@@ -213,7 +217,7 @@ fn is_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
 }
 
 async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
-    sdk.connect(client, servers, login(ADMIN)).await?;
+    sdk.connect(client, servers, credentials(ADMIN)).await?;
     let get = json!({"op": "get", "dataId": CHANGED, "group": GROUP});
     retry(AVAILABLE_WITHIN, || sdk.call(client, get.clone())).await?;
     let listen = json!({"op": "listen", "dataId": CHANGED, "group": GROUP, "listener": client});
@@ -221,8 +225,8 @@ async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Resu
 }
 
 /// Registers an instance through one node, and subscribes to the service on that node.
-async fn provide(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
-    let (client, mut options) = (naming_client(node), login(ADMIN));
+async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
+    let (client, mut options) = (naming_client(node), credentials(ADMIN));
     options["domain"] = "naming".into();
     sdk.connect(&client, &[server], options).await?;
     retry(AVAILABLE_WITHIN, || register(sdk, node, SERVICE)).await?;
@@ -236,7 +240,7 @@ async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
         "cluster": "DEFAULT", "metadata": {},
     });
     let register = json!({"op": "register", "service": service, "group": "DEFAULT_GROUP", "clusters": [], "instance": instance});
-    confirmed(sdk.call(&naming_client(node), register).await?)
+    expect_success(sdk.call(&naming_client(node), register).await?)
 }
 
 /// Publishes a config, or deletes it for `None`.
@@ -245,15 +249,15 @@ async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> any
         Some(content) => json!({"op": "publish", "dataId": key, "group": GROUP, "content": content}),
         None => json!({"op": "remove", "dataId": key, "group": GROUP}),
     };
-    confirmed(sdk.call(client, command).await?)
+    expect_success(sdk.call(client, command).await?)
 }
 
-fn confirmed(answer: Value) -> anyhow::Result<()> {
+fn expect_success(answer: Value) -> anyhow::Result<()> {
     anyhow::ensure!(answer == true, "the SDK returned {answer}");
     Ok(())
 }
 
-fn login(user: &str) -> Value {
+fn credentials(user: &str) -> Value {
     json!({"username": user, "password": PASSWORD})
 }
 

@@ -10,7 +10,7 @@ use loadtest::run::CONFIGS;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::api::{Client, GROUP, Outcome, Reply, acknowledged};
+use crate::api::{Client, GROUP, Outcome, Reply, classify_write_response};
 use crate::node::{POLL, Spec};
 
 pub(super) const ADMIN: &str = "nacos";
@@ -99,7 +99,7 @@ impl Session {
     pub(super) async fn write(&self, key: &str, content: Option<&str>) -> Outcome<()> {
         let mut parameters = vec![("dataId", key), ("group", GROUP)];
         parameters.extend(content.map(|content| ("content", content)));
-        acknowledged(
+        classify_write_response(
             self.call(
                 if content.is_some() { "POST" } else { "DELETE" },
                 CONFIGS,
@@ -213,10 +213,10 @@ pub(super) async fn execute(
     };
     let (mut child, began) = (program.start()?, Instant::now());
     loop {
-        if let Some(status) = child.ended()? {
+        if let Some(status) = child.exit_status()? {
             return Ok(Output {
                 code: status.code(),
-                text: child.said(),
+                text: child.output(),
             });
         }
         anyhow::ensure!(

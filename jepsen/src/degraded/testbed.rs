@@ -7,14 +7,14 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::sleep;
 
 use super::session::{ADMIN, Output, PASSWORD, Session, execute, retry};
 use super::{Condition, Plan, repair};
 use crate::chaos::network::{Kind, Network};
-use crate::cluster::{Cluster, START_PATIENCE};
-use crate::disk::{Disk, SmallVolume, call};
+use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::image::copy_directory;
 use crate::node::{Node, Spec};
 
@@ -42,13 +42,13 @@ impl Template {
         configure(&mut spec, &foreign_backups);
         let mut node = Node::new(spec);
         node.start()?;
-        let admin = retry(START_PATIENCE, || Session::login(&node.spec, ADMIN)).await?;
+        let admin = retry(START_TIMEOUT, || Session::login(&node.spec, ADMIN)).await?;
         repair::publish_marker(&admin).await?;
         admin
             .run(&["backup", &backup.to_string_lossy()])
             .await?
             .success()?;
-        retry(START_PATIENCE, async || {
+        retry(START_TIMEOUT, async || {
             anyhow::ensure!(
                 !super::schedules::backups(&foreign_backups)?.is_empty(),
                 "no scheduled backup was created"
@@ -56,7 +56,7 @@ impl Template {
             Ok(())
         })
         .await?;
-        node.terminate(START_PATIENCE).await?;
+        node.terminate(START_TIMEOUT).await?;
         Ok(Template {
             server: server.to_owned(),
             backup,
@@ -88,7 +88,7 @@ impl Testbed {
         directory: &Path,
         plan: &Plan,
         condition: Condition,
-        dice: &mut Dice,
+        dice: &mut SeededRng,
     ) -> anyhow::Result<Testbed> {
         let count = condition.nodes();
         let affected = dice.below(count);
@@ -99,7 +99,7 @@ impl Testbed {
             (affected + 1 + dice.below(2)) % count
         };
         let mut specs = Cluster::specs(&template.server, count, directory)?;
-        let network = Network::make(Kind::Namespaces, &mut specs, directory).await?;
+        let network = Network::create(Kind::Namespaces, &mut specs, directory).await?;
         copy_directory(&template.foreign_backups, &directory.join("backups"))?;
         let mut volumes = Vec::new();
         for spec in &mut specs {
@@ -138,7 +138,7 @@ impl Testbed {
             disk,
             is_frozen: false,
         };
-        bed.administer(0, &["restore", &template.backup.to_string_lossy()])
+        bed.run_admin_command(0, &["restore", &template.backup.to_string_lossy()])
             .await?
             .success()?;
         // With this file, a restored node waits 15 s for clients of the old cluster.
@@ -147,8 +147,8 @@ impl Testbed {
         bed.wait_until_healthy().await?;
         if count > 1 {
             let transfer = ["cluster", "transfer", &(leader + 1).to_string()];
-            retry(START_PATIENCE, async || {
-                bed.administer(leader, &transfer).await?.success()
+            retry(START_TIMEOUT, async || {
+                bed.run_admin_command(leader, &transfer).await?.success()
             })
             .await?;
         }
@@ -168,7 +168,7 @@ impl Testbed {
     }
 
     /// Runs a local admin command with the settings of a node.
-    pub(super) async fn administer(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
+    pub(super) async fn run_admin_command(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
         let mut environment = self.spec(node).environment();
         environment.retain(|(name, _)| name.starts_with("RNACOS_"));
         execute(self.spec(node), environment, arguments).await
@@ -176,7 +176,7 @@ impl Testbed {
 
     /// Waits until all nodes are healthy voters.
     pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
-        retry(START_PATIENCE, async || self.check_healthy().await).await
+        retry(START_TIMEOUT, async || self.check_healthy().await).await
     }
 
     pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
@@ -185,13 +185,16 @@ impl Testbed {
                 .expect("GET", "/health", &[])
                 .await?;
         }
-        let status = self.administer(0, &["cluster", "status"]).await?.success()?;
+        let status = self
+            .run_admin_command(0, &["cluster", "status"])
+            .await?
+            .success()?;
         anyhow::ensure!(!status.contains("learner"), "{status}");
         Ok(())
     }
 
     pub(super) async fn stop(&mut self, node: usize) -> anyhow::Result<()> {
-        let status = self.cluster.nodes[node].terminate(START_PATIENCE).await?;
+        let status = self.cluster.nodes[node].terminate(START_TIMEOUT).await?;
         status.map(drop).context("a node did not stop in time")
     }
 
@@ -216,7 +219,7 @@ impl Testbed {
             )?;
         }
         for node in nodes {
-            retry(START_PATIENCE, async || {
+            retry(START_TIMEOUT, async || {
                 let space = self.cluster.nodes[*node]
                     .client(Duration::from_secs(3))
                     .metric("rnacos_disk_space")
@@ -233,7 +236,7 @@ impl Testbed {
 
     pub(super) fn freeze_disk(&mut self, is_frozen: bool) -> anyhow::Result<()> {
         if let Some(disk) = self.disk.as_ref().filter(|_| self.is_frozen != is_frozen) {
-            call(
+            run_to_completion(
                 Command::new("fsfreeze")
                     .arg(if is_frozen { "-f" } else { "-u" })
                     .arg(disk.path()),
@@ -281,7 +284,7 @@ impl Drop for Testbed {
     fn drop(&mut self) {
         // A process cannot be killed while it waits for a frozen file system.
         if let Err(error) = self.freeze_disk(false) {
-            crate::verdict::tell(format!("the disk is still frozen: {error:#}"));
+            crate::verdict::log_progress(format!("the disk is still frozen: {error:#}"));
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
 use super::condition::State;
@@ -25,7 +25,7 @@ const RECOVERED_WITHIN: Duration = Duration::from_secs(90);
 
 /// The result of a trial.
 #[derive(Debug)]
-pub(super) struct Findings {
+pub(super) struct TrialResult {
     pub(super) checks: usize,
     pub(super) violations: Vec<String>,
     pub(super) recovery: Duration,
@@ -80,8 +80,8 @@ pub(super) async fn run(
     directory: &Path,
     plan: &Plan,
     condition: Condition,
-    mut dice: Dice,
-) -> anyhow::Result<Findings> {
+    mut dice: SeededRng,
+) -> anyhow::Result<TrialResult> {
     let mut bed = Testbed::start(template, directory, plan, condition, &mut dice).await?;
     let trial = Trial {
         condition,
@@ -111,7 +111,7 @@ pub(super) async fn run(
     // Write immediately, before any node can detect that it is stale.
     if is_revoked {
         tokio::join!(
-            revocation.write_everywhere(&trial, &bed),
+            revocation.write_through_all_nodes(&trial, &bed),
             applications.write_as_revoked_user(&trial)
         );
     }
@@ -124,7 +124,7 @@ pub(super) async fn run(
     .await;
     tokio::join!(
         probes::check_status(&trial, &bed),
-        applications.check_moved(&trial, &targets)
+        applications.check_failover(&trial, &targets)
     );
 
     let repaired = condition.end(&mut bed).await;
@@ -136,7 +136,7 @@ pub(super) async fn run(
         .await;
         trial.check("90 s after the end", recovered);
     }
-    Ok(Findings {
+    Ok(TrialResult {
         checks: trial.checks.into_inner(),
         violations: trial
             .violations

@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 
-use super::{Ground, Shown, missing, publish_reply};
+use super::{CaseEnvironment, CaseOutcome, missing_keywords, publish_reply};
 use crate::api::{Outcome, Reply};
-use crate::cluster::START_PATIENCE;
+use crate::cluster::START_TIMEOUT;
 use crate::disk::SmallVolume;
 use crate::node::{Node, POLL};
 
@@ -18,22 +18,22 @@ use crate::node::{Node, POLL};
 const DISK_BYTES: u64 = 1 << 30;
 
 /// Free space of the nearly full disk: below the reserve, but sufficient for the server to keep running.
-const LEFT_BYTES: u64 = 24 << 20;
+const REMAINING_FREE_BYTES: u64 = 24 << 20;
 
 /// Maximum time until a server notices that the disk is full, or has been freed.
-const NOTICES: Duration = Duration::from_secs(15);
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Keywords that the error response must contain.
-const WORDS: [&str; 2] = ["space|disk", "free|RNACOS_DISK_RESERVE|free up space|delete"];
+const EXPECTED_KEYWORDS: [&str; 2] = ["space|disk", "free|RNACOS_DISK_RESERVE|free up space|delete"];
 
 /// Fills the disk while a node runs. The node must reject writes with an explanation, continue to serve reads, and keep
 /// running. After the space is freed, it must accept writes again without a restart, and no data may be lost.
-pub(super) async fn run(ground: &Ground<'_>) -> anyhow::Result<Shown> {
+pub(super) async fn run(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 1)?;
     let disk = match SmallVolume::mount(ground.directory.join("disk"), DISK_BYTES) {
         Ok(disk) => disk,
         Err(error) => {
-            return Ok(Shown::NotPossibleHere(format!(
+            return Ok(CaseOutcome::NotPossibleHere(format!(
                 "failed to mount a tmpfs: {error:#}"
             )));
         }
@@ -46,9 +46,9 @@ pub(super) async fn run(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     shown
 }
 
-async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Shown> {
+async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<CaseOutcome> {
     node.start()?;
-    node.wait_until_it_writes(START_PATIENCE).await?;
+    node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(Duration::from_secs(10));
     anyhow::ensure!(
         client.publish("full", "before").await.is_done(),
@@ -59,7 +59,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Sh
     let (status, body) = wait_for(node, |reply| reply.status != 200)
         .await
         .context("writes are still accepted with a full disk")?;
-    let missing = missing(&body, &WORDS);
+    let missing = missing_keywords(&body, &EXPECTED_KEYWORDS);
     anyhow::ensure!(
         missing.is_empty(),
         "the error response ({status}) does not mention {missing:?}: {body}"
@@ -69,7 +69,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Sh
         read == Outcome::Done(Some("before".to_owned())),
         "reads fail with a full disk: {read:?}"
     );
-    anyhow::ensure!(node.runs(), "the node exited: {}", node.said());
+    anyhow::ensure!(node.is_running(), "the node exited: {}", node.output());
 
     fs::remove_file(filler)?;
     wait_for(node, |reply| reply.status == 200)
@@ -80,12 +80,12 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Sh
         read == Outcome::Done(Some("before".to_owned())),
         "the read does not return the earlier write: {read:?}"
     );
-    Ok(Shown::Said(format!("HTTP {status}: {body}")))
+    Ok(CaseOutcome::Said(format!("HTTP {status}: {body}")))
 }
 
 fn fill(disk: &SmallVolume) -> anyhow::Result<PathBuf> {
     let path = disk.path().join("filler");
-    write_zeros(&path, disk.free_bytes()?.saturating_sub(LEFT_BYTES))?;
+    write_zeros(&path, disk.free_bytes()?.saturating_sub(REMAINING_FREE_BYTES))?;
     Ok(path)
 }
 
@@ -100,13 +100,15 @@ fn write_zeros(path: &Path, bytes: u64) -> anyhow::Result<()> {
 
 /// Publishes repeatedly until the response is as expected. Returns its status and body.
 async fn wait_for(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
-    let deadline = Instant::now() + NOTICES;
+    let deadline = Instant::now() + DETECTION_TIMEOUT;
     let mut number = 0;
     loop {
         number += 1;
         match publish_reply(node, &format!("full.{number}"), "another").await {
             Outcome::Done(reply) if wanted(&reply) => return Ok((reply.status, reply.body)),
-            last if Instant::now() > deadline => anyhow::bail!("after {} s: {last:?}", NOTICES.as_secs()),
+            last if Instant::now() > deadline => {
+                anyhow::bail!("after {} s: {last:?}", DETECTION_TIMEOUT.as_secs())
+            }
             _ => sleep(POLL).await,
         }
     }

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::wire::{Raw, STREAM, UNARY, data, frame, framed, head, message, reset, zeros_in_gzip};
+use super::wire::{
+    RawConnection, STREAM, UNARY, data, encode_headers, frame, framed, gzip_bomb, message, reset,
+};
 
 /// All attacks with their descriptions. `logged`: the log must name the address of the attacker.
 pub(super) const ATTACKS: &[Attack] = &[
@@ -45,7 +47,7 @@ const fn attack(name: &'static str, logged: bool) -> Attack {
 
 /// Target and duration of an attack, and a counter of its attempts.
 #[derive(Clone, Debug)]
-pub(super) struct Stage {
+pub(super) struct AttackContext {
     pub(super) from: Ipv4Addr,
     pub(super) to: SocketAddr,
     pub(super) until: Instant,
@@ -57,10 +59,10 @@ pub(super) struct Stage {
 }
 
 /// Pause before a closed connection is replaced.
-const REST: Duration = Duration::from_millis(50);
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 
-impl Stage {
-    pub(super) fn goes_on(&self) -> bool {
+impl AttackContext {
+    pub(super) fn is_running(&self) -> bool {
         Instant::now() < self.until
     }
 
@@ -69,9 +71,9 @@ impl Stage {
     }
 
     /// Repeats the attack until the end. Usually the server closes the connection, which is not an error.
-    pub(super) async fn act(self, name: &'static str, seed: u64) {
-        let mut dice = Dice::new(seed);
-        while self.goes_on() {
+    pub(super) async fn run_attack(self, name: &'static str, seed: u64) {
+        let mut dice = SeededRng::new(seed);
+        while self.is_running() {
             let _closed: io::Result<()> = match name {
                 "fuzzed bodies" => self.fuzz(&mut dice).await,
                 "garbage in frames" => self.garbage_in_frames(&mut dice).await,
@@ -80,26 +82,26 @@ impl Stage {
                 "rapid resets" => self.rapid_resets().await,
                 "pushes never read" => self.never_read().await,
                 "half-open peers" => self.half_open().await,
-                "half requests" => self.half_requests().await,
-                "silent connections" => self.silent().await,
+                "half requests" => self.partial_requests().await,
+                "silent connections" => self.idle_connections().await,
                 "too large" => self.too_large().await,
                 "gzip bombs" => self.bombs().await,
                 "large instances" => self.large_instances(&mut dice).await,
                 "large batches" => self.large_batches().await,
                 "subscriptions" => self.subscribe(&mut dice).await,
                 "patterns" => self.patterns(&mut dice).await,
-                _ => self.pose_as_peer(&mut dice).await,
+                _ => self.impersonate_peer(&mut dice).await,
             };
-            sleep(REST).await;
+            sleep(RECONNECT_DELAY).await;
         }
     }
 
-    async fn fuzz(&self, dice: &mut Dice) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
+    async fn fuzz(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
         for _ in 0..200 {
             let body = fuzzed(dice);
             let name = dice.pick(TYPES).copied().unwrap_or_default();
-            raw.ask(&message(name, &body, false), &[]).await?;
+            raw.send_request(&message(name, &body, false), &[]).await?;
             self.count(1);
             if dice.chance(5) {
                 raw.send(&data(1, &message(name, &fuzzed(dice), false), false))
@@ -110,40 +112,42 @@ impl Stage {
         Ok(())
     }
 
-    async fn garbage_in_frames(&self, dice: &mut Dice) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
+    async fn garbage_in_frames(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
         for _ in 0..100 {
-            let noise = noise(dice, 200);
+            let noise = random_bytes(dice, 200);
             let body = match dice.below(4) {
                 0 => framed(&noise, false),
                 1 => [&[7, 0, 0, 0, 4][..], &noise].concat(),
                 2 => [&[0, 255, 255, 255, 255][..], &noise].concat(),
                 _ => framed(&noise, true),
             };
-            raw.ask(&body, &[("grpc-encoding", "gzip")]).await?;
+            raw.send_request(&body, &[("grpc-encoding", "gzip")]).await?;
             self.count(1);
             sleep(Duration::from_millis(5)).await;
         }
         // An invalid frame on the stream ends the connection.
-        raw.send(&data(1, &noise(dice, 100), false)).await
+        raw.send(&data(1, &random_bytes(dice, 100), false)).await
     }
 
-    async fn garbage(&self, dice: &mut Dice) -> io::Result<()> {
+    async fn garbage(&self, dice: &mut SeededRng) -> io::Result<()> {
         for round in 0..20 {
             let bytes = match round % 4 {
-                0 => noise(dice, 400),
-                1 => [&[0x16, 3, 1, 2, 0, 1][..], &noise(dice, 200)].concat(),
+                0 => random_bytes(dice, 400),
+                1 => [&[0x16, 3, 1, 2, 0, 1][..], &random_bytes(dice, 200)].concat(),
                 2 => b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".to_vec(),
                 _ => Vec::new(),
             };
             self.count(1);
             if bytes.is_empty() {
-                let mut raw = Raw::http2(self.from, self.to, true).await?;
+                let mut raw = RawConnection::http2(self.from, self.to, true).await?;
                 let kind = u8::try_from(dice.below(12)).unwrap_or_default();
                 let stream = u32::try_from(dice.below(4)).unwrap_or_default();
-                let _closed = raw.send(&frame(kind, 0xff, stream, &noise(dice, 64))).await;
+                let _closed = raw
+                    .send(&frame(kind, 0xff, stream, &random_bytes(dice, 64)))
+                    .await;
             } else {
-                let mut raw = Raw::open(self.from, self.to, true).await?;
+                let mut raw = RawConnection::open(self.from, self.to, true).await?;
                 let _closed = raw.send(&bytes).await;
                 sleep(Duration::from_millis(10)).await;
             }
@@ -153,7 +157,7 @@ impl Stage {
 
     /// Resets accepted streams a few at a time, in order to stay below the limit for rapid resets.
     async fn resets(&self) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
         let body = message("ConfigQueryRequest", br#"{"dataId":"x","group":"g"}"#, false);
         for _ in 0..100 {
             let mut opened = Vec::new();
@@ -161,7 +165,7 @@ impl Stage {
             for _ in 0..20 {
                 let stream = raw.stream();
                 opened.push(stream);
-                bytes.extend(head(stream, UNARY, &[], false));
+                bytes.extend(encode_headers(stream, UNARY, &[], false));
                 // The message is incomplete, so the server waits for the rest.
                 bytes.extend(data(stream, body.get(..20).unwrap_or_default(), false));
             }
@@ -175,11 +179,11 @@ impl Stage {
     }
 
     async fn rapid_resets(&self) -> io::Result<()> {
-        let mut raw = Raw::http2(self.from, self.to, true).await?;
+        let mut raw = RawConnection::http2(self.from, self.to, true).await?;
         let mut bytes = Vec::new();
         for _ in 0..2_000 {
             let stream = raw.stream();
-            bytes.extend(head(stream, UNARY, &[], false));
+            bytes.extend(encode_headers(stream, UNARY, &[], false));
             bytes.extend(reset(stream));
         }
         self.count(2_000);
@@ -188,7 +192,7 @@ impl Stage {
 
     /// Listens to a config that changes continuously, and sends many queries, but never reads the responses.
     async fn never_read(&self) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, false).await?;
+        let mut raw = RawConnection::registered(self.from, self.to, false).await?;
         let listen = format!(
             r#"{{"listen":true,"configListenContexts":[{{"dataId":"{0}","group":"jepsen","tenant":"","md5":""}}]}}"#,
             self.busy_key
@@ -196,10 +200,10 @@ impl Stage {
         let listen = message("ConfigBatchListenRequest", listen.as_bytes(), false);
         let query = format!(r#"{{"dataId":"{}","group":"jepsen"}}"#, super::LARGE_KEY);
         let query = message("ConfigQueryRequest", query.as_bytes(), false);
-        raw.ask(&listen, &[]).await?;
-        while self.goes_on() {
-            raw.ask(&query, &[]).await?;
-            raw.ask(&listen, &[]).await?;
+        raw.send_request(&listen, &[]).await?;
+        while self.is_running() {
+            raw.send_request(&query, &[]).await?;
+            raw.send_request(&listen, &[]).await?;
             self.count(2);
             sleep(Duration::from_millis(2)).await;
         }
@@ -210,17 +214,17 @@ impl Stage {
     async fn half_open(&self) -> io::Result<()> {
         let mut held = Vec::new();
         for _ in 0..20 {
-            let mut raw = Raw::open(self.from, self.to, true).await?;
+            let mut raw = RawConnection::open(self.from, self.to, true).await?;
             raw.send(b"PRI * HTTP/2.0\r\n").await?;
             held.push(raw);
-            let mut raw = Raw::http2(self.from, self.to, true).await?;
-            let whole = head(1, UNARY, &[], false);
+            let mut raw = RawConnection::http2(self.from, self.to, true).await?;
+            let whole = encode_headers(1, UNARY, &[], false);
             raw.send(whole.get(..whole.len() / 2).unwrap_or_default()).await?;
             held.push(raw);
-            let mut raw = Raw::http2(self.from, self.to, true).await?;
-            raw.send(&head(1, STREAM, &[], false)).await?;
+            let mut raw = RawConnection::http2(self.from, self.to, true).await?;
+            raw.send(&encode_headers(1, STREAM, &[], false)).await?;
             held.push(raw);
-            let mut raw = Raw::registered(self.from, self.to, true).await?;
+            let mut raw = RawConnection::registered(self.from, self.to, true).await?;
             raw.send(&data(1, &[0, 0, 0, 1, 0, 1], false)).await?;
             held.push(raw);
             self.count(4);
@@ -230,14 +234,14 @@ impl Stage {
     }
 
     /// Sends a thousand requests on each of several connections, each without its last bytes.
-    async fn half_requests(&self) -> io::Result<()> {
+    async fn partial_requests(&self) -> io::Result<()> {
         let mut held = Vec::new();
         let most = framed(&vec![b'x'; 64 << 10], false);
         for _ in 0..8 {
-            let mut raw = Raw::http2(self.from, self.to, true).await?;
+            let mut raw = RawConnection::http2(self.from, self.to, true).await?;
             for _ in 0..900 {
                 let stream = raw.stream();
-                let mut bytes = head(stream, UNARY, &[], false);
+                let mut bytes = encode_headers(stream, UNARY, &[], false);
                 bytes.extend(data(stream, most.get(..60 << 10).unwrap_or_default(), false));
                 // This client ignores HTTP/2 flow control. Half of a window is guaranteed to be available.
                 if raw.send(&bytes).await.is_err() {
@@ -252,10 +256,10 @@ impl Stage {
         Ok(())
     }
 
-    async fn silent(&self) -> io::Result<()> {
+    async fn idle_connections(&self) -> io::Result<()> {
         let mut held = Vec::new();
         for _ in 0..self.silent {
-            held.push(Raw::open(self.from, self.to, true).await?);
+            held.push(RawConnection::open(self.from, self.to, true).await?);
             self.count(1);
         }
         sleep_until(self.until).await;
@@ -263,24 +267,24 @@ impl Stage {
     }
 
     async fn too_large(&self) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
         let long = "x".repeat(64 << 10);
         for _ in 0..20 {
             // In order: a declared length of 11 MB; a list of 50,000 empty elements; deeply nested JSON; and a 64 KiB
             // header. After the loop, a message on the stream also declares 11 MB.
-            raw.ask(&[0, 0, 0xb0, 0, 0, 1, 2, 3], &[]).await?;
+            raw.send_request(&[0, 0, 0xb0, 0, 0, 1, 2, 3], &[]).await?;
             let many = [
                 br#"{"configListenContexts":["#.as_slice(),
                 &b"{},".repeat(50_000),
                 b"{}]}",
             ]
             .concat();
-            raw.ask(&message("ConfigBatchListenRequest", &many, false), &[])
+            raw.send_request(&message("ConfigBatchListenRequest", &many, false), &[])
                 .await?;
             let nested = [b"{\"x\":".repeat(20_000), b"}".repeat(20_000)].concat();
-            raw.ask(&message("ConfigQueryRequest", &nested, false), &[])
+            raw.send_request(&message("ConfigQueryRequest", &nested, false), &[])
                 .await?;
-            raw.ask(&message("HealthCheckRequest", b"{}", false), &[("x", &long)])
+            raw.send_request(&message("HealthCheckRequest", b"{}", false), &[("x", &long)])
                 .await?;
             self.count(4);
             sleep(Duration::from_millis(20)).await;
@@ -289,12 +293,12 @@ impl Stage {
     }
 
     async fn bombs(&self) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
-        let bomb = framed(&zeros_in_gzip(9 << 20), true);
-        let larger = framed(&zeros_in_gzip(30 << 20), true);
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+        let bomb = framed(&gzip_bomb(9 << 20), true);
+        let larger = framed(&gzip_bomb(30 << 20), true);
         for _ in 0..20 {
-            raw.ask(&bomb, &[("grpc-encoding", "gzip")]).await?;
-            raw.ask(&larger, &[("grpc-encoding", "gzip")]).await?;
+            raw.send_request(&bomb, &[("grpc-encoding", "gzip")]).await?;
+            raw.send_request(&larger, &[("grpc-encoding", "gzip")]).await?;
             self.count(2);
             sleep(Duration::from_millis(50)).await;
         }
@@ -302,18 +306,18 @@ impl Stage {
     }
 
     /// Sends peer messages without the cluster token.
-    async fn pose_as_peer(&self, dice: &mut Dice) -> io::Result<()> {
-        let mut raw = Raw::http2(self.from, self.to, true).await?;
+    async fn impersonate_peer(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::http2(self.from, self.to, true).await?;
         for path in ["Handshake", "Raft", "Call", "Raft", "Elsewhere"] {
             let stream = raw.stream();
             let path = format!("/rnacos.cluster.Peer/{path}");
-            let mut bytes = head(stream, &path, &[], false);
-            bytes.extend(data(stream, &framed(&noise(dice, 300), false), true));
+            let mut bytes = encode_headers(stream, &path, &[], false);
+            bytes.extend(data(stream, &framed(&random_bytes(dice, 300), false), true));
             raw.send(&bytes).await?;
             self.count(1);
         }
         for name in ["DistroDataRequest", "ServerReloadRequest"] {
-            raw.ask(&message(name, b"{}", false), &[]).await?;
+            raw.send_request(&message(name, b"{}", false), &[]).await?;
             self.count(1);
         }
         sleep(Duration::from_millis(20)).await;
@@ -386,7 +390,7 @@ const VALUES: &[&str] = &[
 ];
 
 /// Generates a body with known field names and invalid values, sometimes truncated or corrupted.
-fn fuzzed(dice: &mut Dice) -> Vec<u8> {
+fn fuzzed(dice: &mut SeededRng) -> Vec<u8> {
     let mut json = String::from("{");
     for at in 0..dice.below(8) {
         let name = dice.pick(NAMES).copied().unwrap_or_default();
@@ -409,7 +413,7 @@ fn fuzzed(dice: &mut Dice) -> Vec<u8> {
     bytes
 }
 
-fn noise(dice: &mut Dice, count: usize) -> Vec<u8> {
-    let words = std::iter::repeat_with(|| dice.roll().to_le_bytes()).take(count.div_ceil(8));
+fn random_bytes(dice: &mut SeededRng, count: usize) -> Vec<u8> {
+    let words = std::iter::repeat_with(|| dice.next_u64().to_le_bytes()).take(count.div_ceil(8));
     words.flatten().collect()
 }

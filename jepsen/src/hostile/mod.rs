@@ -10,25 +10,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use loadtest::process::Scratch;
 use loadtest::{ports, procfs};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::cluster::START_PATIENCE;
+use crate::cluster::START_TIMEOUT;
 use crate::node::{Node, Spec};
-use crate::verdict::{Report, tell};
+use crate::verdict::{Report, log_progress};
 
-use attacks::{ATTACKS, Attack, Stage};
-use honest::Diary;
+use attacks::{ATTACKS, Attack, AttackContext};
+use well_behaved::ClientRecorder;
 
 mod attacks;
-mod crowd;
-mod honest;
-mod judges;
+mod light_clients;
 mod naming;
 pub mod overload;
+mod sdk_probes;
+mod well_behaved;
 mod wire;
 
 /// Parameters and requirements of the scenario.
@@ -47,7 +47,7 @@ pub struct Plan {
 }
 
 /// Time without attacks before the first round.
-const QUIET: Duration = Duration::from_secs(8);
+const BASELINE_DURATION: Duration = Duration::from_secs(8);
 /// Pause after a round. The server closes abandoned connections within 30 s, and then releases their memory.
 const SETTLE: Duration = Duration::from_secs(36);
 /// Maximum memory of the server at any time.
@@ -60,9 +60,9 @@ const LINES_MAX: usize = 4;
 const LARGE_KEY: &str = "large";
 const LARGE_BYTES: usize = 512 << 10;
 /// Interval between two measurements of the server's memory.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const MEMORY_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum time from SIGTERM until the server exits: slightly more than its timeout for in-flight requests.
-const END_PATIENCE: Duration = Duration::from_secs(15);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Names of all attacks.
 #[must_use]
@@ -74,41 +74,50 @@ pub fn names() -> Vec<&'static str> {
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("hostile");
     report.figure("seed", plan.seed);
-    let spec = Spec::lone(server.into(), 1, ports::pairs(1)?[0], scratch.path().join("node"))?;
+    let spec = Spec::standalone(server.into(), 1, ports::pairs(1)?[0], scratch.path().join("node"))?;
     let mut node = Node::new(spec);
     node.start()?;
-    node.wait_until_it_writes(START_PATIENCE).await?;
+    node.wait_until_writable(START_TIMEOUT).await?;
     let http = node.spec.address();
     loadtest::grpc::wait_until_open(&[http]).await?;
     let large = "x".repeat(LARGE_BYTES);
-    let published = node.client(START_PATIENCE).publish(LARGE_KEY, &large).await;
+    let published = node.client(START_TIMEOUT).publish(LARGE_KEY, &large).await;
     anyhow::ensure!(
         published.is_done(),
         "failed to publish a config of {LARGE_BYTES} bytes: {published:?}"
     );
 
-    let diaries = ["gRPC", "listeners", "HTTP", "registry"].map(|name| (name, Arc::new(Diary::default())));
+    let diaries =
+        ["gRPC", "listeners", "HTTP", "registry"].map(|name| (name, Arc::new(ClientRecorder::default())));
     let mut clients = JoinSet::new();
     for number in 0..3 {
         let key = |kind: &str| format!("{kind}-{number}");
-        clients.spawn(honest::over_grpc(http, key("grpc"), diaries[0].1.clone()));
-        clients.spawn(honest::listening(http, key("listened"), diaries[1].1.clone()));
-        clients.spawn(honest::over_http(http, key("http"), diaries[2].1.clone()));
-        clients.spawn(naming::over_naming(http, key("registered"), diaries[3].1.clone()));
+        clients.spawn(well_behaved::over_grpc(http, key("grpc"), diaries[0].1.clone()));
+        clients.spawn(well_behaved::listening(
+            http,
+            key("listened"),
+            diaries[1].1.clone(),
+        ));
+        clients.spawn(well_behaved::over_http(http, key("http"), diaries[2].1.clone()));
+        clients.spawn(naming::run_naming_client(
+            http,
+            key("registered"),
+            diaries[3].1.clone(),
+        ));
     }
-    sleep(QUIET).await;
+    sleep(BASELINE_DURATION).await;
     let mut memory = Memory::default();
     memory.measure(&node)?;
     report.figure("RSS before", format!("{} MiB", memory.now_mib));
     let mut left = Vec::new();
-    let mut counts: Vec<(Attack, Arc<AtomicU64>)> = chosen(plan);
+    let mut counts: Vec<(Attack, Arc<AtomicU64>)> = selected_attacks(plan);
     for round in 1..=2 {
-        under_attack(&diaries, true);
+        set_under_attack(&diaries, true);
         attack(&node, plan, round, &mut counts, &mut memory).await?;
-        under_attack(&diaries, false);
+        set_under_attack(&diaries, false);
         memory.watch(&node, Instant::now() + SETTLE).await?;
         left.push(memory.now_mib);
-        tell(format!(
+        log_progress(format!(
             "round {round}: {} MiB now, {} MiB peak",
             memory.now_mib, memory.most_mib
         ));
@@ -120,24 +129,24 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
 
     report.figure("peak RSS", format!("{} MiB", memory.most_mib));
     report.figure("RSS after each round", format!("{left:?} MiB"));
-    judge_memory(&mut report, &left, memory.most_mib);
+    check_memory(&mut report, &left, memory.most_mib);
     for (name, diary) in &diaries {
-        judge_clients(&mut report, name, diary, plan.p99_max);
+        check_clients(&mut report, name, diary, plan.p99_max);
     }
-    judge_log(&mut report, &node.said(), &counts);
-    let ended = node.terminate(END_PATIENCE).await?;
+    check_log(&mut report, &node.output(), &counts);
+    let ended = node.terminate(SHUTDOWN_TIMEOUT).await?;
     if ended.is_none() {
-        report.violate("the server did not exit after SIGTERM");
+        report.add_violation("the server did not exit after SIGTERM");
     }
     Ok(report)
 }
 
-fn under_attack(diaries: &[(&str, Arc<Diary>)], is: bool) {
+fn set_under_attack(diaries: &[(&str, Arc<ClientRecorder>)], is: bool) {
     let diaries = diaries.iter();
     diaries.for_each(|(_, diary)| diary.under_attack.store(is, Ordering::Relaxed));
 }
 
-fn chosen(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
+fn selected_attacks(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
     let attacks = ATTACKS.iter().copied();
     let chosen =
         attacks.filter(|attack| plan.only.is_empty() || plan.only.iter().any(|name| name == attack.name));
@@ -163,18 +172,18 @@ async fn attack(
     memory: &mut Memory,
 ) -> anyhow::Result<()> {
     let until = Instant::now() + plan.attacked;
-    let mut dice = Dice::new(plan.seed + round);
+    let mut dice = SeededRng::new(plan.seed + round);
     let mut strangers = JoinSet::new();
     for (attack, done) in counts.iter() {
-        let stage = Stage {
+        let stage = AttackContext {
             from: source(attack.name),
-            to: loadtest::grpc::beside(node.spec.address()),
+            to: loadtest::grpc::grpc_address(node.spec.address()),
             until,
             silent: plan.silent,
             busy_key: "listened-0".to_owned(),
             done: Arc::clone(done),
         };
-        strangers.spawn(stage.act(attack.name, dice.roll()));
+        strangers.spawn(stage.run_attack(attack.name, dice.next_u64()));
     }
     memory.watch(node, until).await?;
     // A client that is waiting for a write may need two seconds more.
@@ -200,48 +209,48 @@ impl Memory {
     async fn watch(&mut self, node: &Node, until: Instant) -> anyhow::Result<()> {
         while Instant::now() < until {
             self.measure(node)?;
-            sleep_until((Instant::now() + LOOK_EVERY).min(until)).await;
+            sleep_until((Instant::now() + MEMORY_SAMPLE_INTERVAL).min(until)).await;
         }
         self.measure(node)
     }
 }
 
-fn judge_memory(report: &mut Report, left: &[u64], most_mib: u64) {
+fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
     if most_mib > RSS_MAX_MIB {
-        report.violate(format!(
+        report.add_violation(format!(
             "the server used {most_mib} MiB, more than the limit of {RSS_MAX_MIB} MiB"
         ));
     }
     if let [first, second] = left
         && *second > first + GROWTH_MAX_MIB
     {
-        report.violate(format!(
+        report.add_violation(format!(
             "memory usage is growing: {first} MiB after the first round, {second} MiB after the second"
         ));
     }
 }
 
-fn judge_clients(report: &mut Report, name: &str, diary: &Diary, p99_max: Duration) {
-    let found = diary.found();
+fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
+    let found = diary.results();
     report.figure(&format!("{name}, quiet"), &found.quiet);
     report.figure(&format!("{name}, under attack"), &found.attacked);
     report.figure(&format!("{name}, errors"), found.errors.len());
     for error in &found.errors {
-        report.violate(error.clone());
+        report.add_violation(error.clone());
     }
     let p99 = found.attacked.percentile(99);
     if p99 > p99_max {
-        report.violate(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
+        report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
     }
-    report.demand(found.attacked.count() >= 100, || {
+    report.require(found.attacked.count() >= 100, || {
         format!("{name}: only {} requests under attack", found.attacked.count())
     });
 }
 
-fn judge_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) {
+fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) {
     report.figure("log lines", log.lines().count());
     if log.contains("panicked") {
-        report.violate("the server panicked: see its log");
+        report.add_violation("the server panicked: see its log");
     }
     for (attack, done) in counts {
         let done = done.load(Ordering::Relaxed);
@@ -254,12 +263,12 @@ fn judge_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),
         );
-        report.demand(done > 0, || format!("attack {} was not executed", attack.name));
+        report.require(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
-            report.violate(format!("{}: the log does not identify the source", attack.name));
+            report.add_violation(format!("{}: the log does not identify the source", attack.name));
         }
         if lines.len() > LINES_MAX {
-            report.violate(format!("{}: {} lines in the log", attack.name, lines.len()));
+            report.add_violation(format!("{}: {} lines in the log", attack.name, lines.len()));
         }
     }
 }

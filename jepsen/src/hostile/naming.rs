@@ -5,27 +5,27 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::content::Dice;
-use loadtest::grpc::{CallError, Sdk, beside, understood};
+use loadtest::content::SeededRng;
+use loadtest::grpc::{CallError, Sdk, grpc_address, parse_success};
 use proto::nacos::naming::{
     BatchInstanceRequest, Instance, InstanceRequest, InstanceResponse, QueryServiceResponse,
     ServiceQueryRequest,
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::attacks::Stage;
-use super::honest::{Diary, PACE, PATIENCE};
-use super::wire::{Raw, message};
+use super::attacks::AttackContext;
+use super::well_behaved::{ClientRecorder, ROUND_INTERVAL, SDK_TIMEOUT};
+use super::wire::{RawConnection, message};
 
 /// Number of instances in a batch: ten times the limit, and nearly as many as fit into a message.
 const BATCH: usize = 100_000;
 /// Number of services to which a connection subscribes before it is replaced.
-const SUBSCRIBED: u64 = 20_000;
+const SUBSCRIPTIONS_PER_CONNECTION: u64 = 20_000;
 
-impl Stage {
+impl AttackContext {
     /// Registers instances with metadata and names of all lengths.
-    pub(super) async fn large_instances(&self, dice: &mut Dice) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
+    pub(super) async fn large_instances(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
         for _ in 0..20 {
             let long = "x".repeat(1 << dice.below(16));
             for body in [
@@ -38,7 +38,7 @@ impl Stage {
                 ),
             ] {
                 let body = body.replacen('{', r#"{"type":"registerInstance","#, 1);
-                raw.ask(&message("InstanceRequest", body.as_bytes(), false), &[])
+                raw.send_request(&message("InstanceRequest", body.as_bytes(), false), &[])
                     .await?;
                 self.count(1);
             }
@@ -50,7 +50,7 @@ impl Stage {
     /// Repeatedly sends batches far above the instance limit, and batches at the limit. They exceed the HTTP/2 flow
     /// control windows, so this attack must respect flow control, or the server would not read them.
     pub(super) async fn large_batches(&self) -> io::Result<()> {
-        let opened = timeout(PATIENCE, Sdk::open(self.to, Arc::new(|_| {}))).await;
+        let opened = timeout(SDK_TIMEOUT, Sdk::open(self.to, Arc::new(|_| {}))).await;
         let mut sdk = opened
             .map_err(|_| io::ErrorKind::TimedOut)?
             .map_err(io::Error::other)?;
@@ -64,7 +64,7 @@ impl Stage {
         for _ in 0..5 {
             for request in [&too_large, &large] {
                 // The outcome does not matter.
-                let _refused = timeout(PATIENCE, sdk.ask(request)).await;
+                let _refused = timeout(SDK_TIMEOUT, sdk.send_request(request)).await;
                 self.count(1);
             }
             sleep(Duration::from_millis(200)).await;
@@ -73,20 +73,20 @@ impl Stage {
     }
 
     /// Subscribes to and queries a series of unknown services.
-    pub(super) async fn subscribe(&self, dice: &mut Dice) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
-        let salt = dice.roll();
-        for number in 0..SUBSCRIBED {
+    pub(super) async fn subscribe(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+        let salt = dice.next_u64();
+        for number in 0..SUBSCRIPTIONS_PER_CONNECTION {
             let body = format!(
                 r#"{{"subscribe":true,"groupName":"flood","serviceName":"{salt:x}-{number}","clusters":"c{number}"}}"#
             );
-            raw.ask(&message("SubscribeServiceRequest", body.as_bytes(), false), &[])
+            raw.send_request(&message("SubscribeServiceRequest", body.as_bytes(), false), &[])
                 .await?;
             self.count(1);
             if number % 20 == 0 {
                 sleep(Duration::from_millis(10)).await;
             }
-            if !self.goes_on() {
+            if !self.is_running() {
                 break;
             }
         }
@@ -94,8 +94,8 @@ impl Stage {
     }
 
     /// Watches patterns that match everything, are malformed, or consist of wildcards.
-    pub(super) async fn patterns(&self, dice: &mut Dice) -> io::Result<()> {
-        let mut raw = Raw::registered(self.from, self.to, true).await?;
+    pub(super) async fn patterns(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
         let stars = "*a".repeat(500);
         for number in 0..400_u64 {
             let pattern = match dice.below(5) {
@@ -110,7 +110,8 @@ impl Stage {
                 let body = format!(
                     r#"{{"watchType":"WATCH","groupKeyPattern":"{pattern}","receivedServiceKeys":[{keys}"x"]}}"#
                 );
-                raw.ask(&message(name, body.as_bytes(), false), &[]).await?;
+                raw.send_request(&message(name, body.as_bytes(), false), &[])
+                    .await?;
                 self.count(1);
             }
             sleep(Duration::from_millis(5)).await;
@@ -130,33 +131,34 @@ fn instance(number: usize) -> Instance<'static> {
 }
 
 /// A well-behaved client: changes the metadata of its instance, and checks that instance lists reflect the change.
-pub(super) async fn over_naming(http: SocketAddr, key: String, diary: Arc<Diary>) {
+pub(super) async fn run_naming_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
-    while diary.goes_on() {
-        let Ok(Ok(mut sdk)) = timeout(PATIENCE, Sdk::open(beside(http), Arc::new(|_| {}))).await else {
-            diary.complain(format!("registry client {key} cannot connect"));
-            sleep(PATIENCE).await;
+    while diary.is_running() {
+        let Ok(Ok(mut sdk)) = timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), Arc::new(|_| {}))).await
+        else {
+            diary.record_error(format!("registry client {key} cannot connect"));
+            sleep(SDK_TIMEOUT).await;
             continue;
         };
-        while diary.goes_on() {
+        while diary.is_running() {
             version += 1;
             let begun = Instant::now();
-            let wrote = timeout(PATIENCE, register(&mut sdk, &key, version)).await;
-            diary.took(begun);
+            let wrote = timeout(SDK_TIMEOUT, register(&mut sdk, &key, version)).await;
+            diary.record_latency(begun);
             let begun = Instant::now();
-            let read = timeout(PATIENCE, query(&mut sdk, &key)).await;
-            diary.took(begun);
+            let read = timeout(SDK_TIMEOUT, query(&mut sdk, &key)).await;
+            diary.record_latency(begun);
             let expected = version.to_string();
             match (wrote, read) {
                 (Ok(Ok(())), Ok(Ok(read))) if read == expected => {}
                 (wrote, read) => {
-                    diary.complain(format!(
+                    diary.record_error(format!(
                         "registry client {key}: registered version {version}: {wrote:?}, read {read:?}"
                     ));
                     break;
                 }
             }
-            sleep(PACE).await;
+            sleep(ROUND_INTERVAL).await;
         }
     }
 }
@@ -173,8 +175,8 @@ async fn register(sdk: &mut Sdk, key: &str, version: u64) -> Result<(), CallErro
         },
         ..InstanceRequest::default()
     };
-    let answer = sdk.ask(&request).await?;
-    understood::<InstanceResponse<'_>>(&answer).map(drop)
+    let answer = sdk.send_request(&request).await?;
+    parse_success::<InstanceResponse<'_>>(&answer).map(drop)
 }
 
 /// Returns the version in the metadata of the service's only instance, or all versions if there are several instances.
@@ -183,8 +185,8 @@ async fn query(sdk: &mut Sdk, key: &str) -> Result<String, CallError> {
         service_name: key.into(),
         ..ServiceQueryRequest::default()
     };
-    let answer = sdk.ask(&request).await?;
-    let answer: QueryServiceResponse<'_> = understood(&answer)?;
+    let answer = sdk.send_request(&request).await?;
+    let answer: QueryServiceResponse<'_> = parse_success(&answer)?;
     let hosts = answer
         .service_info
         .map(|service| service.hosts)

@@ -11,19 +11,19 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
-use loadtest::grpc::{Sdk, beside, silent};
+use loadtest::cpu_quota::CpuQuota;
+use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
 use loadtest::process::{Program, Scratch};
-use loadtest::share::Share;
 use loadtest::{ports, procfs};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::crowd;
-use super::honest::PATIENCE;
-use super::judges::{Judge, Seen};
+use super::light_clients;
+use super::sdk_probes::{ProbeResults, SdkProbe};
+use super::well_behaved::SDK_TIMEOUT;
 use crate::api::{Client, GROUP, Outcome};
-use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::sdk::{self, SDKS};
 use crate::verdict::Report;
 
@@ -40,7 +40,7 @@ const CONNECTIONS_MAX: usize = 120;
 const PROVIDERS: u16 = 240;
 const PROXY: &str = "127.0.66.200";
 /// Time after which a client of the storm counts as not served.
-const STORM_WITHIN: Duration = Duration::from_secs(120);
+const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Parameters of a case.
 #[derive(Clone, Debug)]
@@ -58,7 +58,7 @@ pub struct Plan {
 }
 
 /// State shared by the cases.
-struct Scene<'a> {
+struct OverloadContext<'a> {
     plan: &'a Plan,
     folder: &'a Path,
     cluster: Cluster,
@@ -70,15 +70,19 @@ struct Scene<'a> {
 
 /// Runs one case.
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
-    let shares = [Share::new(CORES)?, Share::new(CORES)?, Share::new(CORES)?];
-    let mut scene = Scene::start(server, scratch.path(), plan, &shares).await?;
+    let shares = [
+        CpuQuota::new(CORES)?,
+        CpuQuota::new(CORES)?,
+        CpuQuota::new(CORES)?,
+    ];
+    let mut scene = OverloadContext::start(server, scratch.path(), plan, &shares).await?;
     let login = match &*plan.case {
         "storm" => json!({"username": "nacos", "password": PASSWORD}),
         _ => json!({}),
     };
     let mut judges = Vec::new();
     for name in SDKS {
-        let judge = Judge::start(
+        let judge = SdkProbe::start(
             name,
             &plan.sdks,
             &scene.folder.join(name),
@@ -92,9 +96,11 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     }
     let quiet = join_all(judges.iter().map(|judge| judge.work(|round| round < 100))).await;
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
-        scene.report.void(format!("an SDK fails without load: {error}"));
+        scene
+            .report
+            .mark_inconclusive(format!("an SDK fails without load: {error}"));
     }
-    let (term, setups) = (scene.term().await?, scene.setups().await?);
+    let (term, setups) = (scene.term().await?, scene.connection_setups().await?);
     let has_ended = AtomicBool::new(false);
     let judging = join_all(
         judges
@@ -103,7 +109,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     );
     let (played, loaded) = tokio::join!(
         async {
-            let played = Box::pin(scene.play()).await;
+            let played = Box::pin(scene.run_case()).await;
             has_ended.store(true, Relaxed);
             played
         },
@@ -114,24 +120,24 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     scene.report.figure("elections", elections);
     scene.require(elections == 0, || format!("{elections} elections"));
     if matches!(&*plan.case, "reads" | "writes") {
-        let reconnects = scene.setups().await? - setups;
+        let reconnects = scene.connection_setups().await? - setups;
         scene.report.figure("reconnects", reconnects);
         scene.require(reconnects == 0.0, || format!("{reconnects} reconnects"));
     }
     for ((name, quiet), loaded) in SDKS.into_iter().zip(&quiet).zip(&loaded) {
-        scene.judge(name, quiet, loaded);
+        scene.check_probe_results(name, quiet, loaded);
     }
     scene.report.figure("load average", procfs::load_average()?);
     Ok(scene.report)
 }
 
-impl<'a> Scene<'a> {
+impl<'a> OverloadContext<'a> {
     async fn start(
         server: &Path,
         folder: &'a Path,
         plan: &'a Plan,
-        shares: &[Share],
-    ) -> anyhow::Result<Scene<'a>> {
+        shares: &[CpuQuota],
+    ) -> anyhow::Result<OverloadContext<'a>> {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
         let [certificate, key] = ["cert.pem", "key.pem"].map(|name| folder.join(name).display().to_string());
         std::fs::write(&certificate, made.cert.pem())?;
@@ -152,7 +158,7 @@ impl<'a> Scene<'a> {
         };
         let mut specs = Cluster::specs(server, shares.len(), folder)?;
         for (spec, share) in specs.iter_mut().zip(shares) {
-            let within = share.around(program(folder, "env", &[]));
+            let within = share.wrap_program(program(folder, "env", &[]));
             spec.wrapper = [within.path.into()].into_iter().chain(within.arguments).collect();
             spec.extra = settings
                 .iter()
@@ -164,12 +170,12 @@ impl<'a> Scene<'a> {
         };
         for node in &mut cluster.nodes {
             node.start()?;
-            let mut client = node.client(PATIENCE);
+            let mut client = node.client(SDK_TIMEOUT);
             let is_ready = async || matches!(client.call("GET", "/health").await, Outcome::Done(reply) if reply.status == 200);
-            wait_until("a node is ready", START_PATIENCE, is_ready).await?;
+            wait_until("a node is ready", START_TIMEOUT, is_ready).await?;
         }
         loadtest::grpc::wait_until_open(&cluster.addresses()).await?;
-        Ok(Scene {
+        Ok(OverloadContext {
             plan,
             folder,
             // The bootstrap node is the leader. An election would be reported as a violation.
@@ -180,7 +186,7 @@ impl<'a> Scene<'a> {
         })
     }
 
-    async fn play(&mut self) -> anyhow::Result<()> {
+    async fn run_case(&mut self) -> anyhow::Result<()> {
         match &*self.plan.case {
             "leak" => self.leak().await,
             "storm" => self.storm().await,
@@ -191,7 +197,7 @@ impl<'a> Scene<'a> {
 
     /// `wrk` reads or publishes one config as fast as it can.
     async fn flood(&mut self) -> anyhow::Result<()> {
-        let published = Client::new(self.leader, PATIENCE).publish("flood", "x").await;
+        let published = Client::new(self.leader, SDK_TIMEOUT).publish("flood", "x").await;
         anyhow::ensure!(published.is_done(), "{published:?}");
         let method = if self.plan.case == "writes" { "POST" } else { "GET" };
         let script =
@@ -215,11 +221,11 @@ impl<'a> Scene<'a> {
             &url,
         ];
         let mut wrk = program(self.folder, "wrk", &arguments).start()?;
-        wait_until("wrk exits", self.plan.flooded + HEAL_PATIENCE, async || {
-            !matches!(wrk.ended(), Ok(None))
+        wait_until("wrk exits", self.plan.flooded + HEAL_TIMEOUT, async || {
+            !matches!(wrk.exit_status(), Ok(None))
         })
         .await?;
-        let said = wrk.said();
+        let said = wrk.output();
         let lines = said
             .lines()
             .filter(|line| line.contains("Requests/sec") || line.contains("Non-2xx"));
@@ -256,8 +262,12 @@ impl<'a> Scene<'a> {
         }
         let open = |number: u32| {
             timeout(
-                PATIENCE,
-                Sdk::open_from(crowd::address(number * 64), beside(self.leader), silent()),
+                SDK_TIMEOUT,
+                Sdk::open_from(
+                    light_clients::address(number * 64),
+                    grpc_address(self.leader),
+                    ignore_pushes(),
+                ),
             )
         };
         let new = join_all((0..10_u32).map(open)).await;
@@ -276,7 +286,7 @@ impl<'a> Scene<'a> {
     /// Clients with TLS and credentials reconnect within one second, a third of them to each node.
     async fn storm(&mut self) -> anyhow::Result<()> {
         let form = format!("username=nacos&password={PASSWORD}");
-        let Outcome::Done(login) = Client::new(self.leader, PATIENCE)
+        let Outcome::Done(login) = Client::new(self.leader, SDK_TIMEOUT)
             .post("/nacos/v1/auth/login", &form)
             .await
         else {
@@ -288,17 +298,22 @@ impl<'a> Scene<'a> {
             .context("the login response contains no token")?
             .into();
         let (tls, pids) = (
-            crowd::trusting(self.certificate.der().clone())?,
+            light_clients::tls_connector(self.certificate.der().clone())?,
             self.cluster.pids(),
         );
         let own = [std::process::id()];
         let (before, own_before) = (procfs::usage(&pids)?, procfs::usage(&own)?);
         let (begun, mut returning) = (Instant::now(), JoinSet::new());
         for (number, http) in (0..self.plan.clients).zip(self.cluster.addresses().into_iter().cycle()) {
-            returning.spawn(crowd::listener(number, http, tls.clone(), Arc::clone(&token)));
+            returning.spawn(light_clients::listener(
+                number,
+                http,
+                tls.clone(),
+                Arc::clone(&token),
+            ));
         }
         let mut served = Vec::new();
-        while let Ok(Some(client)) = timeout_at(begun + STORM_WITHIN, returning.join_next()).await {
+        while let Ok(Some(client)) = timeout_at(begun + STORM_TIMEOUT, returning.join_next()).await {
             served.push(client?);
         }
         let took = begun.elapsed();
@@ -329,35 +344,35 @@ impl<'a> Scene<'a> {
         let mut text = format!(
             "global\n maxconn 2000\nlisten grpc\n mode tcp\n timeout connect 5s\n timeout client 10m\n timeout server 10m\n \
              balance leastconn\n bind {}\n source {PROXY}\n",
-            beside(front)
+            grpc_address(front)
         );
         for (number, http) in self.cluster.addresses().into_iter().enumerate() {
-            text.push_str(&format!(" server node{number} {}\n", beside(http)));
+            text.push_str(&format!(" server node{number} {}\n", grpc_address(http)));
         }
         std::fs::write(self.folder.join("haproxy.cfg"), text)?;
         let haproxy = program(self.folder, "haproxy", &["-db", "-f", "haproxy.cfg"]);
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
         for number in 0..PROVIDERS {
-            providers.spawn(crowd::provider(number, front));
+            providers.spawn(light_clients::provider(number, front));
         }
         for name in SDKS {
             let home = self.folder.join(format!("{name}-subscriber"));
             let judge =
-                Judge::start(name, &self.plan.sdks, &home, front, json!({"domain": "naming"})).await?;
-            let subscribe = json!({"op": "subscribe", "service": crowd::SERVICE, "group": GROUP, "clusters": [], "listener": "l"});
+                SdkProbe::start(name, &self.plan.sdks, &home, front, json!({"domain": "naming"})).await?;
+            let subscribe = json!({"op": "subscribe", "service": light_clients::SERVICE, "group": GROUP, "clusters": [], "listener": "l"});
             judge.sdk.call("judge", subscribe).await?;
             subscribers.push(judge);
         }
         let all = usize::from(PROVIDERS);
-        let have_all = async || subscribers.iter().all(|judge| judge.listed() == all);
-        wait_until("the subscribers have all instances", HEAL_PATIENCE, have_all).await?;
+        let have_all = async || subscribers.iter().all(|judge| judge.instance_count() == all);
+        wait_until("the subscribers have all instances", HEAL_TIMEOUT, have_all).await?;
         let killed = Instant::now();
         running.kill()?;
         let _running = haproxy.start()?;
         // The Python SDK subscribes again within 30 s.
         sleep(Duration::from_secs(35)).await;
         for judge in &subscribers {
-            let ((time, least), name) = (judge.short_since(killed, all), judge.sdk.name);
+            let ((time, least), name) = (judge.shortfall_since(killed, all), judge.sdk.name);
             self.report.figure(
                 &format!("{name}, incomplete list"),
                 format!("{time:.1?}, at least {least} of {all}"),
@@ -369,7 +384,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    fn judge(&mut self, name: &str, quiet: &Seen, loaded: &Seen) {
+    fn check_probe_results(&mut self, name: &str, quiet: &ProbeResults, loaded: &ProbeResults) {
         let is_flood = matches!(&*self.plan.case, "reads" | "writes");
         for (kind, quiet, loaded) in [
             ("reads", &quiet.reads, &loaded.reads),
@@ -387,7 +402,7 @@ impl<'a> Scene<'a> {
             self.report.figure(&format!("{name}, slow writes"), slow);
         }
         if let Some(first) = loaded.errors.first() {
-            self.report.violate(format!(
+            self.report.add_violation(format!(
                 "{name}: {} errors, the first: {first}",
                 loaded.errors.len()
             ));
@@ -396,7 +411,7 @@ impl<'a> Scene<'a> {
 
     fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
-            self.report.violate(otherwise());
+            self.report.add_violation(otherwise());
         }
     }
 
@@ -410,13 +425,13 @@ impl<'a> Scene<'a> {
     }
 
     /// Returns the number of connections that SDKs have set up with the leader.
-    async fn setups(&self) -> anyhow::Result<f64> {
+    async fn connection_setups(&self) -> anyhow::Result<f64> {
         self.metric(self.leader, "rnacos_grpc_setups_total{result=\"registered\"}")
             .await
     }
 
     async fn metric(&self, http: SocketAddr, name: &str) -> anyhow::Result<f64> {
-        let value = Client::new(http, HEAL_PATIENCE).metric(name).await;
+        let value = Client::new(http, HEAL_TIMEOUT).metric(name).await;
         value.with_context(|| format!("{http} does not report {name}"))
     }
 }

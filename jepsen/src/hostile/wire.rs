@@ -13,7 +13,7 @@ use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 /// Time without progress after which the server is assumed to have stopped reading the connection.
-const WRITE_PATIENCE: Duration = Duration::from_secs(2);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum size of an HTTP/2 frame unless the server allows more.
 const FRAME_BYTES: usize = 16_384;
 
@@ -35,7 +35,7 @@ pub(super) const STREAM: &str = "/BiRequestStream/requestBiStream";
 
 /// A connection for sending arbitrary bytes. It is closed on drop.
 #[derive(Debug)]
-pub(super) struct Raw {
+pub(super) struct RawConnection {
     out: OwnedWriteHalf,
     /// Task that discards the received data; `None` if nothing is read.
     drain: Option<AbortHandle>,
@@ -43,7 +43,7 @@ pub(super) struct Raw {
     next_stream: u32,
 }
 
-impl Drop for Raw {
+impl Drop for RawConnection {
     fn drop(&mut self) {
         if let Some(drain) = &self.drain {
             drain.abort();
@@ -51,15 +51,15 @@ impl Drop for Raw {
     }
 }
 
-impl Raw {
+impl RawConnection {
     /// Connects from a dedicated loopback address, without sending anything.
-    pub(super) async fn open(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
+    pub(super) async fn open(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
         let socket = TcpSocket::new_v4()?;
         if !reads {
             socket.set_recv_buffer_size(4096)?;
         }
         socket.bind(SocketAddr::new(from.into(), 0))?;
-        let connected = timeout(WRITE_PATIENCE, socket.connect(to)).await;
+        let connected = timeout(WRITE_TIMEOUT, socket.connect(to)).await;
         let (mut back, out) = connected.map_err(|_| io::ErrorKind::TimedOut)??.into_split();
         let (drain, not_read) = match reads {
             false => (None, Some(back)),
@@ -71,7 +71,7 @@ impl Raw {
                 (Some(drain.abort_handle()), None)
             }
         };
-        Ok(Raw {
+        Ok(RawConnection {
             out,
             drain,
             _not_read: not_read,
@@ -80,8 +80,8 @@ impl Raw {
     }
 
     /// Connects and sends a valid HTTP/2 preface.
-    pub(super) async fn http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
-        let mut raw = Raw::open(from, to, reads).await?;
+    pub(super) async fn http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
+        let mut raw = RawConnection::open(from, to, reads).await?;
         let mut hello = PREFACE.to_vec();
         hello.extend(frame(SETTINGS, 0, 0, &[]));
         if reads {
@@ -95,10 +95,10 @@ impl Raw {
     }
 
     /// Connects and registers like an SDK, on stream 1.
-    pub(super) async fn registered(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
-        let mut raw = Raw::http2(from, to, reads).await?;
+    pub(super) async fn registered(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
+        let mut raw = RawConnection::http2(from, to, reads).await?;
         let stream = raw.stream();
-        let mut bytes = head(stream, STREAM, &[], false);
+        let mut bytes = encode_headers(stream, STREAM, &[], false);
         let setup = br#"{"clientVersion":"hostile","tenant":"","labels":{"source":"sdk"},"abilityTable":{}}"#;
         bytes.extend(data(
             stream,
@@ -115,15 +115,15 @@ impl Raw {
     /// # Errors
     /// Fails if the server has closed the connection or stopped reading.
     pub(super) async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
-        timeout(WRITE_PATIENCE, self.out.write_all(bytes))
+        timeout(WRITE_TIMEOUT, self.out.write_all(bytes))
             .await
             .map_err(|_| io::ErrorKind::TimedOut)?
     }
 
     /// Sends the complete body of a unary request.
-    pub(super) async fn ask(&mut self, body: &[u8], headers: &[(&str, &str)]) -> io::Result<()> {
+    pub(super) async fn send_request(&mut self, body: &[u8], headers: &[(&str, &str)]) -> io::Result<()> {
         let stream = self.stream();
-        let mut bytes = head(stream, UNARY, headers, false);
+        let mut bytes = encode_headers(stream, UNARY, headers, false);
         bytes.extend(data(stream, body, true));
         self.send(&bytes).await
     }
@@ -146,7 +146,7 @@ pub(super) fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8>
 
 /// Encodes the headers of a request. Names and values are shorter than 128 bytes, except for one that is deliberately
 /// too long.
-pub(super) fn head(stream: u32, path: &str, headers: &[(&str, &str)], end: bool) -> Vec<u8> {
+pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], end: bool) -> Vec<u8> {
     // Literal fields without indexing. The names `:path`, `:authority` and `content-type` are referenced by their
     // static table indexes.
     let mut block = vec![0x83, 0x86];
@@ -155,7 +155,7 @@ pub(super) fn head(stream: u32, path: &str, headers: &[(&str, &str)], end: bool)
     literal(&mut block, &[0x0f, 0x10], "application/grpc");
     for (name, value) in headers {
         let mut named = vec![0x00];
-        text(&mut named, name);
+        hpack_string(&mut named, name);
         literal(&mut block, &named, value);
     }
     let mut bytes = Vec::new();
@@ -213,7 +213,7 @@ pub(super) fn message(type_name: &str, json: &[u8], compressed: bool) -> Vec<u8>
 }
 
 /// Zeros compressed with gzip at about 159 to 1: one literal byte, then copies of 258 bytes.
-pub(super) fn zeros_in_gzip(count: usize) -> Vec<u8> {
+pub(super) fn gzip_bomb(count: usize) -> Vec<u8> {
     let mut bits = Bits::default();
     // The last block, with fixed Huffman codes: the literal 0, then "copy 258 bytes from distance 1" (length code
     // 285: 11000101, distance code 0).
@@ -272,11 +272,11 @@ fn field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
 
 fn literal(block: &mut Vec<u8>, name: &[u8], value: &str) {
     block.extend(name);
-    text(block, value);
+    hpack_string(block, value);
 }
 
 /// Encodes a HPACK string without compression. Its length has a prefix of seven bits.
-fn text(block: &mut Vec<u8>, text: &str) {
+fn hpack_string(block: &mut Vec<u8>, text: &str) {
     let mut length = text.len();
     if length < 127 {
         block.push(u8::try_from(length).unwrap_or_default());

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use loadtest::grpc::{Sdk, beside, silent};
+use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
 use loadtest::http::encode;
-use loadtest::naming::{GROUP, INSTANCE, Listed, PORT, REGISTER, Registration, beat_code, ip};
+use loadtest::naming::{GROUP, INSTANCE, InstanceList, PORT, REGISTER, Registration, heartbeat_code, ip};
 use proto::nacos::config::ConfigPublishRequest;
 use proto::nacos::naming::SubscribeServiceRequest;
 use proto::nacos::remote::{Ack, HealthCheckRequest};
@@ -20,40 +20,40 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::api::{Client, Outcome, Reply};
 use crate::node::POLL;
-use crate::upgrade::RETRIED_FOR;
+use crate::upgrade::RETRY_WINDOW;
 use crate::verdict::{Durations, Report};
 
 const SERVICE: &str = "logins";
 /// Application counts, in numbering order: HTTP applications first, then gRPC applications, then the idle one.
-const OVER_HTTP: u32 = 3;
-const OVER_GRPC: u32 = 3;
-const ALL: u32 = OVER_HTTP + OVER_GRPC + 1;
+const HTTP_APPLICATIONS: u32 = 3;
+const GRPC_APPLICATIONS: u32 = 3;
+const ALL: u32 = HTTP_APPLICATIONS + GRPC_APPLICATIONS + 1;
 /// Pause between two requests of an application.
 const PAUSE: Duration = Duration::from_millis(200);
 /// How long the old and new connections of a restarted application overlap. The new process takes ownership of the
 /// instance during this time.
 const OVERLAP: Duration = Duration::from_millis(500);
 /// Timeout of a gRPC call.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
+const GRPC_CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Access token that the applications send.
 #[derive(Debug, Clone)]
-pub(super) struct Login(pub(super) String);
+pub(super) struct AccessToken(pub(super) String);
 
 /// Data shared by all applications.
-struct World {
+struct SharedState {
     addresses: Vec<SocketAddr>,
     patience: u32,
     stop: AtomicBool,
     /// True once every list must have all instances.
     all_there: AtomicBool,
-    login: RwLock<Option<Login>>,
+    login: RwLock<Option<AccessToken>>,
     wrong: Mutex<Vec<String>>,
     answers: Mutex<Durations>,
 }
 
-impl World {
-    fn stops(&self) -> bool {
+impl SharedState {
+    fn is_stopping(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 
@@ -62,7 +62,7 @@ impl World {
         login.as_ref().map(|login| login.0.clone()).unwrap_or_default()
     }
 
-    fn wrong(&self, what: String) {
+    fn record_error(&self, what: String) {
         self.wrong
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -94,13 +94,13 @@ pub(super) fn name_of(row: &Value) -> String {
 
 /// The running applications.
 pub(super) struct Applications {
-    world: Arc<World>,
+    world: Arc<SharedState>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Applications {
     pub(super) fn start(addresses: &[SocketAddr], patience: u32) -> Applications {
-        let world = Arc::new(World {
+        let world = Arc::new(SharedState {
             addresses: addresses.to_vec(),
             patience,
             stop: AtomicBool::default(),
@@ -111,10 +111,10 @@ impl Applications {
         });
         let tasks = (0..ALL).map(|number| {
             let world = Arc::clone(&world);
-            if number < OVER_HTTP {
-                tokio::spawn(OverHttp::new(world, number).run())
+            if number < HTTP_APPLICATIONS {
+                tokio::spawn(HttpApplication::new(world, number).run())
             } else {
-                tokio::spawn(OverGrpc { world, number }.run())
+                tokio::spawn(GrpcApplication { world, number }.run())
             }
         });
         Applications {
@@ -145,14 +145,14 @@ impl Applications {
     }
 
     /// Returns the entries that the server's list of unauthenticated clients should have for the applications.
-    pub(super) fn without_login(&self) -> BTreeSet<String> {
-        let http = (0..OVER_HTTP).map(agent_of);
-        http.chain((OVER_HTTP..ALL).map(|number| address_of(number).to_string()))
+    pub(super) fn expected_unauthenticated(&self) -> BTreeSet<String> {
+        let http = (0..HTTP_APPLICATIONS).map(agent_of);
+        http.chain((HTTP_APPLICATIONS..ALL).map(|number| address_of(number).to_string()))
             .collect()
     }
 
     /// Gives all applications credentials. The gRPC applications are restarted with them.
-    pub(super) async fn log_in(&self, login: Login) {
+    pub(super) async fn log_in(&self, login: AccessToken) {
         *self.world.login.write().unwrap_or_else(PoisonError::into_inner) = Some(login);
         // After its pause, each application picks up the credentials, reconnects, and closes the old connection.
         sleep((PAUSE + OVERLAP) * 3 * self.world.patience).await;
@@ -162,7 +162,7 @@ impl Applications {
         self.world.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
             if let Err(error) = task.await {
-                report.void(format!("an application failed: {error}"));
+                report.mark_inconclusive(format!("an application failed: {error}"));
             }
         }
         let take = |wrong: &Mutex<Vec<String>>| {
@@ -170,10 +170,10 @@ impl Applications {
         };
         take(&self.world.wrong)
             .into_iter()
-            .for_each(|what| report.violate(what));
+            .for_each(|what| report.add_violation(what));
         let answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
         report.figure("request latency, including retries", &*answers);
-        report.demand(answers.count() > 100, || {
+        report.require(answers.count() > 100, || {
             "too few requests received a response".to_owned()
         });
     }
@@ -190,27 +190,27 @@ fn list_target(token: &str) -> String {
 
 /// The instances that are missing from a list.
 fn missing(body: &str) -> Vec<u32> {
-    let listed = Listed::read(body.as_bytes()).map(|listed| listed.instances());
+    let listed = InstanceList::read(body.as_bytes()).map(|listed| listed.instances());
     let listed = listed.unwrap_or_default();
     (0..ALL).filter(|number| !listed.contains(number)).collect()
 }
 
 /// An HTTP application. Repeatedly sends a heartbeat for its instance, writes a config, reads it back, and checks the
 /// instance list.
-struct OverHttp {
-    world: Arc<World>,
+struct HttpApplication {
+    world: Arc<SharedState>,
     number: u32,
     clients: Vec<Client>,
 }
 
-impl OverHttp {
-    fn new(world: Arc<World>, number: u32) -> OverHttp {
-        let patience = RETRIED_FOR * world.patience;
+impl HttpApplication {
+    fn new(world: Arc<SharedState>, number: u32) -> HttpApplication {
+        let patience = RETRY_WINDOW * world.patience;
         let clients = world
             .addresses
             .iter()
             .map(|address| Client::new(*address, patience));
-        OverHttp {
+        HttpApplication {
             number,
             clients: clients.collect(),
             world,
@@ -227,47 +227,47 @@ impl OverHttp {
             ("port", &port),
         ];
         for change in 0_u64.. {
-            if self.world.stops() {
+            if self.world.is_stopping() {
                 return;
             }
             let content = change.to_string();
             let key = [("dataId", config.as_str()), ("group", "logins")];
             let written = [key[0], key[1], ("content", &content)];
-            self.ask("POST", loadtest::run::CONFIGS, &written).await;
-            let read = self.ask("GET", loadtest::run::CONFIGS, &key).await;
+            self.request("POST", loadtest::run::CONFIGS, &written).await;
+            let read = self.request("GET", loadtest::run::CONFIGS, &key).await;
             // A follower may lag behind the node that acknowledged the write, but must never return content that was
             // not written.
             let is_content = |text: &str| text.parse::<u64>().is_ok_and(|read| read <= change);
             if read.as_deref().is_some_and(|text| !is_content(text)) {
                 self.world
-                    .wrong(format!("{config}: wrote {content}, but read {read:?}"));
+                    .record_error(format!("{config}: wrote {content}, but read {read:?}"));
             }
             let beat = format!("{INSTANCE}/beat");
-            let beat = self.ask("PUT", &beat, &instance).await;
-            if beat.is_some_and(|answer| beat_code(answer.as_bytes()) != Some(10_200)) {
-                self.ask("POST", INSTANCE, &instance).await;
+            let beat = self.request("PUT", &beat, &instance).await;
+            if beat.is_some_and(|answer| heartbeat_code(answer.as_bytes()) != Some(10_200)) {
+                self.request("POST", INSTANCE, &instance).await;
             }
-            self.look_at_the_list().await;
+            self.check_instance_list().await;
             sleep(PAUSE).await;
         }
     }
 
-    async fn look_at_the_list(&mut self) {
+    async fn check_instance_list(&mut self) {
         let must_be_whole = self.world.all_there.load(Ordering::Relaxed);
         let service = [("serviceName", SERVICE), ("groupName", GROUP)];
-        let Some(list) = self.ask("GET", &format!("{INSTANCE}/list"), &service).await else {
+        let Some(list) = self.request("GET", &format!("{INSTANCE}/list"), &service).await else {
             return;
         };
         let missing = missing(&list);
         if must_be_whole && !missing.is_empty() {
             self.world
-                .wrong(format!("instances {missing:?} are missing from a list"));
+                .record_error(format!("instances {missing:?} are missing from a list"));
         }
     }
 
     /// Tries each node until one responds. Returns `None` if none responded in time, or if the request was rejected.
     /// Both are reported as errors.
-    async fn ask(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> Option<String> {
+    async fn request(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> Option<String> {
         let token = self.world.token();
         let mut pairs = pairs.to_vec();
         pairs.push(("accessToken", &token));
@@ -277,7 +277,7 @@ impl OverHttp {
             agent_of(self.number)
         );
         let (begun, mut last) = (Instant::now(), String::new());
-        while begun.elapsed() < RETRIED_FOR * self.world.patience {
+        while begun.elapsed() < RETRY_WINDOW * self.world.patience {
             match self.clients[0].send(request.as_bytes()).await {
                 Outcome::Done(Reply { status: 200, body }) => {
                     let mut answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
@@ -289,7 +289,7 @@ impl OverHttp {
                     body,
                 }) => {
                     self.world
-                        .wrong(format!("{method} {path} was rejected: {status} {body}"));
+                        .record_error(format!("{method} {path} was rejected: {status} {body}"));
                     return None;
                 }
                 other => last = format!("{other:?}"),
@@ -298,15 +298,15 @@ impl OverHttp {
             sleep(POLL).await;
         }
         self.world
-            .wrong(format!("{method} {path} failed after retries: {last}"));
+            .record_error(format!("{method} {path} failed after retries: {last}"));
         None
     }
 }
 
 /// A gRPC application. Registers, subscribes and keeps its connection open. If the connection breaks, it fails over to
 /// the next node.
-struct OverGrpc {
-    world: Arc<World>,
+struct GrpcApplication {
+    world: Arc<SharedState>,
     number: u32,
 }
 
@@ -318,11 +318,11 @@ enum Failure {
     Refused(String),
 }
 
-impl OverGrpc {
+impl GrpcApplication {
     async fn run(self) {
         let mut node = self.number as usize;
         let mut former: Option<Sdk> = None;
-        while !self.world.stops() {
+        while !self.world.is_stopping() {
             node = (node + 1) % self.world.addresses.len();
             let token = self.world.token();
             let Some(mut sdk) = self.connect(self.world.addresses[node], &token).await else {
@@ -333,15 +333,15 @@ impl OverGrpc {
                 sleep(OVERLAP).await;
                 drop(old);
             }
-            if self.keep(&mut sdk, &token).await {
+            if self.keep_alive(&mut sdk, &token).await {
                 former = Some(sdk);
             }
         }
     }
 
     async fn connect(&self, address: SocketAddr, token: &str) -> Option<Sdk> {
-        let opened = Sdk::open_from(address_of(self.number), beside(address), silent());
-        let mut sdk = timeout(ANSWERED_WITHIN, opened).await.ok()?.ok()?;
+        let opened = Sdk::open_from(address_of(self.number), grpc_address(address), ignore_pushes());
+        let mut sdk = timeout(GRPC_CALL_TIMEOUT, opened).await.ok()?.ok()?;
         let registration = Registration {
             service: SERVICE,
             instance: self.number,
@@ -353,23 +353,23 @@ impl OverGrpc {
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let registered = ask(&mut sdk, &registration.message(REGISTER, &[]), token).await;
-        self.note(&registered);
-        let subscribed = ask(&mut sdk, &subscribe, token).await;
-        self.note(&subscribed);
+        let registered = request(&mut sdk, &registration.message(REGISTER, &[]), token).await;
+        self.record_result(&registered);
+        let subscribed = request(&mut sdk, &subscribe, token).await;
+        self.record_result(&subscribed);
         (registered.is_ok() && subscribed.is_ok()).then_some(sdk)
     }
 
     /// Runs until the connection breaks or the credentials change. Returns true if the credentials have changed.
-    async fn keep(&self, sdk: &mut Sdk, token: &str) -> bool {
+    async fn keep_alive(&self, sdk: &mut Sdk, token: &str) -> bool {
         let config = format!("logins.{}", self.number);
-        while !self.world.stops() {
+        while !self.world.is_stopping() {
             if self.world.token() != token {
                 return true;
             }
             let is_idle = self.number == ALL - 1;
             let answer = if is_idle {
-                ask(sdk, &HealthCheckRequest::default(), "").await
+                request(sdk, &HealthCheckRequest::default(), "").await
             } else {
                 let publish = ConfigPublishRequest {
                     data_id: config.as_str().into(),
@@ -377,9 +377,9 @@ impl OverGrpc {
                     content: "1".into(),
                     ..ConfigPublishRequest::default()
                 };
-                ask(sdk, &publish, token).await
+                request(sdk, &publish, token).await
             };
-            self.note(&answer);
+            self.record_result(&answer);
             if matches!(answer, Err(Failure::Broken)) {
                 return false;
             }
@@ -388,19 +388,19 @@ impl OverGrpc {
         false
     }
 
-    fn note(&self, answer: &Result<(), Failure>) {
+    fn record_result(&self, answer: &Result<(), Failure>) {
         if let Err(Failure::Refused(why)) = answer {
             self.world
-                .wrong(format!("application {} was rejected: {why}", self.number));
+                .record_error(format!("application {} was rejected: {why}", self.number));
         }
     }
 }
 
 /// Sends one request. If the response asks for a retry, the connection counts as broken, since SDKs then fail over to
 /// the next node.
-async fn ask<M: Message>(sdk: &mut Sdk, message: &M, token: &str) -> Result<(), Failure> {
+async fn request<M: Message>(sdk: &mut Sdk, message: &M, token: &str) -> Result<(), Failure> {
     let frame = request_frame(message, &[("accessToken", token)], "");
-    let answer = timeout(ANSWERED_WITHIN, sdk.call(frame)).await;
+    let answer = timeout(GRPC_CALL_TIMEOUT, sdk.call(frame)).await;
     let Ok(Ok(answer)) = answer else {
         return Err(Failure::Broken);
     };

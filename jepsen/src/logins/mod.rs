@@ -12,11 +12,11 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, Reply};
-use crate::cluster::{Cluster, HEAL_PATIENCE};
+use crate::cluster::{Cluster, HEAL_TIMEOUT};
 use crate::node::POLL;
 use crate::upgrade::replace;
-use crate::verdict::{Report, tell};
-use applications::{Applications, Login};
+use crate::verdict::{Report, log_progress};
+use applications::{AccessToken, Applications};
 
 mod applications;
 
@@ -27,9 +27,9 @@ const ADMINISTRATOR: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
 /// User of the applications.
 const APPLICATION: &str = "application";
 /// Maximum time until the server lists an idle unauthenticated connection.
-const NOTED_WITHIN: Duration = Duration::from_secs(5);
+const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the applications run after each step.
-const WATCHED_FOR: Duration = Duration::from_secs(5);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(5);
 
 /// Parameters of the scenario.
 #[derive(Debug, Clone)]
@@ -45,47 +45,47 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let mut report = Report::new("logins");
     let mut cluster = Cluster::on_loopback(&plan.from, NODES, scratch.path()).await?;
     let applications = Applications::start(&cluster.addresses(), plan.patience);
-    applications.wait_until_listed(HEAL_PATIENCE).await?;
+    applications.wait_until_listed(HEAL_TIMEOUT).await?;
     for node in &mut cluster.nodes {
         replace(node, server, Some(ADMINISTRATOR)).await?;
-        tell(format!("node {}: upgraded", node.spec.id));
+        log_progress(format!("node {}: upgraded", node.spec.id));
     }
-    let client = Client::new(cluster.addresses()[0], HEAL_PATIENCE);
+    let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
     let mut administrator = Administrator::log_in(client).await?;
-    sleep(NOTED_WITHIN * plan.patience).await;
+    sleep(LISTING_TIMEOUT * plan.patience).await;
     let (noted, known) = (
-        administrator.without_login(0).await?,
-        applications.without_login(),
+        administrator.unauthenticated_clients(0).await?,
+        applications.expected_unauthenticated(),
     );
     report.figure("unauthenticated applications", noted.len());
-    report.demand(noted == known, || {
+    report.require(noted == known, || {
         format!("observed unauthenticated applications {noted:?}, expected {known:?}")
     });
 
-    administrator.make_user().await?;
+    administrator.create_user().await?;
     let token = administrator.token_of(APPLICATION).await?;
-    applications.log_in(Login(token)).await;
+    applications.log_in(AccessToken(token)).await;
     let since = wall_ms();
-    sleep(WATCHED_FOR).await;
-    let left = administrator.without_login(since).await?;
-    report.demand(left.is_empty(), || {
+    sleep(OBSERVATION_PERIOD).await;
+    let left = administrator.unauthenticated_clients(since).await?;
+    report.require(left.is_empty(), || {
         format!("applications still observed as unauthenticated: {left:?}")
     });
 
-    administrator.require_logins().await?;
-    tell("enabled client authentication");
-    sleep(WATCHED_FOR).await;
-    let stranger = Client::new(cluster.addresses()[1], HEAL_PATIENCE)
+    administrator.enforce_authentication().await?;
+    log_progress("enabled client authentication");
+    sleep(OBSERVATION_PERIOD).await;
+    let stranger = Client::new(cluster.addresses()[1], HEAL_TIMEOUT)
         .publish("stranger", "1")
         .await;
-    report.demand(matches!(stranger, Outcome::Refused(_)), || {
+    report.require(matches!(stranger, Outcome::Refused(_)), || {
         format!("an unauthenticated write returned {stranger:?}")
     });
     for node in &mut cluster.nodes {
         restart(node).await?;
-        tell(format!("node {}: restarted", node.spec.id));
+        log_progress(format!("node {}: restarted", node.spec.id));
     }
-    sleep(WATCHED_FOR).await;
+    sleep(OBSERVATION_PERIOD).await;
     applications.stop(&mut report).await;
     Ok(report)
 }
@@ -93,13 +93,13 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
 /// Stops a node with SIGTERM and restarts it. The readiness check is unauthenticated, so any response is sufficient.
 async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
     anyhow::ensure!(
-        node.terminate(HEAL_PATIENCE).await?.is_some(),
+        node.terminate(HEAL_TIMEOUT).await?.is_some(),
         "node {} did not shut down gracefully",
         node.spec.id
     );
     node.start()?;
-    let mut client = Client::new(node.spec.address(), HEAL_PATIENCE);
-    let deadline = Instant::now() + HEAL_PATIENCE;
+    let mut client = Client::new(node.spec.address(), HEAL_TIMEOUT);
+    let deadline = Instant::now() + HEAL_TIMEOUT;
     loop {
         let answer = client.call("GET", "/nacos/v1/console/health/readiness").await;
         if matches!(answer, Outcome::Done(Reply { status: 200, .. })) {
@@ -133,7 +133,7 @@ impl Administrator {
             client,
             token: String::new(),
         };
-        let deadline = Instant::now() + HEAL_PATIENCE;
+        let deadline = Instant::now() + HEAL_TIMEOUT;
         loop {
             match administrator.token_of("nacos").await {
                 Ok(token) => {
@@ -160,7 +160,7 @@ impl Administrator {
             .ok_or_else(|| anyhow::anyhow!("no token for {user}: {} {}", reply.status, reply.body))
     }
 
-    async fn ask(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> anyhow::Result<Value> {
+    async fn request(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> anyhow::Result<Value> {
         let mut pairs = pairs.to_vec();
         pairs.push(("accessToken", &self.token));
         let target = format!("{path}?{}", encode(&pairs));
@@ -171,9 +171,9 @@ impl Administrator {
     }
 
     /// Returns the applications that would have been rejected since `since_ms` if authentication had been enforced.
-    async fn without_login(&mut self, since_ms: i64) -> anyhow::Result<BTreeSet<String>> {
+    async fn unauthenticated_clients(&mut self, since_ms: i64) -> anyhow::Result<BTreeSet<String>> {
         let path = "/nacos/v3/console/rnacos/access/observed";
-        let answer = self.ask("GET", path, &[]).await?;
+        let answer = self.request("GET", path, &[]).await?;
         let rows = answer["data"]["requests"].as_array().cloned().unwrap_or_default();
         let late = rows
             .iter()
@@ -181,25 +181,25 @@ impl Administrator {
         Ok(late.map(applications::name_of).collect())
     }
 
-    async fn make_user(&mut self) -> anyhow::Result<()> {
+    async fn create_user(&mut self) -> anyhow::Result<()> {
         let user = [("username", APPLICATION), ("password", PASSWORD)];
-        self.ask("POST", "/nacos/v1/auth/users", &user).await?;
+        self.request("POST", "/nacos/v1/auth/users", &user).await?;
         let role = [("username", APPLICATION), ("role", APPLICATION)];
-        self.ask("POST", "/nacos/v1/auth/roles", &role).await?;
+        self.request("POST", "/nacos/v1/auth/roles", &role).await?;
         let permission = [
             ("role", APPLICATION),
             ("resource", "public:*:*"),
             ("action", "rw"),
         ];
-        self.ask("POST", "/nacos/v1/auth/permissions", &permission)
+        self.request("POST", "/nacos/v1/auth/permissions", &permission)
             .await?;
         Ok(())
     }
 
     /// `force` is needed because the server has seen unauthenticated applications within the last few hours.
-    async fn require_logins(&mut self) -> anyhow::Result<()> {
+    async fn enforce_authentication(&mut self) -> anyhow::Result<()> {
         let path = "/nacos/v3/console/rnacos/access/required";
-        self.ask("PUT", path, &[("required", "true"), ("force", "true")])
+        self.request("PUT", path, &[("required", "true"), ("force", "true")])
             .await?;
         Ok(())
     }

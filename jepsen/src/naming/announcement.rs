@@ -3,18 +3,18 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::naming::{INSTANCE, Listed};
+use loadtest::naming::{INSTANCE, InstanceList};
 use loadtest::process::Scratch;
 use tokio::time::{Instant, sleep};
 
-use crate::announcement::formed;
+use crate::announcement::start_example_cluster;
 use crate::api::{Client, Outcome, Reply};
-use crate::cluster::HEAL_PATIENCE;
+use crate::cluster::HEAL_TIMEOUT;
 use crate::node::POLL;
 use crate::verdict::Report;
 
 /// Maximum time until a registration on one node is visible on another. In practice it takes milliseconds.
-const SPREAD: Duration = Duration::from_secs(2);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Port and address of the instance that is registered on each node.
 const INSTANCES: [(u16, &str); 3] = [
@@ -30,20 +30,20 @@ const LIST: &str =
 /// Starts three nodes with the settings in the announcement, registers an instance on each, and lists them on each.
 pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("naming-announcement");
-    let cluster = formed(server, scratch, own_ports, &mut report).await?;
+    let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
     for (place, (node, (port, ip))) in cluster.addresses().into_iter().zip(INSTANCES).enumerate() {
         let form = format!(
             "port={port}&healthy=true&ip={ip}&weight=1.0&serviceName=nacos.test.001&groupName=foo&\
              metadata={{\"app\":\"foo\",\"id\":\"00{}\"}}",
             place + 1
         );
-        let answer = Client::new(node, HEAL_PATIENCE).post(INSTANCE, &form).await;
+        let answer = Client::new(node, HEAL_TIMEOUT).post(INSTANCE, &form).await;
         let right = Outcome::Done(Reply {
             status: 200,
             body: "ok".to_owned(),
         });
         if answer != right {
-            report.violate(format!(
+            report.add_violation(format!(
                 "registration on node {} returned {answer:?}, expected ok",
                 place + 1
             ));
@@ -52,9 +52,9 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
     let begun = Instant::now();
     let mut complete = 0;
     for (place, node) in cluster.addresses().into_iter().enumerate() {
-        match all_listed(Client::new(node, SPREAD)).await {
+        match wait_until_all_listed(Client::new(node, PROPAGATION_TIMEOUT)).await {
             Ok(()) => complete += 1,
-            Err(found) => report.violate(format!(
+            Err(found) => report.add_violation(format!(
                 "node {} lists {found}, expected the three registered instances",
                 place + 1
             )),
@@ -69,8 +69,8 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
 }
 
 /// Repeats the query until the list is complete. Returns the last list after the timeout.
-async fn all_listed(mut client: Client) -> Result<(), String> {
-    let deadline = Instant::now() + SPREAD;
+async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
+    let deadline = Instant::now() + PROPAGATION_TIMEOUT;
     loop {
         let found = match client.call("GET", LIST).await {
             Outcome::Done(Reply { status: 200, body }) if is_complete(&body) => return Ok(()),
@@ -86,7 +86,7 @@ async fn all_listed(mut client: Client) -> Result<(), String> {
 
 /// True if the list has exactly the three instances, all healthy and with their metadata.
 fn is_complete(body: &str) -> bool {
-    let Ok(listed) = Listed::read(body.as_bytes()) else {
+    let Ok(listed) = InstanceList::read(body.as_bytes()) else {
         return false;
     };
     let has = |(place, (port, ip)): (usize, (u16, &str))| {
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_three_and_nobody_else_are_complete() {
+    fn complete_list_has_exactly_three_instances() {
         let host = |place: usize| {
             let (port, ip) = INSTANCES[place];
             format!(

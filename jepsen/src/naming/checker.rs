@@ -1,8 +1,8 @@
 //! Checks the record of a naming run. This is a pure function of the record. The rules, with their exceptions:
 //!
-//! - **Losses.** A node knows a registration once it has listed it, or once there was no fault for [`QUIET`]. From then
+//! - **Losses.** A node knows a registration once it has listed it, or once there was no fault for [`QUIET_PERIOD`]. From then
 //!   on every list from this node must contain the instance, until the client ends the registration or the node dies.
-//!   If a connection breaks because its node dies, the instance must stay listed for `BROKEN_STAYS`, since the client
+//!   If a connection breaks because its node dies, the instance must stay listed for `DISCONNECTED_RETENTION`, since the client
 //!   re-registers. A heartbeat for an instance that all nodes know must not return 20404.
 //!
 //!   Exceptions: registrations without an acknowledged heartbeat for a third of their timeout, and those with a short
@@ -30,46 +30,47 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::record::{
-    Asked, Doubt, Ending, Life, Micros, Record, SECOND, Seen, Shown, Troubles, Via, Way, What,
+    ClientProtocol, EndReason, FaultPeriods, IndeterminateRequest, ListSource, ListedInstance, Micros,
+    ObservedList, Record, RecordedRequest, Registration, RequestKind, SECOND,
 };
 
 /// Fault-free time after which all nodes have received all changes.
-pub const QUIET: Micros = 5 * SECOND;
+pub const QUIET_PERIOD: Micros = 5 * SECOND;
 
 /// Time for which nodes keep the records of a lost node.
 pub const GRACE: Micros = 45 * SECOND;
 
 /// How long an instance must remain listed if its connection broke because its node died. This is shorter than the
 /// grace period, so it does not matter when the other nodes detected the failure.
-const BROKEN_STAYS: Micros = 20 * SECOND;
+const DISCONNECTED_RETENTION: Micros = 20 * SECOND;
 
 /// Maximum time after which a request without a response may still be applied. It is longer than any pause of a node.
-const LATE: Micros = 15 * SECOND;
+const LATE_REQUEST_WINDOW: Micros = 15 * SECOND;
 
 /// If a node dies within this time after an acknowledgement, the other nodes may not have received the change.
-const UNTOLD: Micros = 2 * SECOND;
+const REPLICATION_WINDOW: Micros = 2 * SECOND;
 
 /// Additional time for an instance to expire, since nodes check timeouts only at intervals, and a busy machine is
 /// late.
 pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 
 /// Minimum timeout of registrations that are checked for losses.
-const SLOW: Micros = 20 * SECOND;
+const CHECKED_TIMEOUT_MIN: Micros = 20 * SECOND;
 
 /// Time that clients need to re-register after all nodes were started. Until then the nodes must return the last known
 /// instances, or reject the query.
-const REDO: Micros = 6 * SECOND;
+const REREGISTRATION_TIME: Micros = 6 * SECOND;
 
 /// Minimum number of instances that a service must have had for an empty list to count as an error. One or two may just
 /// have been removed by their clients.
-const THERE_MIN: usize = 3;
+const PRIOR_INSTANCES_MIN: usize = 3;
 
 /// Time for which a node may be slow after a pause.
-const WAKING: Micros = SECOND;
+const RESUME_SLACK: Micros = SECOND;
 
 /// Maximum skew between the nodes' wall clocks. Disconnected nodes order requests by these clocks. On one machine they
 /// differ by milliseconds, since each counts whole milliseconds from its own start.
-const CLOSE: Micros = 50_000;
+const CLOCK_SKEW_MAX: Micros = 50_000;
 
 /// Results of the check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -81,12 +82,12 @@ pub struct Findings {
     /// Number of lists that were checked for an instance that had ended.
     pub judged_absent: usize,
     /// Number of requests, by type, to nodes that were isolated from all others.
-    pub alone: BTreeMap<What, usize>,
+    pub alone: BTreeMap<RequestKind, usize>,
 }
 
 /// A registration that is checked for losses.
-struct Judged<'r> {
-    life: &'r Life,
+struct CheckedRegistration<'r> {
+    life: &'r Registration,
     acknowledged: Micros,
     /// The instance must be listed until then; `MAX` if it never ended.
     until: Micros,
@@ -95,21 +96,21 @@ struct Judged<'r> {
 /// Applies all rules to the record. The lists at the end of a run are checked during the run instead.
 #[must_use]
 pub fn check(record: &Record, nodes: usize) -> Findings {
-    let troubles = Troubles::new(&record.faults, &record.seen);
+    let troubles = FaultPeriods::new(&record.faults, &record.seen);
     let mut findings = Findings::default();
-    let mut lists: BTreeMap<(usize, u32), Vec<&Seen>> = BTreeMap::new();
-    for seen in record.seen.iter().filter(|seen| seen.via == Via::List) {
+    let mut lists: BTreeMap<(usize, u32), Vec<&ObservedList>> = BTreeMap::new();
+    for seen in record.seen.iter().filter(|seen| seen.via == ListSource::List) {
         lists.entry((seen.node, seen.service)).or_default().push(seen);
     }
     for ((node, service), lists) in &mut lists {
         lists.sort_unstable_by_key(|seen| seen.asked);
-        losses(record, &troubles, *node, *service, lists, &mut findings);
-        ghosts(record, &troubles, *node, *service, lists, &mut findings);
-        emptiness(record, &troubles, *node, *service, lists, &mut findings);
-        stamps(*node, *service, lists, &mut findings);
+        check_losses(record, &troubles, *node, *service, lists, &mut findings);
+        check_ghosts(record, &troubles, *node, *service, lists, &mut findings);
+        check_empty_lists(record, &troubles, *node, *service, lists, &mut findings);
+        check_stamps(*node, *service, lists, &mut findings);
     }
-    pushes(record, &troubles, &mut findings);
-    availability(record, &troubles, nodes, &mut findings);
+    check_pushes(record, &troubles, &mut findings);
+    check_availability(record, &troubles, nodes, &mut findings);
     findings
 }
 
@@ -117,30 +118,30 @@ fn seconds(at: Micros) -> String {
     format!("{:.2} s", at as f64 / SECOND as f64)
 }
 
-fn losses(
+fn check_losses(
     record: &Record,
-    troubles: &Troubles,
+    troubles: &FaultPeriods,
     node: usize,
     service: u32,
-    lists: &[&Seen],
+    lists: &[&ObservedList],
     findings: &mut Findings,
 ) {
     for judged in record
         .lives
         .values()
-        .filter_map(|life| judge(record, troubles, life))
+        .filter_map(|life| checked_registration(record, troubles, life))
     {
         if judged.life.service != service {
             continue;
         }
         let mut known: Option<Micros> = None;
         // From this time on, every node knows the registration. It is recomputed after this node dies.
-        let taught = troubles.quiet_from(judged.acknowledged, QUIET) + QUIET;
+        let taught = troubles.quiet_from(judged.acknowledged, QUIET_PERIOD) + QUIET_PERIOD;
         for seen in lists {
             if seen.answered >= judged.until {
                 break;
             }
-            let kept = is_kept(judged.life, seen.answered);
+            let kept = is_kept_alive(judged.life, seen.answered);
             if known.is_some_and(|since| troubles.dead(node, since, seen.answered)) || !kept {
                 known = None;
             }
@@ -169,7 +170,8 @@ fn losses(
                     break;
                 }
             }
-            let is_his = |shown: &Shown| shown.0 == judged.life.instance && shown.1 == judged.life.keeper;
+            let is_his =
+                |shown: &ListedInstance| shown.0 == judged.life.instance && shown.1 == judged.life.keeper;
             // An earlier response from this node contained the registration, so later responses must contain it too.
             if known.is_none() && kept && seen.hosts.iter().any(is_his) && seen.asked >= judged.acknowledged {
                 known = Some(seen.asked);
@@ -178,13 +180,13 @@ fn losses(
         let Some(end) = judged
             .life
             .end
-            .filter(|end| end.how == Ending::Forgotten && end.node == node)
+            .filter(|end| end.how == EndReason::Forgotten && end.node == node)
         else {
             continue;
         };
         // The node may have queried another node about the instance, so the rule applies only if all nodes knew it.
         let all_knew = taught <= end.asked && !troubles.any_dead(taught, end.asked);
-        if all_knew && is_kept(judged.life, end.asked) {
+        if all_knew && is_kept_alive(judged.life, end.asked) {
             findings.violations.push(format!(
                 "loss: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, although all \
                  nodes knew the instance",
@@ -197,28 +199,31 @@ fn losses(
 }
 
 /// Checks that a node does not list a service as empty after a restart, unless the clients had removed its instances.
-fn emptiness(
+fn check_empty_lists(
     record: &Record,
-    troubles: &Troubles,
+    troubles: &FaultPeriods,
     node: usize,
     service: u32,
-    lists: &[&Seen],
+    lists: &[&ObservedList],
     findings: &mut Findings,
 ) {
     for (died, started) in troubles.starts(node) {
-        let empty = lists
-            .iter()
-            .find(|seen| seen.asked >= started && seen.answered < started + REDO && seen.hosts.is_empty());
+        let empty = lists.iter().find(|seen| {
+            seen.asked >= started && seen.answered < started + REREGISTRATION_TIME && seen.hosts.is_empty()
+        });
         // If the node died again in the meantime, the restart after that failure is checked separately.
         let Some(empty) = empty.filter(|empty| !troubles.dead(node, started + 1, empty.asked)) else {
             continue;
         };
-        let was_there = |life: &&Life| {
-            let there = life.acknowledged.is_some_and(|at| at + SECOND < died) && is_kept(life, died);
+        let was_there = |life: &&Registration| {
+            let there = life.acknowledged.is_some_and(|at| at + SECOND < died) && is_kept_alive(life, died);
             let left = life
                 .end
-                .is_some_and(|end| end.asked <= died && end.how != Ending::Broken);
-            life.service == service && there && !left && next_wish_to_end(record, life, died) > empty.answered
+                .is_some_and(|end| end.asked <= died && end.how != EndReason::Broken);
+            life.service == service
+                && there
+                && !left
+                && next_removal_attempt(record, life, died) > empty.answered
         };
         let there: BTreeSet<u32> = record
             .lives
@@ -227,7 +232,7 @@ fn emptiness(
             .map(|life| life.instance)
             .collect();
         let there = there.len();
-        if there < THERE_MIN {
+        if there < PRIOR_INSTANCES_MIN {
             continue;
         }
         findings.violations.push(format!(
@@ -242,24 +247,28 @@ fn emptiness(
 }
 
 /// Prepares a registration for the check for losses. Returns `None` if it is exempt.
-fn judge<'r>(record: &'r Record, troubles: &Troubles, life: &'r Life) -> Option<Judged<'r>> {
+fn checked_registration<'r>(
+    record: &'r Record,
+    troubles: &FaultPeriods,
+    life: &'r Registration,
+) -> Option<CheckedRegistration<'r>> {
     let acknowledged = life.acknowledged?;
-    if life.expires < SLOW {
+    if life.expires < CHECKED_TIMEOUT_MIN {
         return None;
     }
     let until = match life.end {
         None => Micros::MAX,
-        Some(end) if end.how == Ending::Broken => {
+        Some(end) if end.how == EndReason::Broken => {
             let with_its_node = troubles.dead(life.node, end.asked.saturating_sub(SECOND), end.asked);
             if with_its_node {
-                (end.asked + BROKEN_STAYS).min(next_wish_to_end(record, life, end.asked))
+                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(record, life, end.asked))
             } else {
                 end.asked
             }
         }
         Some(end) => end.asked,
     };
-    Some(Judged {
+    Some(CheckedRegistration {
         life,
         acknowledged,
         until,
@@ -267,22 +276,22 @@ fn judge<'r>(record: &'r Record, troubles: &Troubles, life: &'r Life) -> Option<
 }
 
 /// Returns the first time at or after `from` at which the client tried to remove the instance; `MAX` if there is none.
-fn next_wish_to_end(record: &Record, life: &Life, from: Micros) -> Micros {
+fn next_removal_attempt(record: &Record, life: &Registration, from: Micros) -> Micros {
     let of_it = record
         .lives
         .values()
         .filter(|other| other.instance == life.instance);
     of_it
         .filter_map(|other| other.end)
-        .filter(|other| matches!(other.how, Ending::Deregistered | Ending::Died) && other.asked >= from)
+        .filter(|other| matches!(other.how, EndReason::Deregistered | EndReason::Died) && other.asked >= from)
         .map(|other| other.asked)
         .min()
         .unwrap_or(Micros::MAX)
 }
 
 /// Returns true if acknowledged heartbeats have kept the instance alive until `at`.
-fn is_kept(life: &Life, at: Micros) -> bool {
-    if life.way == Way::Grpc {
+fn is_kept_alive(life: &Registration, at: Micros) -> bool {
+    if life.way == ClientProtocol::Grpc {
         return true;
     }
     let patience = life.expires / 3;
@@ -303,7 +312,7 @@ fn is_kept(life: &Life, at: Micros) -> bool {
 
 /// A period in which an instance should not exist.
 #[derive(Debug, Clone, Copy)]
-struct Gone {
+struct AbsencePeriod {
     instance: u32,
     /// When the client removed the instance.
     from: Micros,
@@ -318,12 +327,12 @@ struct Gone {
     in_doubt: bool,
 }
 
-fn ghosts(
+fn check_ghosts(
     record: &Record,
-    troubles: &Troubles,
+    troubles: &FaultPeriods,
     node: usize,
     service: u32,
-    lists: &[&Seen],
+    lists: &[&ObservedList],
     findings: &mut Findings,
 ) {
     let mut first_shown: BTreeMap<u32, Micros> = BTreeMap::new();
@@ -332,11 +341,11 @@ fn ghosts(
             first_shown.entry(*keeper).or_insert(seen.asked);
         }
     }
-    for gone in gone(record, troubles, service) {
+    for gone in absence_periods(record, troubles, service) {
         let heard_in_time = |keeper: &u32| first_shown.get(keeper).is_some_and(|first| *first < gone.from);
         let mut forgotten: Option<Micros> = None;
         // A node that does not list the instance after this time has received all changes.
-        let mut settled = troubles.quiet_from(gone.from, QUIET) + QUIET;
+        let mut settled = troubles.quiet_from(gone.from, QUIET_PERIOD) + QUIET_PERIOD;
         let mut lacked_settled = false;
         let within = lists
             .iter()
@@ -350,7 +359,7 @@ fn ghosts(
             let is_news = shown.is_some_and(|(_, keeper, _)| !heard_in_time(keeper));
             if forgotten.is_some_and(|since| troubles.dead(node, since, seen.answered)) {
                 (forgotten, lacked_settled) = (None, false);
-                settled = troubles.quiet_from(seen.asked, QUIET) + QUIET;
+                settled = troubles.quiet_from(seen.asked, QUIET_PERIOD) + QUIET_PERIOD;
             }
             let (again, too_late) = (
                 (gone.for_good && forgotten.is_some() && !is_news) || (lacked_settled && !gone.in_doubt),
@@ -384,12 +393,12 @@ fn ghosts(
 }
 
 /// The periods in which instances of a service should not exist.
-fn gone(record: &Record, troubles: &Troubles, service: u32) -> Vec<Gone> {
+fn absence_periods(record: &Record, troubles: &FaultPeriods, service: u32) -> Vec<AbsencePeriod> {
     let of_service = record.lives.values().filter(|life| life.service == service);
     let ended = of_service.filter_map(|life| Some((life, life.end?)));
     let mut all = Vec::new();
     for (life, end) in ended {
-        if !matches!(end.how, Ending::Deregistered | Ending::Died) {
+        if !matches!(end.how, EndReason::Deregistered | EndReason::Died) {
             continue;
         }
         let to = record
@@ -400,41 +409,49 @@ fn gone(record: &Record, troubles: &Troubles, service: u32) -> Vec<Gone> {
             .min()
             .unwrap_or(Micros::MAX);
         let from = end.acknowledged.unwrap_or(end.asked);
-        let in_doubt = record.doubts.iter().any(|doubt: &Doubt| {
-            doubt.instance == life.instance && doubt.at + LATE >= end.asked && doubt.at <= to
+        let in_doubt = record.doubts.iter().any(|doubt: &IndeterminateRequest| {
+            doubt.instance == life.instance && doubt.at + LATE_REQUEST_WINDOW >= end.asked && doubt.at <= to
         });
         // Another node may have handled a heartbeat just before. If the two nodes were disconnected, its record may
         // have the higher stamp.
-        let hurried = life.answered.is_some_and(|answered| answered + CLOSE > end.asked)
-            && troubles.quiet_from(end.asked.saturating_sub(QUIET), QUIET) + QUIET > end.asked;
-        let in_doubt = in_doubt || (hurried && end.how == Ending::Deregistered);
-        let untold = end.acknowledged.is_some() && troubles.dead(end.node, from, from + UNTOLD);
-        let deregistered = end.how == Ending::Deregistered && end.acknowledged.is_some();
+        let hurried = life
+            .answered
+            .is_some_and(|answered| answered + CLOCK_SKEW_MAX > end.asked)
+            && troubles.quiet_from(end.asked.saturating_sub(QUIET_PERIOD), QUIET_PERIOD) + QUIET_PERIOD
+                > end.asked;
+        let in_doubt = in_doubt || (hurried && end.how == EndReason::Deregistered);
+        let untold = end.acknowledged.is_some() && troubles.dead(end.node, from, from + REPLICATION_WINDOW);
+        let deregistered = end.how == EndReason::Deregistered && end.acknowledged.is_some();
         let for_good = deregistered && !in_doubt && !untold;
         // A late request may register the instance again, which then has to expire.
-        let from_when = if in_doubt { from + LATE } else { from };
+        let from_when = if in_doubt {
+            from + LATE_REQUEST_WINDOW
+        } else {
+            from
+        };
         let expires = match (for_good, life.way) {
             (true, _) => 0,
-            (false, Way::Http) => life.expires + EXPIRY_SLACK,
-            (false, Way::Grpc) => SECOND,
+            (false, ClientProtocol::Http) => life.expires + EXPIRY_SLACK,
+            (false, ClientProtocol::Grpc) => SECOND,
         };
         // An earlier connection of this client broke together with its node, whose records the others keep for the
         // grace period.
         let kept_elsewhere = record.lives.values().any(|other| {
             let broke = other
                 .end
-                .is_some_and(|end| end.how == Ending::Broken && end.asked + GRACE + EXPIRY_SLACK > from);
+                .is_some_and(|end| end.how == EndReason::Broken && end.asked + GRACE + EXPIRY_SLACK > from);
             other.instance == life.instance && other.keeper < life.keeper && broke
         });
-        let at_once =
-            troubles.quiet_from(from_when, expires + QUIET) == from_when && !in_doubt && !kept_elsewhere;
+        let at_once = troubles.quiet_from(from_when, expires + QUIET_PERIOD) == from_when
+            && !in_doubt
+            && !kept_elsewhere;
         let nowhere = if for_good || at_once {
-            troubles.quiet_from(from_when + expires, QUIET) + QUIET
+            troubles.quiet_from(from_when + expires, QUIET_PERIOD) + QUIET_PERIOD
         } else {
             let at_worst = from_when + life.expires.max(expires) + GRACE + EXPIRY_SLACK;
-            troubles.quiet_from(at_worst, QUIET) + QUIET
+            troubles.quiet_from(at_worst, QUIET_PERIOD) + QUIET_PERIOD
         };
-        all.push(Gone {
+        all.push(AbsencePeriod {
             instance: life.instance,
             from,
             nowhere,
@@ -447,13 +464,13 @@ fn gone(record: &Record, troubles: &Troubles, service: u32) -> Vec<Gone> {
 }
 
 /// Checks the stamps of one service in the lists of one node.
-fn stamps(node: usize, service: u32, lists: &[&Seen], findings: &mut Findings) {
+fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
     // Each list is compared with the one that has the highest stamp among those that had arrived before it was
     // requested.
     let mut by_answer = lists.to_vec();
     by_answer.sort_unstable_by_key(|seen| seen.answered);
     let mut read = by_answer.iter().peekable();
-    let mut highest: Option<&Seen> = None;
+    let mut highest: Option<&ObservedList> = None;
     for seen in lists {
         while let Some(earlier) = read.next_if(|earlier| earlier.answered < seen.asked) {
             if highest.is_none_or(|highest| highest.stamp <= earlier.stamp) {
@@ -483,12 +500,12 @@ fn stamps(node: usize, service: u32, lists: &[&Seen], findings: &mut Findings) {
 
 /// Checks that the stamps pushed over one connection never decrease, and that equal stamps from one node have equal
 /// content.
-fn pushes(record: &Record, troubles: &Troubles, findings: &mut Findings) {
+fn check_pushes(record: &Record, troubles: &FaultPeriods, findings: &mut Findings) {
     let mut last: BTreeMap<(u32, u32), i64> = BTreeMap::new();
-    let mut contents: BTreeMap<(usize, u32, i64), &Seen> = BTreeMap::new();
+    let mut contents: BTreeMap<(usize, u32, i64), &ObservedList> = BTreeMap::new();
     let mut told: BTreeSet<(usize, u32)> = BTreeSet::new();
     for seen in &record.seen {
-        if let Via::Push(connection) = seen.via {
+        if let ListSource::Push(connection) = seen.via {
             let before = last.insert((connection, seen.service), seen.stamp);
             if before.is_some_and(|before| before > seen.stamp) {
                 findings.violations.push(format!(
@@ -520,13 +537,17 @@ fn pushes(record: &Record, troubles: &Troubles, findings: &mut Findings) {
     }
 }
 
-fn availability(record: &Record, troubles: &Troubles, nodes: usize, findings: &mut Findings) {
-    let mut wrong: BTreeMap<(usize, What), Vec<&Asked>> = BTreeMap::new();
+fn check_availability(record: &Record, troubles: &FaultPeriods, nodes: usize, findings: &mut Findings) {
+    let mut wrong: BTreeMap<(usize, RequestKind), Vec<&RecordedRequest>> = BTreeMap::new();
     for asked in &record.asked {
-        if troubles.out(asked.node, asked.asked.saturating_sub(WAKING), asked.answered) {
+        if troubles.was_unavailable(
+            asked.node,
+            asked.asked.saturating_sub(RESUME_SLACK),
+            asked.answered,
+        ) {
             continue;
         }
-        if troubles.alone(asked.node, nodes, asked.asked, asked.answered) && asked.wrong.is_none() {
+        if troubles.was_isolated(asked.node, nodes, asked.asked, asked.answered) && asked.wrong.is_none() {
             *findings.alone.entry(asked.what).or_insert(0) += 1;
         }
         if asked.wrong.is_some() {

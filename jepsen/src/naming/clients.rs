@@ -9,39 +9,42 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use loadtest::naming::Registration;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::grpc_client::GrpcClient;
-use super::record::{Asked, Doubt, End, Ending, Log, Micros, SECOND, Way, What};
+use super::record::{
+    ClientProtocol, EndReason, IndeterminateRequest, Log, Micros, RecordedRequest, RegistrationEnd,
+    RequestKind, SECOND,
+};
 use crate::api::{Client, Outcome, Reply};
 
 /// Services to which the instances belong.
 pub const SERVICES: u32 = 4;
 
 /// Request timeout. It is the same as in SDKs, and longer than a node's timeout for forwarding a request.
-pub const PATIENCE: Duration = Duration::from_secs(4);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Interval between heartbeats or health checks. SDKs use 5 s; shorter intervals find more bugs.
-const BEAT_MS: (u64, u64) = (600, 1200);
+const HEARTBEAT_INTERVAL_MS: (u64, u64) = (600, 1200);
 
 /// Number of heartbeats after which a client chooses its next action.
-const BEATS: (u64, u64) = (4, 14);
+const HEARTBEATS_PER_ACTION: (u64, u64) = (4, 14);
 
 /// Time without an instance after a deregistration or the death of the client.
-const AWAY_MS: (u64, u64) = (1000, 6000);
+const UNREGISTERED_MS: (u64, u64) = (1000, 6000);
 
 /// Pause before the next node is tried.
-const NEXT_PAUSE: Duration = Duration::from_millis(50);
+const FAILOVER_DELAY: Duration = Duration::from_millis(50);
 
 /// Metadata key that identifies the registration to which a listed instance belongs.
-pub const KEEPER: &str = "keeper";
+pub const REGISTRATION_ID_KEY: &str = "keeper";
 
 /// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Habit {
+pub enum ClientKind {
     /// HTTP. Uses the same node as long as it responds.
     Bound,
     /// HTTP. Uses a different node for each request.
@@ -52,7 +55,7 @@ pub enum Habit {
     Connected,
 }
 
-impl Habit {
+impl ClientKind {
     const ALL: [Self; 6] = [
         Self::Bound,
         Self::Connected,
@@ -76,7 +79,7 @@ impl Habit {
 
 /// Data shared by all clients.
 #[derive(Debug)]
-pub struct World {
+pub struct SharedState {
     /// Record of the run.
     pub log: Arc<Log>,
     /// HTTP addresses of the nodes, by index.
@@ -87,13 +90,20 @@ pub struct World {
     pub settled: AtomicUsize,
 }
 
-impl World {
+impl SharedState {
     pub(super) fn is_settling(&self) -> bool {
         self.settle.load(Ordering::Relaxed)
     }
 
-    pub(super) fn note(&self, node: usize, what: What, way: Way, asked: Micros, wrong: Option<String>) {
-        self.log.asked(Asked {
+    pub(super) fn record_request(
+        &self,
+        node: usize,
+        what: RequestKind,
+        way: ClientProtocol,
+        asked: Micros,
+        wrong: Option<String>,
+    ) {
+        self.log.record_request(RecordedRequest {
             node,
             what,
             way,
@@ -103,48 +113,50 @@ impl World {
         });
     }
 
-    pub(super) fn doubt(&self, instance: u32) {
-        self.log.doubt(instance);
+    pub(super) fn record_unknown_outcome(&self, instance: u32) {
+        self.log.record_unknown_outcome(instance);
     }
 }
 
 /// The next action of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Whim {
+pub(super) enum ClientAction {
     Stay,
     Deregister,
     Die,
     Move,
 }
 
-impl Whim {
-    pub(super) fn draw(dice: &mut Dice, habit: Habit) -> Self {
+impl ClientAction {
+    pub(super) fn draw(dice: &mut SeededRng, habit: ClientKind) -> Self {
         match (habit, dice.below(10)) {
-            (Habit::Connected, 0..=2) => Self::Move,
-            (Habit::Connected, 3..=5) | (Habit::Bound | Habit::Roaming, 0..=4) => Self::Deregister,
-            (Habit::Connected, 6..=7) | (Habit::Mortal, 0..=5) => Self::Die,
-            (Habit::Mortal, 6..=7) => Self::Deregister,
+            (ClientKind::Connected, 0..=2) => Self::Move,
+            (ClientKind::Connected, 3..=5) | (ClientKind::Bound | ClientKind::Roaming, 0..=4) => {
+                Self::Deregister
+            }
+            (ClientKind::Connected, 6..=7) | (ClientKind::Mortal, 0..=5) => Self::Die,
+            (ClientKind::Mortal, 6..=7) => Self::Deregister,
             _ => Self::Stay,
         }
     }
 }
 
-pub(super) fn between(dice: &mut Dice, (from, to): (u64, u64)) -> Duration {
+pub(super) fn between(dice: &mut SeededRng, (from, to): (u64, u64)) -> Duration {
     Duration::from_millis(dice.between(from, to))
 }
 
-pub(super) fn beat_pause(dice: &mut Dice) -> Duration {
-    between(dice, BEAT_MS)
+pub(super) fn heartbeat_interval(dice: &mut SeededRng) -> Duration {
+    between(dice, HEARTBEAT_INTERVAL_MS)
 }
 
-pub(super) fn beats(dice: &mut Dice) -> u64 {
-    dice.between(BEATS.0, BEATS.1)
+pub(super) fn heartbeat_count(dice: &mut SeededRng) -> u64 {
+    dice.between(HEARTBEATS_PER_ACTION.0, HEARTBEATS_PER_ACTION.1)
 }
 
 /// Waits without a registered instance. When the run ends, half of the clients register immediately.
-pub(super) async fn away(world: &World, dice: &mut Dice) -> bool {
+pub(super) async fn stay_unregistered(world: &SharedState, dice: &mut SeededRng) -> bool {
     let back = dice.chance(50);
-    let end = tokio::time::Instant::now() + between(dice, AWAY_MS);
+    let end = tokio::time::Instant::now() + between(dice, UNREGISTERED_MS);
     while tokio::time::Instant::now() < end && !world.is_settling() {
         sleep(Duration::from_millis(50)).await;
     }
@@ -152,7 +164,7 @@ pub(super) async fn away(world: &World, dice: &mut Dice) -> bool {
 }
 
 /// Counts this client once its instance is in its final state.
-pub(super) fn count_as_settled(world: &World, counted: &mut bool) {
+pub(super) fn count_as_settled(world: &SharedState, counted: &mut bool) {
     if !std::mem::replace(counted, true) {
         world.settled.fetch_add(1, Ordering::Relaxed);
     }
@@ -166,13 +178,13 @@ pub fn service(number: u32) -> String {
 
 /// Starts `count` clients, which run until they are aborted.
 #[must_use]
-pub fn start(count: usize, seed: u64, world: &Arc<World>) -> Vec<JoinHandle<()>> {
+pub fn start(count: usize, seed: u64, world: &Arc<SharedState>) -> Vec<JoinHandle<()>> {
     (0..count)
         .map(|number| {
-            let (world, habit) = (Arc::clone(world), Habit::of(number));
-            let dice = Dice::new(seed ^ ((number as u64 + 1) << 40));
+            let (world, habit) = (Arc::clone(world), ClientKind::of(number));
+            let dice = SeededRng::new(seed ^ ((number as u64 + 1) << 40));
             let instance = u32::try_from(number).unwrap_or(0);
-            if habit == Habit::Connected {
+            if habit == ClientKind::Connected {
                 tokio::spawn(GrpcClient::new(world, instance, dice).run())
             } else {
                 tokio::spawn(HttpClient::new(world, instance, habit, dice).run())
@@ -183,10 +195,10 @@ pub fn start(count: usize, seed: u64, world: &Arc<World>) -> Vec<JoinHandle<()>>
 
 /// A client that uses HTTP.
 struct HttpClient {
-    world: Arc<World>,
+    world: Arc<SharedState>,
     instance: u32,
-    habit: Habit,
-    dice: Dice,
+    habit: ClientKind,
+    dice: SeededRng,
     /// One HTTP client per node.
     clients: Vec<Client>,
     /// Index of the node for the next request.
@@ -195,18 +207,18 @@ struct HttpClient {
 }
 
 /// Outcome of a request that was tried on each node in turn.
-struct Tried {
+struct AttemptResult {
     node: usize,
     sent: Micros,
     body: String,
 }
 
 impl HttpClient {
-    fn new(world: Arc<World>, instance: u32, habit: Habit, dice: Dice) -> Self {
+    fn new(world: Arc<SharedState>, instance: u32, habit: ClientKind, dice: SeededRng) -> Self {
         let clients = world
             .addresses
             .iter()
-            .map(|address| Client::new(*address, PATIENCE))
+            .map(|address| Client::new(*address, REQUEST_TIMEOUT))
             .collect();
         Self {
             at: instance as usize,
@@ -223,26 +235,28 @@ impl HttpClient {
         let mut counted = false;
         'registered: loop {
             let keeper = self.register().await;
-            let mut beats_left = beats(&mut self.dice);
+            let mut beats_left = heartbeat_count(&mut self.dice);
             loop {
                 if self.world.is_settling() {
                     count_as_settled(&self.world, &mut counted);
                 }
-                sleep(beat_pause(&mut self.dice)).await;
-                if !self.beat(keeper).await {
+                sleep(heartbeat_interval(&mut self.dice)).await;
+                if !self.heartbeat(keeper).await {
                     continue 'registered;
                 }
                 beats_left = beats_left.saturating_sub(1);
                 if beats_left > 0 || self.world.is_settling() {
                     continue;
                 }
-                beats_left = beats(&mut self.dice);
-                match Whim::draw(&mut self.dice, self.habit) {
-                    Whim::Stay | Whim::Move => continue,
-                    Whim::Deregister => self.deregister(keeper).await,
-                    Whim::Die => self.end(keeper, Ending::Died, self.world.log.now(), None, self.at),
+                beats_left = heartbeat_count(&mut self.dice);
+                match ClientAction::draw(&mut self.dice, self.habit) {
+                    ClientAction::Stay | ClientAction::Move => continue,
+                    ClientAction::Deregister => self.deregister(keeper).await,
+                    ClientAction::Die => {
+                        self.record_end(keeper, EndReason::Died, self.world.log.now(), None, self.at)
+                    }
                 }
-                if !away(&self.world, &mut self.dice).await {
+                if !stay_unregistered(&self.world, &mut self.dice).await {
                     count_as_settled(&self.world, &mut counted);
                     return;
                 }
@@ -255,22 +269,27 @@ impl HttpClient {
         let (service_number, expires) = (self.instance % SERVICES, self.habit.expires());
         let node = self.node();
         let expires_us = Micros::try_from(expires.as_micros()).unwrap_or(30 * SECOND);
-        let keeper = self
-            .world
-            .log
-            .begin_life(self.instance, service_number, Way::Http, node, expires_us);
+        let keeper = self.world.log.begin_registration(
+            self.instance,
+            service_number,
+            ClientProtocol::Http,
+            node,
+            expires_us,
+        );
         let metadata = match self.habit {
-            Habit::Mortal => format!(
-                "{{\"{KEEPER}\":\"{keeper}\",\"preserved.heart.beat.interval\":\"1000\",\
+            ClientKind::Mortal => format!(
+                "{{\"{REGISTRATION_ID_KEY}\":\"{keeper}\",\"preserved.heart.beat.interval\":\"1000\",\
                  \"preserved.heart.beat.timeout\":\"{}\",\"preserved.ip.delete.timeout\":\"{}\"}}",
                 expires.as_millis() / 2,
                 expires.as_millis()
             ),
-            _ => format!("{{\"{KEEPER}\":\"{keeper}\"}}"),
+            _ => format!("{{\"{REGISTRATION_ID_KEY}\":\"{keeper}\"}}"),
         };
-        let tried = self.try_all(What::Register, &metadata, |body| body == "ok").await;
+        let tried = self
+            .try_all(RequestKind::Register, &metadata, |body| body == "ok")
+            .await;
         let answered = self.world.log.now();
-        self.world.log.change(keeper, |life| {
+        self.world.log.update_registration(keeper, |life| {
             life.acknowledged = Some(answered);
             life.node = tried.node;
         });
@@ -278,36 +297,45 @@ impl HttpClient {
     }
 
     /// Sends one heartbeat. Returns false if the servers do not know the instance.
-    async fn beat(&mut self, keeper: u32) -> bool {
+    async fn heartbeat(&mut self, keeper: u32) -> bool {
         let right = |body: &str| {
-            let code = loadtest::naming::beat_code(body.as_bytes());
+            let code = loadtest::naming::heartbeat_code(body.as_bytes());
             code == Some(10200) || code == Some(20404)
         };
-        let tried = self.try_all(What::Beat, "", right).await;
-        if loadtest::naming::beat_code(tried.body.as_bytes()) == Some(10200) {
+        let tried = self.try_all(RequestKind::Beat, "", right).await;
+        if loadtest::naming::heartbeat_code(tried.body.as_bytes()) == Some(10200) {
             let answered = self.world.log.now();
-            self.world.log.change(keeper, |life| {
+            self.world.log.update_registration(keeper, |life| {
                 life.kept.push(tried.sent);
                 life.answered = Some(answered);
             });
             return true;
         }
-        self.end(keeper, Ending::Forgotten, tried.sent, None, tried.node);
+        self.record_end(keeper, EndReason::Forgotten, tried.sent, None, tried.node);
         false
     }
 
     async fn deregister(&mut self, keeper: u32) {
         let asked = self.world.log.now();
         // Record this before sending the request: from then on, no node is required to list the instance.
-        self.end(keeper, Ending::Deregistered, asked, None, self.at);
-        let tried = self.try_all(What::Deregister, "", |body| body == "ok").await;
+        self.record_end(keeper, EndReason::Deregistered, asked, None, self.at);
+        let tried = self
+            .try_all(RequestKind::Deregister, "", |body| body == "ok")
+            .await;
         let acknowledged = Some(self.world.log.now());
-        self.end(keeper, Ending::Deregistered, asked, acknowledged, tried.node);
+        self.record_end(keeper, EndReason::Deregistered, asked, acknowledged, tried.node);
     }
 
-    fn end(&self, keeper: u32, how: Ending, asked: Micros, acknowledged: Option<Micros>, node: usize) {
-        self.world.log.change(keeper, |life| {
-            life.end = Some(End {
+    fn record_end(
+        &self,
+        keeper: u32,
+        how: EndReason,
+        asked: Micros,
+        acknowledged: Option<Micros>,
+        node: usize,
+    ) {
+        self.world.log.update_registration(keeper, |life| {
+            life.end = Some(RegistrationEnd {
                 how,
                 asked,
                 acknowledged,
@@ -318,14 +346,19 @@ impl HttpClient {
 
     /// Returns the index of the node for a request: the same as before, or a different one each time.
     fn node(&mut self) -> usize {
-        if self.habit != Habit::Bound {
+        if self.habit != ClientKind::Bound {
             self.at = self.dice.below(self.clients.len());
         }
         self.at % self.clients.len()
     }
 
     /// Tries the request on each node until one responds as expected.
-    async fn try_all(&mut self, what: What, metadata: &str, is_right: impl Fn(&str) -> bool) -> Tried {
+    async fn try_all(
+        &mut self,
+        what: RequestKind,
+        metadata: &str,
+        is_right: impl Fn(&str) -> bool,
+    ) -> AttemptResult {
         let mut node = self.node();
         loop {
             let sent = self.world.log.now();
@@ -344,23 +377,24 @@ impl HttpClient {
                 Outcome::Unknown(why) => (None, Some(why), true),
             };
             if in_doubt {
-                self.world.doubt(self.instance);
+                self.world.record_unknown_outcome(self.instance);
             }
             if was_idle {
                 continue;
             }
-            self.world.note(node, what, Way::Http, sent, wrong);
+            self.world
+                .record_request(node, what, ClientProtocol::Http, sent, wrong);
             if let Some(body) = tried {
-                return Tried { node, sent, body };
+                return AttemptResult { node, sent, body };
             }
-            sleep(NEXT_PAUSE).await;
+            sleep(FAILOVER_DELAY).await;
             // An SDK fails over to the next node, and stays there.
             node = (node + 1) % self.clients.len();
             self.at = node;
         }
     }
 
-    async fn send(&mut self, node: usize, what: What, metadata: &str) -> Outcome<Reply> {
+    async fn send(&mut self, node: usize, what: RequestKind, metadata: &str) -> Outcome<Reply> {
         let name = service(self.instance % SERVICES);
         let registration = Registration {
             service: &name,
@@ -369,9 +403,9 @@ impl HttpClient {
         };
         let authority = self.world.addresses[node].to_string();
         match what {
-            What::Register => registration.register(&mut self.request, &authority),
-            What::Deregister => registration.deregister(&mut self.request, &authority),
-            What::Beat | What::List => registration.beat(&mut self.request, &authority),
+            RequestKind::Register => registration.register(&mut self.request, &authority),
+            RequestKind::Deregister => registration.deregister(&mut self.request, &authority),
+            RequestKind::Beat | RequestKind::List => registration.heartbeat(&mut self.request, &authority),
         }
         self.clients[node].send(&self.request).await
     }
@@ -379,7 +413,7 @@ impl HttpClient {
 
 /// Returns true if a request for the instance may still be applied at this time.
 #[must_use]
-pub fn is_in_doubt(doubts: &[Doubt], instance: u32, since: Micros) -> bool {
+pub fn is_in_doubt(doubts: &[IndeterminateRequest], instance: u32, since: Micros) -> bool {
     doubts
         .iter()
         .any(|doubt| doubt.instance == instance && doubt.at >= since)

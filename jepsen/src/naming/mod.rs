@@ -16,16 +16,16 @@ use crate::api::Client;
 use crate::chaos::disks::Disks;
 use crate::chaos::faults::Group;
 use crate::chaos::history::History;
-use crate::chaos::nemesis::{Ground, Nemesis};
+use crate::chaos::nemesis::{FaultTargets, Nemesis};
 use crate::chaos::network::{Kind, Network};
-use crate::chaos::{Limits, form};
+use crate::chaos::{ChaosTimeouts, form};
 use crate::cluster::Cluster;
 use crate::node::POLL;
-use crate::verdict::{Durations, Report, tell};
-use checker::{EXPIRY_SLACK, Findings, GRACE, QUIET};
-use clients::{PATIENCE, SERVICES, World};
-use observers::Told;
-use record::{Ending, Log, Micros, Record, SECOND, Shown, Troubles, Via, What};
+use crate::verdict::{Durations, Report, log_progress};
+use checker::{EXPIRY_SLACK, Findings, GRACE, QUIET_PERIOD};
+use clients::{REQUEST_TIMEOUT, SERVICES, SharedState};
+use observers::SubscriberLists;
+use record::{EndReason, FaultPeriods, ListSource, ListedInstance, Log, Micros, Record, RequestKind, SECOND};
 
 pub mod announcement;
 pub mod checker;
@@ -38,19 +38,19 @@ pub mod record;
 pub const CLIENTS: usize = 30;
 
 /// Time after healing within which all nodes must return the same lists.
-const EQUAL_WITHIN: Duration = Duration::from_secs(5);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time within which all clients bring their instance into its final state. It allows for a broken connection and
 /// several attempts.
-const SETTLE_PATIENCE: Duration = Duration::from_secs(30);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Minimum number of acknowledged registrations, heartbeats and removals per second of the planned duration. With
 /// fewer, the run is inconclusive.
-const ACTS_PER_SECOND: usize = 5;
+const OPERATIONS_PER_SECOND_MIN: usize = 5;
 
 /// Minimum number of requests served by isolated nodes, if partitions were requested. With fewer, the run is
 /// inconclusive.
-const ALONE_MIN: usize = 5;
+const ISOLATED_REQUESTS_MIN: usize = 5;
 
 /// Parameters of a run.
 #[derive(Debug, Clone)]
@@ -66,17 +66,17 @@ pub struct Plan {
     /// How partitions are simulated.
     pub network: Kind,
     /// Maximum time until a started server responds.
-    pub limits: Limits,
+    pub limits: ChaosTimeouts,
     /// Multiplier for the time within which nodes must return the same lists.
     pub patience: u32,
-    /// Time for which the lists must stay unchanged at the end. [`REST`] is long enough for every late effect.
+    /// Time for which the lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough for every late effect.
     pub rest: Duration,
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
 }
 
 /// Time after which nodes have dropped the records of lost nodes, so that none of those records may reappear.
-pub const REST: Duration = Duration::from_micros(GRACE + QUIET);
+pub const STABILITY_PERIOD: Duration = Duration::from_micros(GRACE + QUIET_PERIOD);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
 pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
@@ -88,13 +88,13 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     for spec in &mut specs {
         spec.extra.extend(plan.environment.iter().cloned());
     }
-    let mut network = Network::make(plan.network, &mut specs, directory).await?;
+    let mut network = Network::create(plan.network, &mut specs, directory).await?;
     report.figure("partition method", network.kind());
     let mut cluster = form(specs, &network, plan.limits).await?;
 
     let history = History::begin();
-    let world = Arc::new(World {
-        log: Arc::new(Log::begin(history.begun())),
+    let world = Arc::new(SharedState {
+        log: Arc::new(Log::begin(history.started_at())),
         addresses: cluster.addresses(),
         settle: AtomicBool::new(false),
         settled: AtomicUsize::new(0),
@@ -102,39 +102,46 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     let mut readers = readers(&world);
     report.figure(
         "a new cluster serves instance lists after",
-        millis(all_answer(&world, &mut readers, plan.limits.start).await?),
+        millis(wait_until_all_respond(&world, &mut readers, plan.limits.start).await?),
     );
     // Responses before this point are not part of the run.
-    world.log.forget_requests();
-    let told = Told::default();
+    world.log.clear_requests();
+    let told = SubscriberLists::default();
     let observers = Tasks(observers::start(&world, &told));
     let clients = Tasks(clients::start(CLIENTS, plan.seed, &world));
     let mut nemesis = Nemesis::new(plan.seed, &plan.faults, plan.nodes);
     let mut disks = Disks::default();
     let end = Instant::now() + plan.duration;
-    let mut ground = Ground {
+    let mut ground = FaultTargets {
         cluster: &mut cluster,
         network: &mut network,
         disks: &mut disks,
         history: &history,
         terminates: plan.limits.terminates,
     };
-    if let Err(error) = nemesis.rage(&mut ground, end, end + plan.limits.prolonged).await {
-        report.violate(format!("{error:#}"));
+    if let Err(error) = nemesis
+        .inject_faults(&mut ground, end, end + plan.limits.prolonged)
+        .await
+    {
+        report.add_violation(format!("{error:#}"));
     }
     for (place, node) in cluster.nodes.iter_mut().enumerate() {
-        if !node.runs() {
-            report.violate(format!("node {} exited unexpectedly: {}", place + 1, node.said()));
+        if !node.is_running() {
+            report.add_violation(format!(
+                "node {} exited unexpectedly: {}",
+                place + 1,
+                node.output()
+            ));
         }
     }
     cluster.repair(plan.limits.start).await?;
     converge(&world, &told, plan, &mut report).await;
     drop((clients, observers));
     let record = world.log.take(history.faults());
-    judge(&record, &nemesis, &history, plan, &mut report);
+    evaluate_run(&record, &nemesis, &history, plan, &mut report);
     serde_json::to_writer(fs::File::create(output.join("record.json"))?, &record)?;
     serde_json::to_writer_pretty(fs::File::create(output.join("report.json"))?, &report)?;
-    tell(format!("the history is saved in {}", output.display()));
+    log_progress(format!("the history is saved in {}", output.display()));
     Ok(report)
 }
 
@@ -148,44 +155,44 @@ impl Drop for Tasks {
 }
 
 /// Lists of all services from one node.
-type Lists = BTreeMap<u32, Vec<Shown>>;
+type Lists = BTreeMap<u32, Vec<ListedInstance>>;
 
 /// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
 /// must have the same lists.
-async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Report) {
+async fn converge(world: &Arc<SharedState>, told: &SubscriberLists, plan: &Plan, report: &mut Report) {
     world.settle.store(true, Ordering::Relaxed);
     let mut readers = readers(world);
-    match all_answer(world, &mut readers, plan.limits.start).await {
+    match wait_until_all_respond(world, &mut readers, plan.limits.start).await {
         Ok(taken) => report.figure("healed, all nodes respond after", millis(taken)),
         Err(error) => {
-            report.violate(format!("after healing: {error:#}"));
+            report.add_violation(format!("after healing: {error:#}"));
             return;
         }
     }
-    let patience = EQUAL_WITHIN * plan.patience;
-    match equal_within(world, &mut readers, patience).await {
+    let patience = CONVERGENCE_TIMEOUT * plan.patience;
+    match wait_for_equal_lists(world, &mut readers, patience).await {
         Ok(taken) => report.figure("all nodes converged after", millis(taken)),
-        Err(differ) => report.violate(format!(
+        Err(differ) => report.add_violation(format!(
             "nodes have not converged {} s after healing: {differ}",
             patience.as_secs()
         )),
     }
-    let deadline = Instant::now() + SETTLE_PATIENCE * plan.patience;
+    let deadline = Instant::now() + SETTLE_TIMEOUT * plan.patience;
     while world.settled.load(Ordering::Relaxed) < CLIENTS && Instant::now() < deadline {
         sleep(POLL).await;
     }
     let settled = world.settled.load(Ordering::Relaxed);
-    report.demand(settled == CLIENTS, || {
+    report.require(settled == CLIENTS, || {
         format!("{} clients did not reach their desired state", CLIENTS - settled)
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
     // timers.
-    let expiry = Duration::from_micros(30 * SECOND + GRACE + EXPIRY_SLACK + QUIET);
+    let expiry = Duration::from_micros(30 * SECOND + GRACE + EXPIRY_SLACK + QUIET_PERIOD);
     let begun = Instant::now();
-    let mut wrong = model_differs(world, told, &mut readers).await;
+    let mut wrong = first_mismatch(world, told, &mut readers).await;
     while wrong.is_some() && begun.elapsed() < expiry * plan.patience {
         sleep(Duration::from_millis(100)).await;
-        wrong = model_differs(world, told, &mut readers).await;
+        wrong = first_mismatch(world, told, &mut readers).await;
     }
     match wrong {
         None => {
@@ -194,30 +201,34 @@ async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Rep
                 millis(begun.elapsed()),
             );
             sleep(plan.rest).await;
-            if let Some(wrong) = model_differs(world, told, &mut readers).await {
-                report.violate(format!("in the final check: {wrong}"));
+            if let Some(wrong) = first_mismatch(world, told, &mut readers).await {
+                report.add_violation(format!("in the final check: {wrong}"));
             }
         }
-        Some(wrong) => report.violate(format!("at the end: {wrong}")),
+        Some(wrong) => report.add_violation(format!("at the end: {wrong}")),
     }
     report.figure(
         "instances alive at the end",
-        model(world).values().map(Vec::len).sum::<usize>(),
+        expected_instances(world).values().map(Vec::len).sum::<usize>(),
     );
-    stamps_at_the_end(world, report);
+    check_final_stamps(world, report);
 }
 
 /// One client for each node.
-fn readers(world: &World) -> Vec<Client> {
+fn readers(world: &SharedState) -> Vec<Client> {
     world
         .addresses
         .iter()
-        .map(|address| Client::new(*address, PATIENCE))
+        .map(|address| Client::new(*address, REQUEST_TIMEOUT))
         .collect()
 }
 
 /// Waits until every node returns lists. A started node returns 503 until it has loaded the registry.
-async fn all_answer(world: &World, readers: &mut [Client], patience: Duration) -> anyhow::Result<Duration> {
+async fn wait_until_all_respond(
+    world: &SharedState,
+    readers: &mut [Client],
+    patience: Duration,
+) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     while let Err(why) = all_lists(world, readers).await {
         anyhow::ensure!(
@@ -234,7 +245,7 @@ fn millis(duration: Duration) -> String {
 }
 
 /// Lists of every node.
-async fn all_lists(world: &World, readers: &mut [Client]) -> Result<Vec<Lists>, String> {
+async fn all_lists(world: &SharedState, readers: &mut [Client]) -> Result<Vec<Lists>, String> {
     let mut all = Vec::new();
     for (node, reader) in readers.iter_mut().enumerate() {
         let mut lists = Lists::new();
@@ -247,7 +258,11 @@ async fn all_lists(world: &World, readers: &mut [Client]) -> Result<Vec<Lists>, 
     Ok(all)
 }
 
-async fn equal_within(world: &World, readers: &mut [Client], patience: Duration) -> Result<Duration, String> {
+async fn wait_for_equal_lists(
+    world: &SharedState,
+    readers: &mut [Client],
+    patience: Duration,
+) -> Result<Duration, String> {
     let begun = Instant::now();
     loop {
         let found = all_lists(world, readers).await;
@@ -265,7 +280,7 @@ async fn equal_within(world: &World, readers: &mut [Client], patience: Duration)
 
 /// The instances that must exist according to the clients: the newest registration of each instance, unless it has
 /// ended.
-fn model(world: &World) -> BTreeMap<u32, Vec<(u32, u32)>> {
+fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
     let mut model: BTreeMap<u32, Vec<(u32, u32)>> =
         (0..SERVICES).map(|number| (number, Vec::new())).collect();
     let lives = world.log.read(|record| record.lives.clone());
@@ -283,16 +298,20 @@ fn model(world: &World) -> BTreeMap<u32, Vec<(u32, u32)>> {
 }
 
 /// The first difference between the expected instances and the lists of nodes or subscribers.
-async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Option<String> {
+async fn first_mismatch(
+    world: &SharedState,
+    told: &SubscriberLists,
+    readers: &mut [Client],
+) -> Option<String> {
     let all = match all_lists(world, readers).await {
         Ok(all) => all,
         Err(why) => return Some(why),
     };
-    let (model, now) = (model(world), world.log.now());
+    let (model, now) = (expected_instances(world), world.log.now());
     let doubts = world.log.read(|record| record.doubts.clone());
     // A registration with an unknown outcome may have been applied last. In that case either registration may be
     // listed.
-    let same = |shown: &[Shown], wanted: &[(u32, u32)]| {
+    let same = |shown: &[ListedInstance], wanted: &[(u32, u32)]| {
         shown.len() == wanted.len()
             && shown
                 .iter()
@@ -328,10 +347,10 @@ async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Op
 
 /// Checks the stamps of the final lists: a client that saw different content earlier, on any node, must not mistake the
 /// final list for an older one.
-fn stamps_at_the_end(world: &World, report: &mut Report) {
+fn check_final_stamps(world: &SharedState, report: &mut Report) {
     let wrong = world.log.read(|record| {
-        let mut last: BTreeMap<(usize, u32), (i64, &[Shown])> = BTreeMap::new();
-        for seen in record.seen.iter().filter(|seen| seen.via == Via::List) {
+        let mut last: BTreeMap<(usize, u32), (i64, &[ListedInstance])> = BTreeMap::new();
+        for seen in record.seen.iter().filter(|seen| seen.via == ListSource::List) {
             last.insert((seen.node, seen.service), (seen.stamp, &seen.hosts));
         }
         let mut wrong = Vec::new();
@@ -353,11 +372,11 @@ fn stamps_at_the_end(world: &World, report: &mut Report) {
         }
         wrong
     });
-    wrong.into_iter().for_each(|wrong| report.violate(wrong));
+    wrong.into_iter().for_each(|wrong| report.add_violation(wrong));
 }
 
 /// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
-fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
+fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
     let Findings {
         violations,
         judged_present,
@@ -366,12 +385,12 @@ fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, rep
     } = checker::check(record, plan.nodes);
     violations
         .into_iter()
-        .for_each(|violation| report.violate(violation));
+        .for_each(|violation| report.add_violation(violation));
     report.figure("faults", format!("{:?}", nemesis.done()));
     for group in nemesis.missing(history) {
-        report.void(format!("the requested fault {group:?} was not injected"));
+        report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
     }
-    let ended = |how: Ending| {
+    let ended = |how: EndReason| {
         let ends = record.lives.values().filter_map(|life| life.end);
         ends.filter(|end| end.how == how).count()
     };
@@ -384,14 +403,18 @@ fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, rep
         "registrations",
         format!(
             "{registered}; {} deregistered, {} died, {} moved, {} broke, {} forgotten",
-            ended(Ending::Deregistered),
-            ended(Ending::Died),
-            ended(Ending::Moved),
-            ended(Ending::Broken),
-            ended(Ending::Forgotten)
+            ended(EndReason::Deregistered),
+            ended(EndReason::Died),
+            ended(EndReason::Moved),
+            ended(EndReason::Broken),
+            ended(EndReason::Forgotten)
         ),
     );
-    let pushes = record.seen.iter().filter(|seen| seen.via != Via::List).count();
+    let pushes = record
+        .seen
+        .iter()
+        .filter(|seen| seen.via != ListSource::List)
+        .count();
     report.figure("HTTP heartbeats", beats);
     report.figure("lists seen", record.seen.len() - pushes);
     report.figure("pushes seen", pushes);
@@ -400,37 +423,42 @@ fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, rep
         format!("{judged_present}, {judged_absent}"),
     );
     report.figure("requests served by isolated nodes", format!("{alone:?}"));
-    for what in [What::Register, What::Beat, What::Deregister, What::List] {
+    for what in [
+        RequestKind::Register,
+        RequestKind::Beat,
+        RequestKind::Deregister,
+        RequestKind::List,
+    ] {
         report.figure(
             &format!("{what:?}, served by running nodes"),
             latencies(record, what),
         );
     }
     let seconds = usize::try_from(plan.duration.as_secs()).unwrap_or(usize::MAX);
-    report.demand(registered + beats >= ACTS_PER_SECOND * seconds, || {
+    report.require(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
         format!("only {registered} registrations and {beats} heartbeats were acknowledged")
     });
-    report.demand(judged_present > 0 && judged_absent > 0, || {
+    report.require(judged_present > 0 && judged_absent > 0, || {
         "too few lists were checked for lost and ghost instances".to_owned()
     });
     let answered_alone: usize = alone.values().sum();
     let cuts = plan.faults.contains(&Group::Partition) && seconds >= 60;
-    report.demand(!cuts || answered_alone >= ALONE_MIN, || {
+    report.require(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
         format!("isolated nodes served only {answered_alone} requests")
     });
-    report.demand(pushes > 0, || "no pushes were received".to_owned());
+    report.require(pushes > 0, || "no pushes were received".to_owned());
 }
 
 /// Latencies of successful requests to running nodes.
-fn latencies(record: &Record, what: What) -> Durations {
-    let troubles = Troubles::new(&record.faults, &record.seen);
+fn latencies(record: &Record, what: RequestKind) -> Durations {
+    let troubles = FaultPeriods::new(&record.faults, &record.seen);
     let mut durations = Durations::default();
     let of_it = record
         .asked
         .iter()
         .filter(|asked| asked.what == what && asked.wrong.is_none());
     for asked in of_it {
-        if !troubles.out(asked.node, asked.asked, asked.answered) {
+        if !troubles.was_unavailable(asked.node, asked.asked, asked.answered) {
             let took: Micros = asked.answered - asked.asked;
             durations.add(Duration::from_micros(took));
         }

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{OnPush, Sdk, beside, understood};
-use loadtest::naming::{GROUP, Listed, instance_of, list_request};
+use loadtest::grpc::{OnPush, Sdk, grpc_address, parse_success};
+use loadtest::naming::{GROUP, InstanceList, instance_of, list_request};
 use proto::nacos::naming::{
     NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
 };
@@ -14,45 +14,48 @@ use proto::nacos::{Message as _, Payload};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::clients::{KEEPER, PATIENCE, SERVICES, World, service};
-use super::record::{Micros, Seen, Shown, Via, Way, What};
+use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, service};
+use super::record::{ClientProtocol, ListSource, ListedInstance, Micros, ObservedList, RequestKind};
 use crate::api::{Client, Outcome, Reply};
 
 /// Delay between two list queries to one node.
-const PACE: Duration = Duration::from_millis(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(15);
 
 /// Pause before a subscriber connects again.
-const AGAIN: Duration = Duration::from_millis(200);
+const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 
 /// Interval at which a subscriber checks its connection.
-const LOOK: Duration = Duration::from_millis(500);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The last list that each subscriber received, by node and service.
-pub type Told = Arc<Mutex<BTreeMap<(usize, u32), Vec<Shown>>>>;
+pub type SubscriberLists = Arc<Mutex<BTreeMap<(usize, u32), Vec<ListedInstance>>>>;
 
 /// Counter that assigns a number to each subscriber connection.
 static CONNECTIONS: AtomicU32 = AtomicU32::new(1);
 
 /// Starts the observers, which run until they are aborted.
 #[must_use]
-pub fn start(world: &Arc<World>, told: &Told) -> Vec<JoinHandle<()>> {
+pub fn start(world: &Arc<SharedState>, told: &SubscriberLists) -> Vec<JoinHandle<()>> {
     let nodes = 0..world.addresses.len();
     let listing = nodes
         .clone()
         .map(|node| tokio::spawn(list(Arc::clone(world), node)));
     let subscribing =
-        nodes.map(|node| tokio::spawn(subscribe_always(Arc::clone(world), node, Arc::clone(told))));
+        nodes.map(|node| tokio::spawn(subscribe_loop(Arc::clone(world), node, Arc::clone(told))));
     listing.chain(subscribing).collect()
 }
 
 /// Returns the instances in a list.
 #[must_use]
-pub fn shown(listed: &Listed<'_>) -> Vec<Shown> {
-    let mut shown: Vec<Shown> = listed
+pub fn listed_instances(listed: &InstanceList<'_>) -> Vec<ListedInstance> {
+    let mut shown: Vec<ListedInstance> = listed
         .hosts
         .iter()
         .filter_map(|host| {
-            let keeper = host.metadata.get(KEEPER).and_then(|keeper| keeper.parse().ok());
+            let keeper = host
+                .metadata
+                .get(REGISTRATION_ID_KEY)
+                .and_then(|keeper| keeper.parse().ok());
             Some((instance_of(&host.ip)?, keeper.unwrap_or(0), host.healthy))
         })
         .collect();
@@ -62,11 +65,11 @@ pub fn shown(listed: &Listed<'_>) -> Vec<Shown> {
 
 /// Requests one instance list. The error describes a response that is not a list.
 pub async fn list_once(
-    world: &World,
+    world: &SharedState,
     client: &mut Client,
     node: usize,
     number: u32,
-) -> Result<Vec<Shown>, String> {
+) -> Result<Vec<ListedInstance>, String> {
     let mut request = Vec::new();
     list_request(&mut request, &world.addresses[node].to_string(), &service(number));
     let (asked, connections) = (world.log.now(), client.connections());
@@ -81,15 +84,21 @@ pub async fn list_once(
         Outcome::Refused(why) | Outcome::Unknown(why) => Err(why),
     };
     let found = reply.and_then(|body| {
-        let listed = Listed::read(body.as_bytes()).map_err(|error| format!("{error}: {body}"))?;
-        Ok((shown(&listed), listed.last_ref_time))
+        let listed = InstanceList::read(body.as_bytes()).map_err(|error| format!("{error}: {body}"))?;
+        Ok((listed_instances(&listed), listed.last_ref_time))
     });
-    world.note(node, What::List, Way::Http, asked, found.as_ref().err().cloned());
+    world.record_request(
+        node,
+        RequestKind::List,
+        ClientProtocol::Http,
+        asked,
+        found.as_ref().err().cloned(),
+    );
     let (hosts, stamp) = found?;
-    world.log.saw(Seen {
+    world.log.record_list(ObservedList {
         node,
         service: number,
-        via: Via::List,
+        via: ListSource::List,
         asked,
         answered: world.log.now(),
         stamp,
@@ -98,43 +107,52 @@ pub async fn list_once(
     Ok(hosts)
 }
 
-async fn list(world: Arc<World>, node: usize) {
-    let mut client = Client::new(world.addresses[node], PATIENCE);
+async fn list(world: Arc<SharedState>, node: usize) {
+    let mut client = Client::new(world.addresses[node], REQUEST_TIMEOUT);
     loop {
         for number in 0..SERVICES {
             let _ = list_once(&world, &mut client, node, number).await;
-            sleep(PACE).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-async fn subscribe_always(world: Arc<World>, node: usize, told: Told) {
+async fn subscribe_loop(world: Arc<SharedState>, node: usize, told: SubscriberLists) {
     loop {
         let connection = CONNECTIONS.fetch_add(1, Ordering::Relaxed);
         if let Ok(sdk) = subscribe(&world, node, connection, &told).await {
             while sdk.usable() {
-                sleep(LOOK).await;
+                sleep(HEALTH_CHECK_INTERVAL).await;
             }
         }
-        sleep(AGAIN).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
-async fn subscribe(world: &Arc<World>, node: usize, connection: u32, told: &Told) -> anyhow::Result<Sdk> {
+async fn subscribe(
+    world: &Arc<SharedState>,
+    node: usize,
+    connection: u32,
+    told: &SubscriberLists,
+) -> anyhow::Result<Sdk> {
     let (log, board) = (Arc::clone(world), Arc::clone(told));
     let on_push: OnPush = Arc::new(move |push: &Payload| {
         if push.type_name() != NotifySubscriberRequest::TYPE {
             return;
         }
         if let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() {
-            take(&log, node, connection, notify.service_info, &board);
+            record_push(&log, node, connection, notify.service_info, &board);
         }
     });
     // Lists from the previous connection no longer count.
     told.lock()
         .unwrap_or_else(PoisonError::into_inner)
         .retain(|(of, _), _| *of != node);
-    let mut sdk = timeout(PATIENCE, Sdk::open(beside(world.addresses[node]), on_push)).await??;
+    let mut sdk = timeout(
+        REQUEST_TIMEOUT,
+        Sdk::open(grpc_address(world.addresses[node]), on_push),
+    )
+    .await??;
     for number in 0..SERVICES {
         let name = service(number);
         let request = SubscribeServiceRequest {
@@ -144,32 +162,38 @@ async fn subscribe(world: &Arc<World>, node: usize, connection: u32, told: &Told
             ..Default::default()
         };
         // A push can arrive before the response. In that case the push is newer.
-        let answer = timeout(PATIENCE, sdk.ask(&request)).await??;
-        let answer: SubscribeServiceResponse<'_> = understood(&answer)?;
+        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
+        let answer: SubscribeServiceResponse<'_> = parse_success(&answer)?;
         let mut board = told.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(info) = answer.service_info {
             board
                 .entry((node, number))
-                .or_insert_with(|| shown(&Listed::of(info)));
+                .or_insert_with(|| listed_instances(&InstanceList::of(info)));
         }
     }
     Ok(sdk)
 }
 
-fn take(world: &World, node: usize, connection: u32, info: ServiceInfo<'_>, told: &Told) {
+fn record_push(
+    world: &SharedState,
+    node: usize,
+    connection: u32,
+    info: ServiceInfo<'_>,
+    told: &SubscriberLists,
+) {
     let now: Micros = world.log.now();
-    let Some(number) = number_of(&info.name) else {
+    let Some(number) = service_number(&info.name) else {
         return;
     };
-    let listed = Listed::of(info);
-    let hosts = shown(&listed);
+    let listed = InstanceList::of(info);
+    let hosts = listed_instances(&listed);
     told.lock()
         .unwrap_or_else(PoisonError::into_inner)
         .insert((node, number), hosts.clone());
-    world.log.saw(Seen {
+    world.log.record_list(ObservedList {
         node,
         service: number,
-        via: Via::Push(connection),
+        via: ListSource::Push(connection),
         asked: now,
         answered: now,
         stamp: listed.last_ref_time,
@@ -178,7 +202,7 @@ fn take(world: &World, node: usize, connection: u32, info: ServiceInfo<'_>, told
 }
 
 /// Number of a service. Some servers prefix the name with the group.
-fn number_of(name: &str) -> Option<u32> {
+fn service_number(name: &str) -> Option<u32> {
     let plain = name.rsplit("@@").next()?;
     (0..SERVICES).find(|number| service(*number) == plain)
 }

@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::chaos::history::{Broken, FaultSpan};
+use crate::chaos::history::{FaultSpan, Outage};
 
 /// Microseconds since the start of the run.
 pub type Micros = u64;
@@ -20,7 +20,7 @@ pub const SECOND: Micros = 1_000_000;
 /// Protocol of a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Way {
+pub enum ClientProtocol {
     /// HTTP; the client sends lightweight heartbeats without the instance data.
     Http,
     /// gRPC; the instance exists as long as the connection.
@@ -30,7 +30,7 @@ pub enum Way {
 /// Why a registration has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Ending {
+pub enum EndReason {
     /// Deregistered by the client.
     Deregistered,
     /// The client died: it sends no more heartbeats, or its connection is closed.
@@ -45,9 +45,9 @@ pub enum Ending {
 
 /// End of a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct End {
+pub struct RegistrationEnd {
     /// Reason.
-    pub how: Ending,
+    pub how: EndReason,
     /// When the end was requested. It cannot have taken effect before.
     pub asked: Micros,
     /// When a deregistration was acknowledged. For all other reasons it is the same as `asked`.
@@ -58,7 +58,7 @@ pub struct End {
 
 /// A registration of an instance and the heartbeats that kept it alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Life {
+pub struct Registration {
     /// Unique number of the registration. It is part of the metadata, so lists show which registration they contain.
     pub keeper: u32,
     /// Number of the instance.
@@ -66,7 +66,7 @@ pub struct Life {
     /// Number of the service.
     pub service: u32,
     /// Protocol.
-    pub way: Way,
+    pub way: ClientProtocol,
     /// Index of the node that acknowledged the registration, or that was tried last.
     pub node: usize,
     /// When the registration was first requested.
@@ -80,13 +80,13 @@ pub struct Life {
     /// Heartbeat timeout after which the instance may be removed, in microseconds.
     pub expires: Micros,
     /// End of the registration, if it has ended.
-    pub end: Option<End>,
+    pub end: Option<RegistrationEnd>,
 }
 
 /// How a list was received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Via {
+pub enum ListSource {
     /// Requested over HTTP.
     List,
     /// Pushed over the connection with this number, or returned in a subscription response on it.
@@ -95,17 +95,17 @@ pub enum Via {
 
 /// An instance in a list: its number, the number of its registration (0 if the list does not contain it), and its
 /// health.
-pub type Shown = (u32, u32, bool);
+pub type ListedInstance = (u32, u32, bool);
 
 /// An instance list that was returned with status 200 or pushed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Seen {
+pub struct ObservedList {
     /// Index of the node.
     pub node: usize,
     /// Number of the service.
     pub service: u32,
     /// How the list was received.
-    pub via: Via,
+    pub via: ListSource,
     /// When the list was requested; for a push, when it arrived.
     pub asked: Micros,
     /// When the response was read.
@@ -113,13 +113,13 @@ pub struct Seen {
     /// Stamp of the list.
     pub stamp: i64,
     /// Instances in ascending order.
-    pub hosts: Vec<Shown>,
+    pub hosts: Vec<ListedInstance>,
 }
 
 /// Type of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum What {
+pub enum RequestKind {
     /// Register.
     Register,
     /// Heartbeat, or health check over gRPC.
@@ -132,13 +132,13 @@ pub enum What {
 
 /// A request, and whether its response was correct.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Asked {
+pub struct RecordedRequest {
     /// Index of the node.
     pub node: usize,
     /// Type of the request.
-    pub what: What,
+    pub what: RequestKind,
     /// Protocol.
-    pub way: Way,
+    pub way: ClientProtocol,
     /// When it was sent.
     pub asked: Micros,
     /// When the response arrived or the request timed out.
@@ -149,7 +149,7 @@ pub struct Asked {
 
 /// A request for an instance that may be applied later, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Doubt {
+pub struct IndeterminateRequest {
     /// The instance.
     pub instance: u32,
     /// When the client stopped waiting for the response.
@@ -160,13 +160,13 @@ pub struct Doubt {
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Record {
     /// Registrations by their number.
-    pub lives: BTreeMap<u32, Life>,
+    pub lives: BTreeMap<u32, Registration>,
     /// Lists and pushes.
-    pub seen: Vec<Seen>,
+    pub seen: Vec<ObservedList>,
     /// Requests.
-    pub asked: Vec<Asked>,
+    pub asked: Vec<RecordedRequest>,
     /// Requests with an unknown outcome.
-    pub doubts: Vec<Doubt>,
+    pub doubts: Vec<IndeterminateRequest>,
     /// Faults.
     pub faults: Vec<FaultSpan>,
 }
@@ -199,11 +199,18 @@ impl Log {
     }
 
     /// Records that a registration is about to be requested. Returns its number.
-    pub fn begin_life(&self, instance: u32, service: u32, way: Way, node: usize, expires: Micros) -> u32 {
+    pub fn begin_registration(
+        &self,
+        instance: u32,
+        service: u32,
+        way: ClientProtocol,
+        node: usize,
+        expires: Micros,
+    ) -> u32 {
         let asked = self.now();
         let mut record = self.write();
         let keeper = record.lives.len() as u32 + 1;
-        let life = Life {
+        let life = Registration {
             keeper,
             instance,
             service,
@@ -221,31 +228,31 @@ impl Log {
     }
 
     /// Changes the entry of a registration.
-    pub fn change(&self, keeper: u32, change: impl FnOnce(&mut Life)) {
+    pub fn update_registration(&self, keeper: u32, change: impl FnOnce(&mut Registration)) {
         if let Some(life) = self.write().lives.get_mut(&keeper) {
             change(life);
         }
     }
 
     /// Records a list.
-    pub fn saw(&self, mut seen: Seen) {
+    pub fn record_list(&self, mut seen: ObservedList) {
         seen.hosts.sort_unstable();
         self.write().seen.push(seen);
     }
 
     /// Records a request.
-    pub fn asked(&self, asked: Asked) {
+    pub fn record_request(&self, asked: RecordedRequest) {
         self.write().asked.push(asked);
     }
 
     /// Records a request with an unknown outcome.
-    pub fn doubt(&self, instance: u32) {
+    pub fn record_unknown_outcome(&self, instance: u32) {
         let at = self.now();
-        self.write().doubts.push(Doubt { instance, at });
+        self.write().doubts.push(IndeterminateRequest { instance, at });
     }
 
     /// Deletes all requests and lists so far.
-    pub fn forget_requests(&self) {
+    pub fn clear_requests(&self) {
         let mut record = self.write();
         record.asked.clear();
         record.seen.clear();
@@ -267,15 +274,15 @@ impl Log {
 }
 
 /// Maximum time for which a started process that has not yet served a list counts as starting.
-pub const STARTING: Micros = 15 * SECOND;
+pub const STARTUP_MAX: Micros = 15 * SECOND;
 
 /// The periods during which faults were active.
 #[derive(Debug, Clone, Default)]
-pub struct Troubles(Vec<Trouble>);
+pub struct FaultPeriods(Vec<FaultPeriod>);
 
 #[derive(Debug, Clone, Copy)]
-struct Trouble {
-    what: Broken,
+struct FaultPeriod {
+    what: Outage,
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
@@ -283,28 +290,28 @@ struct Trouble {
     ready: Micros,
 }
 
-impl Troubles {
+impl FaultPeriods {
     /// Combines the faults of a run with each node's first response after a start.
     #[must_use]
-    pub fn new(faults: &[FaultSpan], seen: &[Seen]) -> Self {
+    pub fn new(faults: &[FaultSpan], seen: &[ObservedList]) -> Self {
         let ready = |node: usize, to: Micros| {
             let answers = seen
                 .iter()
-                .filter(|seen| seen.node == node && seen.via == Via::List && seen.asked >= to);
+                .filter(|seen| seen.node == node && seen.via == ListSource::List && seen.asked >= to);
             answers
                 .map(|seen| seen.answered)
                 .min()
                 .unwrap_or(Micros::MAX)
-                .min(to + STARTING)
+                .min(to + STARTUP_MAX)
         };
         let each = faults.iter().flat_map(|fault| {
-            fault.broken.iter().map(|what| Trouble {
+            fault.broken.iter().map(|what| FaultPeriod {
                 what: *what,
                 from: fault.from,
                 to: fault.to,
                 ready: match what {
-                    Broken::Dead(node) => ready(*node, fault.to),
-                    Broken::Paused(_) | Broken::Cut(..) => fault.to,
+                    Outage::Dead(node) => ready(*node, fault.to),
+                    Outage::Paused(_) | Outage::Cut(..) => fault.to,
                 },
             })
         });
@@ -316,13 +323,13 @@ impl Troubles {
     pub fn dead(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0
             .iter()
-            .any(|one| one.what == Broken::Dead(node) && one.from <= to && one.to >= from)
+            .any(|one| one.what == Outage::Dead(node) && one.from <= to && one.to >= from)
     }
 
     /// True if any node was dead at any time from `from` to `to`.
     #[must_use]
     pub fn any_dead(&self, from: Micros, to: Micros) -> bool {
-        let dead = |one: &&Trouble| matches!(one.what, Broken::Dead(_));
+        let dead = |one: &&FaultPeriod| matches!(one.what, Outage::Dead(_));
         self.0
             .iter()
             .filter(dead)
@@ -331,15 +338,15 @@ impl Troubles {
 
     /// Returns the crash time and the restart time for each crash of the node.
     pub fn starts(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
-        let of_it = self.0.iter().filter(move |one| one.what == Broken::Dead(node));
+        let of_it = self.0.iter().filter(move |one| one.what == Outage::Dead(node));
         of_it.map(|one| (one.from, one.to))
     }
 
     /// True if the node was dead, starting or paused at any time from `from` to `to`.
     #[must_use]
-    pub fn out(&self, node: usize, from: Micros, to: Micros) -> bool {
+    pub fn was_unavailable(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0.iter().any(|one| {
-            let it = one.what == Broken::Dead(node) || one.what == Broken::Paused(node);
+            let it = one.what == Outage::Dead(node) || one.what == Outage::Paused(node);
             it && one.from <= to && one.ready >= from
         })
     }
@@ -363,15 +370,15 @@ impl Troubles {
 
     /// True if the node was isolated from all others in both directions for the entire period from `from` to `to`.
     #[must_use]
-    pub fn alone(&self, node: usize, nodes: usize, from: Micros, to: Micros) -> bool {
-        let all_the_time = |wanted: Broken| {
+    pub fn was_isolated(&self, node: usize, nodes: usize, from: Micros, to: Micros) -> bool {
+        let all_the_time = |wanted: Outage| {
             self.0
                 .iter()
                 .any(|one| one.what == wanted && one.from <= from && one.to >= to)
         };
         (0..nodes)
             .filter(|other| *other != node)
-            .all(|other| all_the_time(Broken::Cut(node, other)) && all_the_time(Broken::Cut(other, node)))
+            .all(|other| all_the_time(Outage::Cut(node, other)) && all_the_time(Outage::Cut(other, node)))
     }
 }
 
@@ -380,38 +387,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quiet_begins_after_the_last_trouble_and_a_start() {
-        let fault = |broken: Vec<Broken>, from, to| FaultSpan {
+    fn quiet_period_begins_after_last_fault_and_startup() {
+        let fault = |broken: Vec<Outage>, from, to| FaultSpan {
             name: String::new(),
             broken,
             from: from * SECOND,
             to: to * SECOND,
         };
-        let answer = Seen {
+        let answer = ObservedList {
             node: 1,
             service: 0,
-            via: Via::List,
+            via: ListSource::List,
             asked: 23 * SECOND,
             answered: 24 * SECOND,
             stamp: 1,
             hosts: Vec::new(),
         };
         let faults = [
-            fault(vec![Broken::Cut(0, 1), Broken::Cut(1, 0)], 2, 4),
-            fault(vec![Broken::Cut(0, 2), Broken::Cut(2, 0)], 3, 5),
-            fault(vec![Broken::Dead(1)], 20, 21),
+            fault(vec![Outage::Cut(0, 1), Outage::Cut(1, 0)], 2, 4),
+            fault(vec![Outage::Cut(0, 2), Outage::Cut(2, 0)], 3, 5),
+            fault(vec![Outage::Dead(1)], 20, 21),
         ];
-        let troubles = Troubles::new(&faults, &[answer]);
+        let troubles = FaultPeriods::new(&faults, &[answer]);
         assert_eq!(troubles.quiet_from(0, SECOND), 0);
         assert_eq!(troubles.quiet_from(SECOND, 5 * SECOND), 5 * SECOND + 1);
         assert_eq!(troubles.quiet_from(16 * SECOND, 5 * SECOND), 24 * SECOND + 1);
-        assert!(troubles.alone(0, 3, 3 * SECOND, 4 * SECOND));
-        assert!(!troubles.alone(0, 3, 3 * SECOND, 5 * SECOND));
-        assert!(!troubles.alone(1, 3, 3 * SECOND, 4 * SECOND));
-        assert!(troubles.out(1, 22 * SECOND, 23 * SECOND));
+        assert!(troubles.was_isolated(0, 3, 3 * SECOND, 4 * SECOND));
+        assert!(!troubles.was_isolated(0, 3, 3 * SECOND, 5 * SECOND));
+        assert!(!troubles.was_isolated(1, 3, 3 * SECOND, 4 * SECOND));
+        assert!(troubles.was_unavailable(1, 22 * SECOND, 23 * SECOND));
         assert!(!troubles.dead(1, 22 * SECOND, 23 * SECOND));
-        assert!(!troubles.out(1, 25 * SECOND, 26 * SECOND));
-        let silent = Troubles::new(&faults, &[]);
-        assert!(silent.out(1, 35 * SECOND, 36 * SECOND) && !silent.out(1, 37 * SECOND, 38 * SECOND));
+        assert!(!troubles.was_unavailable(1, 25 * SECOND, 26 * SECOND));
+        let silent = FaultPeriods::new(&faults, &[]);
+        assert!(
+            silent.was_unavailable(1, 35 * SECOND, 36 * SECOND)
+                && !silent.was_unavailable(1, 37 * SECOND, 38 * SECOND)
+        );
     }
 }

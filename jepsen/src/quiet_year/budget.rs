@@ -28,7 +28,7 @@ struct Sizes {
 
 impl Budget {
     /// Records a publish of `bytes` bytes. 0 means a deletion.
-    pub fn change(&mut self, day: u32, key: &str, bytes: usize) {
+    pub fn record_change(&mut self, day: u32, key: &str, bytes: usize) {
         let sizes = self.configs.entry(key.to_owned()).or_default();
         // The history stores the previous content, or the initial content for a new config.
         let kept = if sizes.live == 0 { bytes as u64 } else { sizes.live };
@@ -64,7 +64,7 @@ impl Budget {
 
     /// Maximum size of the data directory: twice the live data and history, plus 150 MiB.
     #[must_use]
-    pub fn folder_max(&self, today: u32) -> u64 {
+    pub fn data_dir_max(&self, today: u32) -> u64 {
         2 * (self.live() + self.history(today)) + 150 * MIB
     }
 
@@ -104,7 +104,7 @@ impl Gauge {
 
     /// Describes each series of consecutive measurements above their limits.
     #[must_use]
-    pub fn excesses(&self) -> Vec<String> {
+    pub fn violations(&self) -> Vec<String> {
         let series = self.readings.split(|(_, bytes, limit)| bytes <= limit);
         series
             .filter_map(|series| {
@@ -136,33 +136,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn removed_and_replaced_texts_count_until_they_leave_the_history() {
+    fn old_versions_count_until_history_expires() {
         let mut budget = Budget::default();
-        budget.change(1, "a", 1_000);
-        budget.change(2, "a", 30);
+        budget.record_change(1, "a", 1_000);
+        budget.record_change(2, "a", 30);
         assert_eq!((budget.live(), budget.history(3)), (30, 2_000));
-        assert_eq!(budget.folder_max(3), 4_060 + 150 * MIB);
+        assert_eq!(budget.data_dir_max(3), 4_060 + 150 * MIB);
         assert_eq!(budget.memory_max(), 30 + 100 * MIB);
-        budget.change(10, "a", 0);
+        budget.record_change(10, "a", 0);
         assert_eq!(
             (budget.live(), budget.history(33), budget.history(34)),
             (0, 1_030, 30)
         );
-        assert_eq!(budget.folder_max(42), 150 * MIB);
+        assert_eq!(budget.data_dir_max(42), 150 * MIB);
     }
 
     #[test]
-    fn a_config_has_at_most_a_hundred_changes() {
+    fn history_is_limited_to_100_changes() {
         let mut budget = Budget::default();
-        (0..150).for_each(|_| budget.change(1, "a", 10));
+        (0..150).for_each(|_| budget.record_change(1, "a", 10));
         assert_eq!(budget.history(1), 1_000);
     }
 
     #[test]
-    fn each_series_above_the_limit_is_one_finding() {
+    fn consecutive_excesses_are_one_violation() {
         let mut gauge = Gauge::default();
         gauge.add(1, 150 * MIB, 150 * MIB);
-        assert!(gauge.excesses().is_empty() && !gauge.is_exceeded());
+        assert!(gauge.violations().is_empty() && !gauge.is_exceeded());
         for (day, mib) in [(2, 151), (3, 300), (4, 100), (5, 200)] {
             gauge.add(day, mib * MIB, 150 * MIB);
         }
@@ -171,6 +171,6 @@ mod tests {
             "from day 2 to day 3, most of all 300 MiB on day 3, with a limit of 150 MiB",
             "from day 5 to day 5, most of all 200 MiB on day 5, with a limit of 150 MiB",
         ];
-        assert_eq!(gauge.excesses(), wanted);
+        assert_eq!(gauge.violations(), wanted);
     }
 }

@@ -14,20 +14,20 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::content::Contents;
+use loadtest::content::ContentGenerator;
 use loadtest::process::Scratch;
 use loadtest::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{GROUP, Outcome, Reply};
-use crate::cluster::{Cluster, START_PATIENCE};
-use crate::image::{entries, unless_gone};
+use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::image::{entries, ignore_not_found};
 use crate::node::{Node, POLL, tail};
-use crate::verdict::{Report, tell};
+use crate::verdict::{Report, log_progress};
 use budget::{Budget, Gauge, MIB};
 
-const WRITES_A_DAY: u32 = 200;
+const WRITES_PER_DAY: u32 = 200;
 const DAILY_CONFIGS: u32 = 1_000;
 const IMPORTED_CONFIGS: u32 = 10_000;
 const LARGE_CHANGES: u32 = 50;
@@ -36,10 +36,10 @@ const LARGE_CHANGES: u32 = 50;
 const CLIENTS: usize = 8;
 
 /// Minimum real duration of a simulated day. The server checks its clock once a second.
-const DAY_LASTS: Duration = Duration::from_millis(1_200);
+const DAY_DURATION: Duration = Duration::from_millis(1_200);
 
 /// Real time that the server gets for its daily maintenance while the data directory is over budget.
-const WORK_LASTS: Duration = Duration::from_secs(60);
+const MAINTENANCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const DAY_SECONDS: u64 = 86_400;
 
@@ -69,12 +69,12 @@ enum Kind {
 type Config = (Kind, u32);
 
 /// The node, and the data written to it.
-struct Year {
+struct YearSimulation {
     node: Node,
     /// File from which libfaketime reads the clock offset.
     clock: PathBuf,
     day: u32,
-    contents: [Contents; 3],
+    contents: [ContentGenerator; 3],
     /// The current version of each config; `None` if it was deleted.
     versions: BTreeMap<Config, Option<u32>>,
     budget: Budget,
@@ -85,17 +85,17 @@ struct Year {
 /// Simulates the days, and checks the size of the data directory and the memory usage at startup.
 pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("quiet-year");
-    let mut year = Year::begin(server, scratch, plan).await?;
+    let mut year = YearSimulation::begin(server, scratch, plan).await?;
     for day in 1..=plan.days {
-        if let Err(error) = year.pass(day, plan).await {
+        if let Err(error) = year.simulate_day(day, plan).await {
             let said = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
-            report.violate(format!("day {day}: {error:#}; node output:\n{}", tail(&said)));
+            report.add_violation(format!("day {day}: {error:#}; node output:\n{}", tail(&said)));
             break;
         }
     }
     if report.violations().is_empty() {
         let ahead = year.days_ahead().await?;
-        report.demand(ahead == u64::from(plan.days), || {
+        report.require(ahead == u64::from(plan.days), || {
             format!(
                 "the clock of the server is {ahead} days ahead instead of {}",
                 plan.days
@@ -106,14 +106,14 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     report.figure("days", year.day);
     for (name, gauge) in [("data directory", &year.folder), ("startup memory", &year.memory)] {
         report.figure(&format!("{name}, closest to its limit"), gauge.worst());
-        for excess in gauge.excesses() {
-            report.violate(format!("the {name} is too large {excess}"));
+        for excess in gauge.violations() {
+            report.add_violation(format!("the {name} is too large {excess}"));
         }
     }
     Ok(report)
 }
 
-impl Year {
+impl YearSimulation {
     async fn begin(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Self> {
         anyhow::ensure!(
             plan.library.exists(),
@@ -142,12 +142,12 @@ impl Year {
         spec.extra = settings.into();
         let mut node = Node::new(spec);
         node.start()?;
-        node.wait_until_it_writes(START_PATIENCE).await?;
+        node.wait_until_writable(START_TIMEOUT).await?;
         Ok(Self {
             node,
             clock,
             day: 0,
-            contents: [2_000, 5_000, 10_000_000].map(|size| Contents::new(1, size)),
+            contents: [2_000, 5_000, 10_000_000].map(|size| ContentGenerator::new(1, size)),
             versions: BTreeMap::new(),
             budget: Budget::default(),
             folder: Gauge::default(),
@@ -156,10 +156,10 @@ impl Year {
     }
 
     /// Simulates one day: the server's daily maintenance, the measurements, then the writes.
-    async fn pass(&mut self, day: u32, plan: &Plan) -> anyhow::Result<()> {
+    async fn simulate_day(&mut self, day: u32, plan: &Plan) -> anyhow::Result<()> {
         let restarts = day.is_multiple_of(7);
         if restarts {
-            let status = self.node.terminate(START_PATIENCE).await?;
+            let status = self.node.terminate(START_TIMEOUT).await?;
             anyhow::ensure!(
                 status.is_some_and(|status| status.success()),
                 "after SIGTERM: {status:?}"
@@ -168,11 +168,12 @@ impl Year {
         self.move_clock(day)?;
         if restarts {
             self.node.start()?;
-            self.node.wait_until_it_writes(START_PATIENCE).await?;
+            self.node.wait_until_writable(START_TIMEOUT).await?;
         }
-        self.measure(restarts, WORK_LASTS * plan.patience).await?;
-        let daily =
-            (day * WRITES_A_DAY..(day + 1) * WRITES_A_DAY).map(|write| (Kind::Daily, write % DAILY_CONFIGS));
+        self.measure(restarts, MAINTENANCE_TIMEOUT * plan.patience)
+            .await?;
+        let daily = (day * WRITES_PER_DAY..(day + 1) * WRITES_PER_DAY)
+            .map(|write| (Kind::Daily, write % DAILY_CONFIGS));
         self.change(daily, Some(day)).await?;
         // The large config is changed on the day before a restart. A month remains for its history to expire.
         let stretch = (plan.days.saturating_sub(40) / 13).max(1);
@@ -202,18 +203,18 @@ impl Year {
     async fn measure(&mut self, has_started: bool, patience: Duration) -> anyhow::Result<()> {
         let (begun, day) = (Instant::now(), self.day);
         let patience = if self.folder.is_exceeded() {
-            DAY_LASTS
+            DAY_DURATION
         } else {
             patience
         };
         let (pid, limit) = (
             self.node.pid().context("the node is not running")?,
-            self.budget.folder_max(day),
+            self.budget.data_dir_max(day),
         );
-        sleep_until(begun + DAY_LASTS).await;
+        sleep_until(begun + DAY_DURATION).await;
         let bytes = loop {
-            anyhow::ensure!(self.node.runs(), "the node has exited");
-            let bytes = allocated(&self.node.spec.data, pid)?;
+            anyhow::ensure!(self.node.is_running(), "the node has exited");
+            let bytes = disk_usage(&self.node.spec.data, pid)?;
             if bytes <= limit || begun.elapsed() > patience {
                 break bytes;
             }
@@ -226,7 +227,7 @@ impl Year {
             self.memory.add(day, peak, limit);
             line += &format!(", startup memory {} of {} MiB", peak / MIB, limit / MIB);
         }
-        tell(line);
+        log_progress(line);
         Ok(())
     }
 
@@ -238,11 +239,11 @@ impl Year {
     ) -> anyhow::Result<()> {
         let mut shares = vec![Vec::new(); CLIENTS];
         for (turn, config) in configs.enumerate() {
-            shares[turn % CLIENTS].push((key(config), self.note(config, version)));
+            shares[turn % CLIENTS].push((key(config), self.record_change(config, version)));
         }
         let mut clients = JoinSet::new();
         for share in shares {
-            let mut client = self.node.client(START_PATIENCE);
+            let mut client = self.node.client(START_TIMEOUT);
             clients.spawn(async move {
                 for (key, text) in share {
                     let outcome = match text {
@@ -265,7 +266,7 @@ impl Year {
         let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for config in (0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)) {
             archive.start_file(format!("{GROUP}/{}", key(config)), stored)?;
-            archive.write_all(self.note(config, Some(0)).unwrap_or_default().as_bytes())?;
+            archive.write_all(self.record_change(config, Some(0)).unwrap_or_default().as_bytes())?;
         }
         let archive = archive.finish()?.into_inner();
         let before = format!(
@@ -279,7 +280,7 @@ impl Year {
             before.len() + archive.len() + after.len()
         );
         let request = [head.as_bytes(), before.as_bytes(), &archive, after.as_bytes()].concat();
-        match self.node.client(START_PATIENCE * 4).send(&request).await {
+        match self.node.client(START_TIMEOUT * 4).send(&request).await {
             Outcome::Done(Reply { status: 200, body }) if body.contains(&format!(":{IMPORTED_CONFIGS}")) => {
                 Ok(())
             }
@@ -288,15 +289,15 @@ impl Year {
     }
 
     /// Records a change, and returns the new content.
-    fn note(&mut self, config: Config, version: Option<u32>) -> Option<String> {
-        let text = self.text(config, version);
+    fn record_change(&mut self, config: Config, version: Option<u32>) -> Option<String> {
+        let text = self.content(config, version);
         self.versions.insert(config, version);
         self.budget
-            .change(self.day, &key(config), text.as_ref().map_or(0, String::len));
+            .record_change(self.day, &key(config), text.as_ref().map_or(0, String::len));
         text
     }
 
-    fn text(&self, (kind, number): Config, version: Option<u32>) -> Option<String> {
+    fn content(&self, (kind, number): Config, version: Option<u32>) -> Option<String> {
         let mut bytes = Vec::new();
         self.contents[kind as usize].write(number, version?, &mut bytes);
         Some(String::from_utf8_lossy(&bytes).into_owned())
@@ -304,7 +305,7 @@ impl Year {
 
     /// Returns how many full days the timestamp of the newest audit row is ahead of real time.
     async fn days_ahead(&self) -> anyhow::Result<u64> {
-        let mut client = self.node.client(START_PATIENCE);
+        let mut client = self.node.client(START_TIMEOUT);
         let answer = client
             .call("GET", "/nacos/v3/console/rnacos/audit?pageSize=1")
             .await;
@@ -321,17 +322,17 @@ impl Year {
 
     /// Checks that the configs and their recent history exist, so that the budget cannot be met by losing data.
     async fn check_configs(&self, report: &mut Report) {
-        let mut client = self.node.client(START_PATIENCE);
+        let mut client = self.node.client(START_TIMEOUT);
         for (config, version) in &self.versions {
             let key = key(*config);
-            if client.get(&key, false).await != Outcome::Done(self.text(*config, *version)) {
-                report.violate(format!("{key} does not have the content that was last written"));
+            if client.get(&key, false).await != Outcome::Done(self.content(*config, *version)) {
+                report.add_violation(format!("{key} does not have the content that was last written"));
             }
             let recent = self.budget.changes_since(&key, self.day.saturating_sub(29));
             if recent > 0 {
-                match client.times_written(&key).await {
+                match client.write_count(&key).await {
                     Outcome::Done(count) if count >= recent => {}
-                    other => report.violate(format!(
+                    other => report.add_violation(format!(
                         "{key} had {recent} changes this month; its history: {other:?}"
                     )),
                 }
@@ -345,15 +346,15 @@ fn key((kind, number): Config) -> String {
 }
 
 /// Returns the disk usage of a directory in bytes, including deleted files that process `pid` still has open.
-fn allocated(folder: &Path, pid: u32) -> io::Result<u64> {
+fn disk_usage(folder: &Path, pid: u32) -> io::Result<u64> {
     let mut files: Vec<fs::Metadata> = entries(folder)?
         .into_iter()
         .map(|(_, metadata)| metadata)
         .collect();
     for descriptor in fs::read_dir(format!("/proc/{pid}/fd"))? {
         let link = descriptor?.path();
-        if unless_gone(fs::read_link(&link))?.is_some_and(|path| path.starts_with(folder)) {
-            files.extend(unless_gone(fs::metadata(&link))?);
+        if ignore_not_found(fs::read_link(&link))?.is_some_and(|path| path.starts_with(folder)) {
+            files.extend(ignore_not_found(fs::metadata(&link))?);
         }
     }
     let by_inode: BTreeMap<u64, u64> = files
@@ -368,14 +369,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn holes_do_not_count_and_deleted_files_do_while_they_are_open() {
+    fn disk_usage_excludes_holes_and_includes_open_deleted_files() {
         let scratch = Scratch::new(None, "jepsen-year").expect("scratch");
-        let mib = || allocated(scratch.path(), std::process::id()).expect("measured") / MIB;
+        let mib = || disk_usage(scratch.path(), std::process::id()).expect("measured") / MIB;
         let sparse = fs::File::create(scratch.path().join("journal")).expect("created");
         sparse.set_len(64 * MIB).expect("extended");
         let mut held = fs::File::create(scratch.path().join("snapshot")).expect("created");
         let mut bytes = Vec::new();
-        Contents::new(1, 3 << 20).write(0, 0, &mut bytes);
+        ContentGenerator::new(1, 3 << 20).write(0, 0, &mut bytes);
         held.write_all(&bytes)
             .and_then(|()| held.sync_all())
             .expect("written");

@@ -10,13 +10,13 @@ use watchdog as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use jepsen::chaos::Limits;
+use jepsen::chaos::ChaosTimeouts;
 use jepsen::chaos::faults::Group;
 use jepsen::chaos::network::Kind;
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{announcement, chaos, first_starts, kill_all, leader_kill, pause_leader, upgrade};
 use loadtest::process::Scratch;
-use loadtest::run::{Check, Plan, Work};
+use loadtest::run::{Check, Plan, Workload};
 
 mod server;
 
@@ -31,14 +31,14 @@ fn main() {
         .build()
         .expect("runtime");
     runtime.block_on(Box::pin(async {
-        the_right_server_passes_every_scenario().await;
-        lost_acknowledgements_are_found().await;
-        a_new_version_that_loses_writes_or_is_deaf_is_found().await;
-        refused_writes_that_happen_are_found().await;
-        a_leader_that_wakes_and_lies_is_found().await;
-        stale_reads_double_applies_blind_cas_and_deaf_listeners_are_found().await;
-        load_is_measured_and_wrong_answers_are_counted().await;
-        jepsen::verdict::tell("the harness passes the right mock and finds every seeded bug");
+        correct_server_passes_all_scenarios().await;
+        lost_acknowledged_writes_are_detected().await;
+        upgrade_losing_writes_or_notifications_is_detected().await;
+        applied_rejected_writes_are_detected().await;
+        stale_resumed_leader_is_detected().await;
+        stale_reads_double_applies_blind_cas_and_missed_notifications_are_detected().await;
+        load_is_measured_and_wrong_responses_are_counted().await;
+        jepsen::verdict::log_progress("the harness passes the right mock and finds every seeded bug");
     }));
 }
 
@@ -75,7 +75,7 @@ async fn leader_kill(bug: &str) -> Report {
 async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
     let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
     let (directory, output) = (scratch.path().join("nodes"), scratch.path().join("out"));
-    let mut limits = Limits::times(10);
+    let mut limits = ChaosTimeouts::scaled_by(10);
     if bug == "deaf-listener" {
         // This mock never notifies listeners, so a long timeout is pointless.
         limits.listeners = Duration::from_secs(3);
@@ -109,7 +109,7 @@ async fn pause(bug: &str) -> Report {
         .expect("carried out")
 }
 
-async fn the_right_server_passes_every_scenario() {
+async fn correct_server_passes_all_scenarios() {
     let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
     let right = mock(&scratch, "right");
     let below = |name: &str| Scratch::new(Some(&scratch.path().join(name)), "run").expect("scratch");
@@ -125,7 +125,7 @@ async fn the_right_server_passes_every_scenario() {
         .await
         .expect("carried out");
     expect(&report, Verdict::Passed, "kill-all");
-    expect(&replace_nodes("right").await, Verdict::Passed, "upgrade");
+    expect(&run_upgrade("right").await, Verdict::Passed, "upgrade");
     expect(&leader_kill("right").await, Verdict::Passed, "leader-kill");
     expect(&pause("right").await, Verdict::Passed, "pause-leader");
     // The run continues until each fault group has occurred and there was enough activity. A slow machine may cause
@@ -140,7 +140,7 @@ async fn the_right_server_passes_every_scenario() {
 }
 
 /// Repeats `run` until it detects the bug. A buggy mock misbehaves only occasionally, so a single run may miss it.
-async fn finds(what: &str, run: impl AsyncFn(u64) -> Report) {
+async fn assert_detects(what: &str, run: impl AsyncFn(u64) -> Report) {
     const RUNS: u64 = 20;
     for seed in 7..7 + RUNS {
         let report = run(seed).await;
@@ -152,12 +152,12 @@ async fn finds(what: &str, run: impl AsyncFn(u64) -> Report) {
     panic!("{what} was not found in {RUNS} runs");
 }
 
-async fn lost_acknowledgements_are_found() {
-    finds("lost acknowledgements", async |_| leader_kill("lost-ack").await).await;
+async fn lost_acknowledged_writes_are_detected() {
+    assert_detects("lost acknowledgements", async |_| leader_kill("lost-ack").await).await;
 }
 
 /// The right mock, replaced by one with a bug.
-async fn replace_nodes(bug: &str) -> Report {
+async fn run_upgrade(bug: &str) -> Report {
     let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
     let plan = upgrade::Plan {
         from: mock(&scratch, "older"),
@@ -172,30 +172,30 @@ async fn replace_nodes(bug: &str) -> Report {
         .expect("carried out")
 }
 
-async fn a_new_version_that_loses_writes_or_is_deaf_is_found() {
+async fn upgrade_losing_writes_or_notifications_is_detected() {
     for bug in ["lost-ack", "deaf-listener"] {
-        finds(bug, async |_| replace_nodes(bug).await).await;
+        assert_detects(bug, async |_| run_upgrade(bug).await).await;
     }
 }
 
-async fn refused_writes_that_happen_are_found() {
-    finds("refused writes that happen", async |_| {
+async fn applied_rejected_writes_are_detected() {
+    assert_detects("refused writes that happen", async |_| {
         leader_kill("phantom").await
     })
     .await;
 }
 
-async fn a_leader_that_wakes_and_lies_is_found() {
-    finds("stale reads after a pause", async |_| pause("late-stale").await).await;
+async fn stale_resumed_leader_is_detected() {
+    assert_detects("stale reads after a pause", async |_| pause("late-stale").await).await;
 }
 
-async fn stale_reads_double_applies_blind_cas_and_deaf_listeners_are_found() {
+async fn stale_reads_double_applies_blind_cas_and_missed_notifications_are_detected() {
     for bug in ["stale-read", "double-apply", "blind-cas", "deaf-listener"] {
-        finds(bug, async |seed| chaos_run(bug, seed, 4).await).await;
+        assert_detects(bug, async |seed| chaos_run(bug, seed, 4).await).await;
     }
 }
 
-async fn load_is_measured_and_wrong_answers_are_counted() {
+async fn load_is_measured_and_wrong_responses_are_counted() {
     for rate in [None, Some(300.0)] {
         let figures = load("right", rate, MEASURED).await;
         assert!(figures.operations > 0, "{figures:?}");
@@ -230,10 +230,10 @@ async fn load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::fig
     let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
     let port = loadtest::ports::pairs(1).expect("ports")[0];
     let spec =
-        jepsen::node::Spec::lone(mock(&scratch, bug), 1, port, scratch.path().join("n")).expect("spec");
+        jepsen::node::Spec::standalone(mock(&scratch, bug), 1, port, scratch.path().join("n")).expect("spec");
     let mut node = jepsen::node::Node::new(spec);
     node.start().expect("starts");
-    node.wait_until_it_writes(Duration::from_secs(60))
+    node.wait_until_writable(Duration::from_secs(60))
         .await
         .expect("writes");
     let plan = load_plan(port, rate, duration, node.pid().into_iter().collect());
@@ -244,7 +244,7 @@ fn load_plan(port: u16, rate: Option<f64>, duration: Duration, pids: Vec<u32>) -
     Plan {
         name: "mock".into(),
         addresses: vec![format!("127.0.0.1:{port}")],
-        work: Work::Write,
+        work: Workload::Write,
         connections: 4,
         duration,
         warm_up: WARM_UP,

@@ -15,17 +15,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// A buggy server misbehaves once in this many requests.
-const EVERY: u64 = 25;
+const BUG_FREQUENCY: u64 = 25;
 
 /// A process that has had no heartbeat for this long is assumed to have been paused.
-const STOPPED_AFTER: Duration = Duration::from_millis(300);
+const PAUSE_THRESHOLD: Duration = Duration::from_millis(300);
 
 /// How long a process counts as just resumed after a pause. This is enough to serve the queued requests even on a very
 /// busy machine.
-const WAKING: Duration = Duration::from_secs(30);
+const RESUME_WINDOW: Duration = Duration::from_secs(30);
 
 /// Interval at which a long poll checks for changes.
-const LOOKS_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The register that stores the current leader.
 const LEADER: &str = "leader";
@@ -79,7 +79,7 @@ pub(crate) fn serve() {
         woke: None.into(),
     });
     let heart = Arc::clone(&mock);
-    std::thread::spawn(move || heart.beat());
+    std::thread::spawn(move || heart.heartbeat());
     let address = format!("{}:{}", variable("RNACOS_SDK_HOST"), variable("RNACOS_HTTP_PORT"));
     for stream in TcpListener::bind(address).expect("port").incoming().flatten() {
         let mock = Arc::clone(&mock);
@@ -88,11 +88,11 @@ pub(crate) fn serve() {
 }
 
 impl Mock {
-    fn beat(&self) {
+    fn heartbeat(&self) {
         loop {
             std::thread::sleep(Duration::from_millis(20));
             let mut alive = self.alive.lock().expect("never poisoned");
-            if alive.elapsed() > STOPPED_AFTER {
+            if alive.elapsed() > PAUSE_THRESHOLD {
                 *self.woke.lock().expect("never poisoned") = Some(std::time::Instant::now());
             }
             *alive = std::time::Instant::now();
@@ -100,14 +100,14 @@ impl Mock {
     }
 
     /// Returns true if this process was recently resumed after a pause.
-    fn just_woke(&self) -> bool {
-        let slept = self.alive.lock().expect("never poisoned").elapsed() > STOPPED_AFTER;
+    fn just_resumed(&self) -> bool {
+        let slept = self.alive.lock().expect("never poisoned").elapsed() > PAUSE_THRESHOLD;
         slept
             || self
                 .woke
                 .lock()
                 .expect("never poisoned")
-                .is_some_and(|woke| woke.elapsed() < WAKING)
+                .is_some_and(|woke| woke.elapsed() < RESUME_WINDOW)
     }
 
     fn connection(self: &Arc<Self>, stream: TcpStream) {
@@ -119,7 +119,7 @@ impl Mock {
             let parameters = parse(&format!("{query}&{body}"));
             let (status, answer) = match path.strip_suffix("/listener") {
                 Some(_) => self.listen(&parameters),
-                None => self.answer(&method, path, &parameters),
+                None => self.handle_request(&method, path, &parameters),
             };
             let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", answer.len());
             if writer.write_all(format!("{head}{answer}").as_bytes()).is_err() {
@@ -128,21 +128,21 @@ impl Mock {
         }
     }
 
-    fn answer(
+    fn handle_request(
         self: &Arc<Self>,
         method: &str,
         path: &str,
         parameters: &HashMap<String, String>,
     ) -> (u16, String) {
         let key = parameters.get("dataId").map(String::as_str).unwrap_or_default();
-        let turn = self.requests.fetch_add(1, Ordering::Relaxed) % EVERY == EVERY - 1;
+        let turn = self.requests.fetch_add(1, Ordering::Relaxed) % BUG_FREQUENCY == BUG_FREQUENCY - 1;
         match (method, path) {
             ("GET", "/nacos/v1/raft/metrics") => (200, self.metrics()),
             ("GET", "/nacos/v1/cs/history") => (200, format!(r#"{{"totalCount":{}}}"#, self.newest(key).0)),
             ("GET", "/nacos/v1/cs/configs") => {
                 let (_, found) = self.newest(key);
                 let stale =
-                    (self.bug == "stale-read" && turn) || (self.bug == "late-stale" && self.just_woke());
+                    (self.bug == "stale-read" && turn) || (self.bug == "late-stale" && self.just_resumed());
                 let before = self.before.lock().expect("never poisoned").get(key).cloned();
                 match if stale { before.unwrap_or(None) } else { found } {
                     Some(content) => (200, content),
@@ -151,7 +151,7 @@ impl Mock {
             }
             ("POST", "/nacos/v1/cs/configs") => self.publish(key, parameters, turn && key != "probe"),
             ("DELETE", "/nacos/v1/cs/configs") => {
-                self.set_where(key, None, |_| true);
+                self.set_if(key, None, |_| true);
                 (200, "true".into())
             }
             _ => (404, String::new()),
@@ -179,12 +179,12 @@ impl Mock {
                     != **md5
             });
             let told: String = changed.map(|(key, _)| format!("{key}%02jepsen%01")).collect();
-            let is_first_look = begun.elapsed() < LOOKS_EVERY;
+            let is_first_look = begun.elapsed() < POLL_INTERVAL;
             // With the `deaf-listener` bug, the server compares once when the poll arrives, and never again.
             if !told.is_empty() && (is_first_look || self.bug != "deaf-listener") {
                 return (200, told + "\n");
             }
-            std::thread::sleep(LOOKS_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         (200, String::new())
     }
@@ -199,7 +199,7 @@ impl Mock {
         if self.bug == "lost-ack" && turn {
             return (200, "true".into());
         }
-        let applied = self.set_where(key, Some(&content), |found| {
+        let applied = self.set_if(key, Some(&content), |found| {
             parameters.get("casMd5").is_none_or(|wanted| {
                 found.is_some_and(|found| jepsen::api::md5_hex(found) == *wanted) || self.bug == "blind-cas"
             })
@@ -211,7 +211,7 @@ impl Mock {
             let (mock, key) = (Arc::clone(self), key.to_owned());
             std::thread::spawn(move || {
                 std::thread::sleep(Duration::from_millis(100));
-                mock.set_where(&key, Some(&content), |_| true);
+                mock.set_if(&key, Some(&content), |_| true);
             });
         }
         if applied {
@@ -231,7 +231,7 @@ impl Mock {
         let leader = (1..=9).find_map(|id| alive(&id)).unwrap_or(self.id);
         // The leader is stored in an ordinary register, whose version number is the term.
         let name = leader.to_string();
-        self.set_where(LEADER, Some(&name), |found| found != Some(&name));
+        self.set_if(LEADER, Some(&name), |found| found != Some(&name));
         let (term, _) = self.newest(LEADER);
         let state = if leader == self.id { "Leader" } else { "Follower" };
         let id = self.id;
@@ -264,7 +264,7 @@ impl Mock {
     }
 
     /// Sets a register if its newest value satisfies `wanted`. Returns whether it was set.
-    fn set_where(&self, key: &str, content: Option<&str>, wanted: impl Fn(Option<&str>) -> bool) -> bool {
+    fn set_if(&self, key: &str, content: Option<&str>, wanted: impl Fn(Option<&str>) -> bool) -> bool {
         // A killed process may leave a temporary file that is already linked into place. Writing to it again would
         // change that value, so each process uses its own file names.
         let number = self.drafts.fetch_add(1, Ordering::Relaxed);

@@ -11,14 +11,16 @@ use proto::nacos::config::{
 use proto::nacos::naming::NotifySubscriberRequest;
 use tokio::time::{Instant, sleep};
 
-use super::{CapacityPlan, Figures, PATIENCE, ask, mib, register, subscription, with_each};
-use crate::content::Dice;
-use crate::grpc::{Manner, OnPush, Sdk, understood};
+use super::{
+    CapacityPlan, Figures, REQUEST_TIMEOUT, for_each_client, mib, register, send_request, subscription,
+};
+use crate::content::SeededRng;
+use crate::grpc::{ClientOptions, OnPush, Sdk, parse_success};
 use crate::naming::GROUP;
 
 const SERVICE: &str = "wide";
 /// One in this many subscribers decompresses its lists and checks them.
-const CHECKING_EVERY: usize = 100;
+const VERIFY_ONE_IN: usize = 100;
 /// Size of the large config.
 const CONFIG_BYTES: usize = 10_000_000;
 /// Interval at which a condition is checked.
@@ -43,39 +45,39 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     });
     let mut clients = Vec::new();
     for number in 0..count {
-        let skims = number % CHECKING_EVERY != 0;
+        let skims = number % VERIFY_ONE_IN != 0;
         let on_push = if skims {
-            crate::grpc::silent()
+            crate::grpc::ignore_pushes()
         } else {
             Arc::clone(&check)
         };
         clients.push(
             plan.open_as(
-                Manner {
+                ClientOptions {
                     skims,
-                    ..plan.manner()
+                    ..plan.client_options()
                 },
                 on_push,
             )
             .await?,
         );
     }
-    with_each(&mut clients, async |_, sdk| {
-        sdk.ask_and_count(&subscription(SERVICE)).await?;
+    for_each_client(&mut clients, async |_, sdk| {
+        sdk.send_and_count_bytes(&subscription(SERVICE)).await?;
         // A client that identifies as the Java SDK also receives the list as a push.
-        until("the first push", || sdk.pushed().0 >= 1).await
+        wait_until("the first push", || sdk.pushed().0 >= 1).await
     })
     .await?;
 
     let pushed_bytes = |clients: &[Sdk]| clients.iter().map(|sdk| sdk.pushed().1).sum::<u64>();
     let (before, begun) = (pushed_bytes(&clients), Instant::now());
     register(&mut newcomer, SERVICE, instances..instances + 1, &described).await?;
-    until("the change to reach all subscribers", || {
+    wait_until("the change to reach all subscribers", || {
         clients.iter().all(|sdk| sdk.pushed().0 >= 2)
     })
     .await?;
     let seconds = begun.elapsed().as_secs_f64();
-    let checking = count.div_ceil(CHECKING_EVERY);
+    let checking = count.div_ceil(VERIFY_ONE_IN);
     anyhow::ensure!(complete.load(Relaxed) == checking, "a list is missing instances");
     Ok(vec![
         ("instances", instances as f64),
@@ -99,12 +101,12 @@ pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
             content: content.into(),
             ..Default::default()
         };
-        understood::<ConfigPublishResponse<'_>>(&ask(&mut other, &publish).await?)?;
+        parse_success::<ConfigPublishResponse<'_>>(&send_request(&mut other, &publish).await?)?;
     }
     let mut readers = plan.open_many(plan.scaled(200)).await?;
     let (before, large, is_over) = (plan.usage()?, query("large"), AtomicBool::new(false));
     let reading = async {
-        let sizes = try_join_all(readers.iter_mut().map(|sdk| sdk.ask_and_count(&large))).await;
+        let sizes = try_join_all(readers.iter_mut().map(|sdk| sdk.send_and_count_bytes(&large))).await;
         is_over.store(true, Relaxed);
         sizes
     };
@@ -112,7 +114,7 @@ pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         let (mut longest, mut rss_bytes) = (Duration::ZERO, 0);
         while !is_over.load(Relaxed) {
             let begun = Instant::now();
-            understood::<ConfigQueryResponse<'_>>(&ask(&mut other, &query("small")).await?)?;
+            parse_success::<ConfigQueryResponse<'_>>(&send_request(&mut other, &query("small")).await?)?;
             longest = longest.max(begun.elapsed());
             rss_bytes = rss_bytes.max(plan.usage()?.rss_bytes);
             sleep(POLL).await;
@@ -121,13 +123,13 @@ pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     };
     let (sizes, watched) = tokio::join!(reading, watching);
     let (sizes, (longest, rss_bytes)) = (sizes?, watched?);
-    let answer = ask(&mut other, &large).await?;
-    let read: ConfigQueryResponse<'_> = understood(&answer)?;
+    let answer = send_request(&mut other, &large).await?;
+    let read: ConfigQueryResponse<'_> = parse_success(&answer)?;
     anyhow::ensure!(
         read.content.as_deref() == Some(&*content),
         "the config has unexpected content"
     );
-    let expected = other.ask_and_count(&large).await?;
+    let expected = other.send_and_count_bytes(&large).await?;
     anyhow::ensure!(
         sizes.iter().all(|size| *size == expected),
         "a reader received a response of unexpected size"
@@ -150,7 +152,7 @@ fn query(data_id: &str) -> ConfigQueryRequest<'_> {
 
 /// Lines with random values, which can be compressed about as well as real configs.
 fn properties(bytes: usize) -> String {
-    let (mut dice, mut text) = (Dice::new(1), String::new());
+    let (mut dice, mut text) = (SeededRng::new(1), String::new());
     while text.len() < bytes {
         let (rule, limit) = (dice.below(100_000), dice.below(1_000_000));
         text += &format!("gateway.routes.rule-{rule}.requests-per-second={limit}\n");
@@ -159,8 +161,8 @@ fn properties(bytes: usize) -> String {
     text
 }
 
-async fn until(what: &str, is_true: impl Fn() -> bool) -> anyhow::Result<()> {
-    let deadline = Instant::now() + PATIENCE;
+async fn wait_until(what: &str, is_true: impl Fn() -> bool) -> anyhow::Result<()> {
+    let deadline = Instant::now() + REQUEST_TIMEOUT;
     while !is_true() {
         anyhow::ensure!(Instant::now() < deadline, "timed out waiting for {what}");
         sleep(POLL).await;

@@ -8,8 +8,11 @@ use anyhow::Context as _;
 use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
-use super::{CapacityPlan, Case, Figures, PATIENCE, ask, bytes_each, listen, register, with_each};
-use crate::grpc::{Sdk, understood};
+use super::{
+    CapacityPlan, Case, Figures, REQUEST_TIMEOUT, bytes_per_item, for_each_client, listen, register,
+    send_request,
+};
+use crate::grpc::{Sdk, parse_success};
 use crate::metrics::metric;
 use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
@@ -17,9 +20,9 @@ use crate::naming::fanout::subscribe;
 /// Time for the pushes that follow the last request.
 const SETTLE: Duration = Duration::from_secs(2);
 /// How long a node with all instances is observed. Each of its periodic tasks runs during this time.
-const REST: Duration = Duration::from_secs(70);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(70);
 /// Delay between the queries of the client that measures list latency.
-const READ_EVERY: Duration = Duration::from_millis(5);
+const READ_INTERVAL: Duration = Duration::from_millis(5);
 /// Maximum number of instances that one connection registers.
 const CONNECTION_INSTANCES: usize = 50_000;
 
@@ -42,10 +45,10 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     };
     let empty = plan.usage()?;
     let mut clients = plan.open_many(count).await?;
-    with_each(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
+    for_each_client(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
     sleep(SETTLE).await;
     let connected = plan.usage()?;
-    with_each(&mut clients, async |client, sdk| {
+    for_each_client(&mut clients, async |client, sdk| {
         watch(client, sdk, 1..each).await
     })
     .await?;
@@ -55,8 +58,11 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),
-        ("KiB a client", bytes_each(empty, connected, count) / 1_024.0),
-        ("bytes a watch", bytes_each(connected, full, count * (each - 1))),
+        ("KiB a client", bytes_per_item(empty, connected, count) / 1_024.0),
+        (
+            "bytes a watch",
+            bytes_per_item(connected, full, count * (each - 1)),
+        ),
     ])
 }
 
@@ -66,12 +72,12 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let services = plan.scaled(10_000_000).div_ceil(each);
     let connections = (services * each)
         .div_ceil(CONNECTION_INSTANCES)
-        .max(super::AT_ONCE);
+        .max(super::CONCURRENCY);
     let mut clients = plan.open_many(connections).await?;
     let (empty, described) = (plan.usage()?, "m".repeat(plan.metadata_bytes));
     let (mut reader, count) = (plan.open().await?, services * each);
     let filling = async {
-        with_each(&mut clients, async |client, sdk| {
+        for_each_client(&mut clients, async |client, sdk| {
             for service in (client..services).step_by(connections) {
                 let numbers = service * each..(service + 1) * each;
                 register(sdk, &format!("service-{service}"), numbers, &described).await?;
@@ -82,14 +88,14 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     };
     let while_filling = longest_read(&mut reader, filling).await?;
     let resting = async {
-        sleep(REST.mul_f64(plan.scale).max(SETTLE)).await;
+        sleep(OBSERVATION_PERIOD.mul_f64(plan.scale).max(SETTLE)).await;
         Ok(())
     };
     let at_rest = longest_read(&mut reader, resting).await?;
     let (full, listed) = (plan.usage()?, listed_count(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
     // The node caches a response for each service, and later evicts it.
-    let reading = with_each(&mut clients, async |client, sdk| {
+    let reading = for_each_client(&mut clients, async |client, sdk| {
         for service in (client..services).step_by(connections) {
             query(sdk, service).await?;
         }
@@ -99,7 +105,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     // Closing one connection removes its instances.
     clients.pop();
     let leaving = async {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
         while listed_count(plan).await? == listed {
             anyhow::ensure!(
                 Instant::now() < deadline,
@@ -112,7 +118,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let while_leaving = longest_read(&mut reader, leaving).await?;
     Ok(vec![
         ("instances", count as f64),
-        ("bytes each", bytes_each(empty, full, count)),
+        ("bytes each", bytes_per_item(empty, full, count)),
         ("ms for a list at most while they arrive", while_filling),
         ("at rest", at_rest),
         ("while all are read", while_read),
@@ -131,7 +137,7 @@ async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
         group_name: GROUP.into(),
         ..Default::default()
     };
-    understood::<QueryServiceResponse<'_>>(&ask(sdk, &query).await?)?;
+    parse_success::<QueryServiceResponse<'_>>(&send_request(sdk, &query).await?)?;
     Ok(())
 }
 
@@ -148,7 +154,7 @@ async fn longest_read(
             let begun = Instant::now();
             query(reader, service).await?;
             longest = longest.max(begun.elapsed());
-            sleep(READ_EVERY).await;
+            sleep(READ_INTERVAL).await;
         }
         anyhow::Ok(longest.as_secs_f64() * 1e3)
     };

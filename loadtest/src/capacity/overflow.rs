@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
-use super::{AT_ONCE, CapacityPlan, Figures, ask, listen, mib, register, with_each};
-use crate::grpc::{Sdk, understood};
+use super::{CONCURRENCY, CapacityPlan, Figures, for_each_client, listen, mib, register, send_request};
+use crate::grpc::{Sdk, parse_success};
 use crate::metrics::metric;
 use crate::naming::fanout::subscribe;
 
@@ -55,14 +55,14 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
 
     let failure = loop {
         anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was rejected");
-        match plan.open_many(AT_ONCE).await {
+        match plan.open_many(CONCURRENCY).await {
             Ok(more) => held.extend(more),
             Err(error) => break error,
         }
     };
     figures.push(("connections", held.len() as f64));
-    let answer = ask(&mut held[0], &HealthCheckRequest::default()).await?;
-    understood::<HealthCheckResponse<'_>>(&answer)?;
+    let answer = send_request(&mut held[0], &HealthCheckRequest::default()).await?;
+    parse_success::<HealthCheckResponse<'_>>(&answer)?;
     anyhow::ensure!(
         held.iter().all(Sdk::usable),
         "the node closed a connection that it had accepted"
@@ -88,9 +88,9 @@ async fn fill(
 ) -> anyhow::Result<usize> {
     let (next, accepted) = (AtomicUsize::new(0), AtomicUsize::new(0));
     for _ in 0..ROUNDS_MAX {
-        let (mut clients, is_refused) = (plan.open_many(AT_ONCE).await?, AtomicBool::new(false));
+        let (mut clients, is_refused) = (plan.open_many(CONCURRENCY).await?, AtomicBool::new(false));
         let before = accepted.load(Relaxed);
-        with_each(&mut clients, async |_, sdk| {
+        for_each_client(&mut clients, async |_, sdk| {
             for _ in 0..each {
                 match send(sdk, next.fetch_add(1, Relaxed)).await {
                     Ok(()) => accepted.fetch_add(1, Relaxed),
@@ -107,7 +107,7 @@ async fn fill(
         held.extend(clients);
         // A client is also rejected when it exceeds its own quota of the remaining budget. The budget is exhausted when
         // new clients get almost nothing.
-        if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= AT_ONCE {
+        if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= CONCURRENCY {
             return Ok(accepted.into_inner());
         }
     }

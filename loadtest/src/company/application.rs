@@ -18,10 +18,10 @@ use proto::nacos::{Message, Payload};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::lists::{Known, SERVICE_SIZE};
-use crate::content::Dice;
+use super::lists::{SERVICE_SIZE, ServiceView};
+use crate::content::SeededRng;
 use crate::figures::{histogram, record};
-use crate::grpc::{Manner, OnPush, Sdk, beside, understood};
+use crate::grpc::{ClientOptions, OnPush, Sdk, grpc_address, parse_success};
 use crate::locked;
 use crate::naming::fanout::{CHANGE, register};
 use crate::naming::{GROUP, instance_of};
@@ -34,9 +34,9 @@ const LISTENERS: usize = 10;
 /// Maximum number of applications that start or reconnect concurrently.
 const STARTING_MAX: usize = 64;
 /// Pause between two health checks of an idle application, as in SDKs.
-const CHECK_EVERY: Duration = Duration::from_secs(5);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout of a request.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before retrying after a rejection.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -50,7 +50,7 @@ pub(super) struct Company {
     /// Prefix of service and config names, so that they differ from those of an earlier run on the same server.
     prefix: String,
     starting: Semaphore,
-    tally: Mutex<Tally>,
+    tally: Mutex<PhaseStats>,
 }
 
 struct Application {
@@ -61,11 +61,11 @@ struct Application {
     /// Index of the node on which the application has registered, subscribed and started listening.
     settled_at: Mutex<Option<usize>>,
     /// The application's subscriptions, by service number.
-    known: Mutex<BTreeMap<usize, Known>>,
+    known: Mutex<BTreeMap<usize, ServiceView>>,
 }
 
 /// Statistics of a phase.
-pub(super) struct Tally {
+pub(super) struct PhaseStats {
     pub(super) lists: u64,
     pub(super) short_lists: u64,
     pub(super) delays: Histogram<u64>,
@@ -73,7 +73,7 @@ pub(super) struct Tally {
     pub(super) first_refusal: Option<String>,
 }
 
-impl Default for Tally {
+impl Default for PhaseStats {
     fn default() -> Self {
         Self {
             lists: 0,
@@ -88,11 +88,11 @@ impl Default for Tally {
 impl Company {
     /// `http` are the HTTP addresses of the nodes.
     pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
-        let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), Dice::new(2));
+        let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
         let application = |_| {
             let mut known = BTreeMap::new();
             while known.len() < SUBSCRIPTIONS.min(services) {
-                known.insert(dice.below(services), Known::default());
+                known.insert(dice.below(services), ServiceView::default());
             }
             Application {
                 version: Mutex::new((1, Instant::now())),
@@ -102,7 +102,7 @@ impl Company {
             }
         };
         Self {
-            nodes: http.iter().copied().map(beside).collect(),
+            nodes: http.iter().copied().map(grpc_address).collect(),
             lost: AtomicUsize::new(usize::MAX),
             applications: (0..applications).map(application).collect(),
             prefix: format!("company-{}-{applications}-", std::process::id()),
@@ -121,12 +121,12 @@ impl Company {
 
     /// Marks a node as lost. Its failures no longer count as rejections, and applications connected to it count as not
     /// converged.
-    pub(super) fn lose(&self, node: usize) {
+    pub(super) fn mark_node_lost(&self, node: usize) {
         self.lost.store(node, SeqCst);
     }
 
     /// Returns the first application at or after `from` that is not connected, or has a wrong list.
-    pub(super) fn first_wrong(&self, from: usize) -> Option<usize> {
+    pub(super) fn first_unconverged(&self, from: usize) -> Option<usize> {
         let version_of = |number: usize| {
             self.applications
                 .get(number)
@@ -140,12 +140,12 @@ impl Company {
             !is_settled
                 || !known
                     .iter()
-                    .all(|(service, known)| known.is_right(*service, version_of))
+                    .all(|(service, known)| known.is_up_to_date(*service, version_of))
         })
     }
 
     /// Returns the statistics since the last call.
-    pub(super) fn take_tally(&self) -> Tally {
+    pub(super) fn take_stats(&self) -> PhaseStats {
         std::mem::take(&mut locked(&self.tally))
     }
 
@@ -154,7 +154,7 @@ impl Company {
     }
 
     /// Records a list that an application received.
-    fn note_list(&self, number: usize, list: &ServiceInfo<'_>) {
+    fn record_list(&self, number: usize, list: &ServiceInfo<'_>) {
         // Some servers prefix the name with the group.
         let service = list
             .name
@@ -166,7 +166,7 @@ impl Company {
         });
         let news = service.and_then(|service: usize| {
             let mut known = locked(&self.applications[number].known);
-            Some(known.get_mut(&service)?.take(service, list.last_ref_time, hosts))
+            Some(known.get_mut(&service)?.apply(service, list.last_ref_time, hosts))
         });
         let Some(news) = news else { return };
         let mut tally = locked(&self.tally);
@@ -184,11 +184,11 @@ impl Company {
 }
 
 /// Runs an application; never returns.
-pub(super) async fn live(company: Arc<Company>, number: usize) {
+pub(super) async fn run_application(company: Arc<Company>, number: usize) {
     let count = company.nodes.len();
     let mut node = number % count;
     loop {
-        let Err(error) = stay_at(&company, number, node).await;
+        let Err(error) = run_on_node(&company, number, node).await;
         *locked(&company.applications[number].settled_at) = None;
         if node != company.lost.load(SeqCst) {
             {
@@ -204,7 +204,7 @@ pub(super) async fn live(company: Arc<Company>, number: usize) {
 }
 
 /// Connects to a node and stays there until something fails.
-async fn stay_at(
+async fn run_on_node(
     company: &Arc<Company>,
     number: usize,
     node: usize,
@@ -218,9 +218,9 @@ async fn stay_at(
     loop {
         tokio::select! {
             () = sdk.ended() => anyhow::bail!("the node closed the connection"),
-            () = application.changed.notified() => announce(company, number, &mut sdk).await?,
-            () = sleep(CHECK_EVERY) => {
-                understood::<HealthCheckResponse<'_>>(&ask(&mut sdk, &HealthCheckRequest::default()).await?)?;
+            () = application.changed.notified() => register_instance(company, number, &mut sdk).await?,
+            () = sleep(HEALTH_CHECK_INTERVAL) => {
+                parse_success::<HealthCheckResponse<'_>>(&send_request(&mut sdk, &HealthCheckRequest::default()).await?)?;
             }
         }
     }
@@ -232,12 +232,15 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
         if push.type_name() == NotifySubscriberRequest::TYPE
             && let Ok(push) = push.read::<NotifySubscriberRequest<'_>>()
         {
-            told.note_list(number, &push.service_info);
+            told.record_list(number, &push.service_info);
         }
     });
-    let opened = timeout(PATIENCE, Sdk::open_as(Manner::JAVA, company.nodes[node], on_push));
+    let opened = timeout(
+        REQUEST_TIMEOUT,
+        Sdk::open_as(ClientOptions::JAVA, company.nodes[node], on_push),
+    );
     let mut sdk = opened.await.context("connect")??;
-    announce(company, number, &mut sdk).await?;
+    register_instance(company, number, &mut sdk).await?;
     let services: Vec<usize> = locked(&company.applications[number].known)
         .keys()
         .copied()
@@ -250,9 +253,9 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
             subscribe: true,
             ..Default::default()
         };
-        let answer = ask(&mut sdk, &request).await?;
-        let list = understood::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
-        company.note_list(number, &list.context("the response contains no service")?);
+        let answer = send_request(&mut sdk, &request).await?;
+        let list = parse_success::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
+        company.record_list(number, &list.context("the response contains no service")?);
     }
     let own = company.service_name(number / SERVICE_SIZE);
     let context = |config| ListenContext {
@@ -264,19 +267,19 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
         config_listen_contexts: (0..LISTENERS).map(context).collect(),
         ..Default::default()
     };
-    understood::<ConfigChangeBatchListenResponse<'_>>(&ask(&mut sdk, &listen).await?)?;
+    parse_success::<ConfigChangeBatchListenResponse<'_>>(&send_request(&mut sdk, &listen).await?)?;
     Ok(sdk)
 }
 
 /// Registers the current version of an application's instance.
-async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
+async fn register_instance(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
     let version = locked(&company.applications[number].version).0.to_string();
     let service = company.service_name(number / SERVICE_SIZE);
     register(sdk, &service, number as u32, &[(CHANGE, &version)]).await
 }
 
-async fn ask(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
-    Ok(timeout(PATIENCE, sdk.ask(request))
+async fn send_request(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+    Ok(timeout(REQUEST_TIMEOUT, sdk.send_request(request))
         .await
         .context("request timed out")??)
 }

@@ -5,7 +5,7 @@ pub(super) const SERVICE_SIZE: usize = 10;
 
 /// The last list of a service that a subscriber has accepted.
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct ServiceView {
     stamp: i64,
     /// Version of each instance; 0 if it is missing from the list.
     versions: [u32; SERVICE_SIZE],
@@ -15,22 +15,22 @@ pub(super) struct Known {
 
 /// The changes that a new list contains.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct News {
+pub(super) struct ListDiff {
     /// True if the list is missing an instance that an earlier list had.
     pub(super) is_short: bool,
     /// Applications whose known instance has a new version, with that version.
     pub(super) changed: Vec<(usize, u32)>,
 }
 
-impl Known {
+impl ServiceView {
     /// Applies a list of applications and versions. Like SDKs, ignores a list that is older than the last one.
-    pub(super) fn take(
+    pub(super) fn apply(
         &mut self,
         service: usize,
         stamp: i64,
         hosts: impl Iterator<Item = (usize, u32)>,
-    ) -> News {
-        let mut news = News::default();
+    ) -> ListDiff {
+        let mut news = ListDiff::default();
         if stamp < self.stamp {
             return news;
         }
@@ -50,7 +50,7 @@ impl Known {
 
     /// Returns true if the list has the current version of each instance. `version_of` returns 0 if there is no such
     /// application.
-    pub(super) fn is_right(&self, service: usize, version_of: impl Fn(usize) -> u32) -> bool {
+    pub(super) fn is_up_to_date(&self, service: usize, version_of: impl Fn(usize) -> u32) -> bool {
         let mut versions = (service * SERVICE_SIZE..).zip(self.versions);
         versions.all(|(application, version)| version == version_of(application))
     }
@@ -61,17 +61,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_and_missing_instances_are_noticed() {
-        let mut known = Known::default();
+    fn changes_and_missing_instances_are_detected() {
+        let mut known = ServiceView::default();
         let mut take = |stamp, hosts: &[(usize, u32)]| {
-            let news = known.take(2, stamp, hosts.iter().copied());
+            let news = known.apply(2, stamp, hosts.iter().copied());
             let version_of = |application| {
                 [(20, 2), (21, 1)]
                     .iter()
                     .find(|(of, _)| *of == application)
                     .map_or(0, |found| found.1)
             };
-            (news.is_short, news.changed, known.is_right(2, version_of))
+            (news.is_short, news.changed, known.is_up_to_date(2, version_of))
         };
         assert_eq!(take(1, &[(20, 1)]), (false, vec![], false));
         assert_eq!(take(2, &[(20, 1), (21, 1)]), (false, vec![], false));

@@ -11,8 +11,8 @@ use proto::nacos::config::{
 };
 use tokio::time::timeout;
 
-use super::{FanoutFigures, FanoutPlan, PATIENCE, Subject, Tells, measure};
-use crate::grpc::{Sdk, beside, silent, understood, wait_until_open};
+use super::{FanoutFigures, FanoutPlan, NOTIFICATION_TIMEOUT, PushMatcher, Subject, measure};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::{GROUP, resolve};
 
 /// Performs the measurement.
@@ -21,7 +21,7 @@ pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutFigures> {
     wait_until_open(&http).await?;
     let config = Config {
         data_id: format!("load.fanout.{}", std::process::id()),
-        publisher: Sdk::open(beside(http[0]), silent()).await?,
+        publisher: Sdk::open(grpc_address(http[0]), ignore_pushes()).await?,
     };
     measure(plan, &http, config).await
 }
@@ -36,8 +36,8 @@ impl Subject for Config {
     /// The pause keeps acknowledgements of the last change out of the next measurement.
     const PAUSE: Duration = Duration::from_millis(200);
 
-    fn tells(&self) -> Tells {
-        tells_of(self.data_id.clone())
+    fn push_matcher(&self) -> PushMatcher {
+        config_push_matcher(self.data_id.clone())
     }
 
     async fn join(&self, client: &mut Sdk) -> anyhow::Result<()> {
@@ -49,8 +49,10 @@ impl Subject for Config {
             }],
             ..Default::default()
         };
-        let answer = timeout(PATIENCE, client.ask(&listen)).await.context("listen")??;
-        understood::<ConfigChangeBatchListenResponse<'_>>(&answer)?;
+        let answer = timeout(NOTIFICATION_TIMEOUT, client.send_request(&listen))
+            .await
+            .context("listen")??;
+        parse_success::<ConfigChangeBatchListenResponse<'_>>(&answer)?;
         Ok(())
     }
 
@@ -61,16 +63,16 @@ impl Subject for Config {
             content: format!("publish {number} of {}", self.data_id).into(),
             ..Default::default()
         };
-        let answer = timeout(PATIENCE, self.publisher.ask(&request))
+        let answer = timeout(NOTIFICATION_TIMEOUT, self.publisher.send_request(&request))
             .await
             .context("publish")??;
-        understood::<ConfigPublishResponse<'_>>(&answer)?;
+        parse_success::<ConfigPublishResponse<'_>>(&answer)?;
         Ok(())
     }
 }
 
 /// Notifications contain no content, so every push after a publish is attributed to that publish.
-fn tells_of(data_id: String) -> Tells {
+fn config_push_matcher(data_id: String) -> PushMatcher {
     Arc::new(move |push, _| {
         push.type_name() == ConfigChangeNotifyRequest::TYPE
             && push
@@ -86,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_our_config_counts() {
+    fn pushes_for_other_configs_are_ignored() {
         let notify = |data_id: &str| {
             let push = ConfigChangeNotifyRequest {
                 data_id: data_id.into(),
@@ -94,7 +96,7 @@ mod tests {
             };
             Payload::decode(proto::nacos::payload(&push)).expect("a payload")
         };
-        let tells = tells_of("ours".to_owned());
+        let tells = config_push_matcher("ours".to_owned());
         assert!(tells(&notify("ours"), 1));
         assert!(!tells(&notify("another"), 1));
     }

@@ -12,7 +12,7 @@ const SETTLED: Duration = Duration::from_secs(15);
 
 /// One of the two registries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Side {
+pub(super) enum RegistrySide {
     /// The local rnacos cluster.
     Here,
     /// The remote registry that the cluster syncs with.
@@ -21,7 +21,7 @@ pub(super) enum Side {
 
 /// Statistics of the lists that readers of a registry received.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Found {
+pub struct ListStats {
     /// Number of lists.
     pub lists: u64,
     /// Number of lists that were missing a live instance.
@@ -44,8 +44,8 @@ pub(super) struct Ledger {
 struct State {
     /// Time since which each application has been running and registered; `None` while it is not running.
     alive: Vec<Option<Instant>>,
-    here: Found,
-    there: Found,
+    here: ListStats,
+    there: ListStats,
     /// Lists from the remote registry are ignored while it restarts.
     is_there_down: bool,
 }
@@ -56,8 +56,8 @@ impl Ledger {
             per_service,
             state: Mutex::new(State {
                 alive: vec![None; (services * per_service) as usize],
-                here: Found::default(),
-                there: Found::default(),
+                here: ListStats::default(),
+                there: ListStats::default(),
                 is_there_down: false,
             }),
         }
@@ -77,7 +77,7 @@ impl Ledger {
         self.state().alive[instance as usize] = None;
     }
 
-    pub(super) fn set_there_down(&self, is_down: bool) {
+    pub(super) fn set_remote_down(&self, is_down: bool) {
         self.state().is_there_down = is_down;
     }
 
@@ -93,9 +93,9 @@ impl Ledger {
     }
 
     /// Checks a list. `settled` is the result of [`Ledger::settled`] from before the list was produced.
-    pub(super) fn judge(&self, side: Side, service: u32, settled: &[u32], listed: &[u32]) {
+    pub(super) fn check_list(&self, side: RegistrySide, service: u32, settled: &[u32], listed: &[u32]) {
         let mut state = self.state();
-        if side == Side::There && state.is_there_down {
+        if side == RegistrySide::There && state.is_there_down {
             return;
         }
         let alive = settled.iter().filter(|one| state.alive[**one as usize].is_some());
@@ -106,8 +106,8 @@ impl Ledger {
             .copied()
             .collect();
         let found = match side {
-            Side::Here => &mut state.here,
-            Side::There => &mut state.there,
+            RegistrySide::Here => &mut state.here,
+            RegistrySide::There => &mut state.there,
         };
         found.lists += 1;
         if missing.is_empty() {
@@ -121,7 +121,7 @@ impl Ledger {
     }
 
     /// Returns the statistics of the local and the remote registry, in that order.
-    pub(super) fn found(&self) -> (Found, Found) {
+    pub(super) fn stats(&self) -> (ListStats, ListStats) {
         let state = self.state();
         (state.here.clone(), state.there.clone())
     }
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_what_was_alive_all_the_time_can_be_missing() {
+    async fn only_continuously_alive_instances_count_as_missing() {
         let ledger = Ledger::new(2, 2);
         ledger.registered(2);
         assert!(ledger.settled(1).is_empty(), "it is new");
@@ -140,12 +140,12 @@ mod tests {
         ledger.registered(3);
         let settled = ledger.settled(1);
         assert_eq!(settled, [2]);
-        ledger.judge(Side::Here, 1, &settled, &[2]);
-        ledger.judge(Side::Here, 1, &settled, &[3]);
+        ledger.check_list(RegistrySide::Here, 1, &settled, &[2]);
+        ledger.check_list(RegistrySide::Here, 1, &settled, &[3]);
         ledger.stopped(2);
-        ledger.judge(Side::Here, 1, &settled, &[]);
-        let (here, there) = ledger.found();
+        ledger.check_list(RegistrySide::Here, 1, &settled, &[]);
+        let (here, there) = ledger.stats();
         assert_eq!((here.lists, here.incomplete, here.empty), (3, 1, 1));
-        assert_eq!(there, Found::default());
+        assert_eq!(there, ListStats::default());
     }
 }

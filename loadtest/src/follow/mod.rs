@@ -2,7 +2,7 @@
 //! direction, and the memory and CPU time of both servers.
 
 mod ledger;
-pub mod moving;
+pub mod migration;
 mod sides;
 
 use std::fmt;
@@ -15,25 +15,25 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::sides::Asker;
+use self::sides::RegistryClient;
 pub use self::sides::Server;
-use crate::content::Dice;
-use crate::grpc::{Sdk, beside, silent};
+use crate::content::SeededRng;
+use crate::grpc::{Sdk, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
 use crate::process::Scratch;
 use crate::procfs;
 use crate::stored::join_all;
 
 /// Timeout of the initial sync. Exceeding it fails the run.
-const COPY_PATIENCE: Duration = Duration::from_secs(1_200);
+const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);
 /// Timeout for a change to propagate. Exceeding it fails the run.
-const CHANGE_PATIENCE: Duration = Duration::from_secs(120);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval at which the propagation of a change is checked.
 const POLL: Duration = Duration::from_millis(10);
 /// Number of connections that fill a server.
-const FILLERS: usize = 32;
+const FILL_CONNECTIONS: usize = 32;
 /// Reserved number of the instance that is repeatedly registered and removed.
-const GUEST: u32 = 1 << 23;
+const PROBE_INSTANCE: u32 = 1 << 23;
 
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
@@ -58,7 +58,7 @@ pub struct FollowPlan {
 
 /// Propagation delay of one type of change.
 #[derive(Debug, Clone, Serialize)]
-pub struct Arrival {
+pub struct PropagationDelay {
     /// What was changed, and where.
     pub what: String,
     /// Median, in milliseconds.
@@ -84,7 +84,7 @@ pub struct Costs {
 
 /// Results of a sync measurement.
 #[derive(Debug, Clone, Serialize)]
-pub struct Followed {
+pub struct SyncFigures {
     /// Number of configs.
     pub configs: u32,
     /// Number of services.
@@ -94,14 +94,14 @@ pub struct Followed {
     /// Time from the command until the initial sync was complete, in seconds.
     pub copy_seconds: f64,
     /// Propagation delays of later changes.
-    pub arrivals: Vec<Arrival>,
+    pub arrivals: Vec<PropagationDelay>,
     /// Number of instances that either side did not list at the end.
     pub missing: u64,
     /// Resource usage of the local server, then of the remote one.
     pub costs: Vec<Costs>,
 }
 
-impl fmt::Display for Followed {
+impl fmt::Display for SyncFigures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -130,7 +130,7 @@ impl fmt::Display for Followed {
     }
 }
 
-impl Followed {
+impl SyncFigures {
     /// Returns true if the initial sync and all changes completed within these times.
     #[must_use]
     pub fn is_within(&self, copy: Duration, change: Duration) -> bool {
@@ -142,7 +142,7 @@ impl Followed {
 }
 
 /// Starts and fills both servers, starts the sync from the remote server, and measures it.
-pub async fn run(plan: &FollowPlan) -> anyhow::Result<Followed> {
+pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
     let copies = (plan.services / 2 * plan.instances) as usize;
     // The local server delays removals by 30 s if they affect more than a tenth of all copies within a minute.
     anyhow::ensure!(
@@ -171,16 +171,16 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<Followed> {
         .iter()
         .map(|pids| procfs::usage(pids))
         .collect::<Result<Vec<_>, _>>()?;
-    let mut console = Asker::of(here_at);
+    let mut console = RegistryClient::of(here_at);
     let begun = Instant::now();
     console.follow(there_at).await?;
-    wait_until_copied(plan, &mut console).await?;
+    wait_for_initial_sync(plan, &mut console).await?;
     let copy_seconds = begun.elapsed().as_secs_f64();
     let copied = pids
         .iter()
         .map(|pids| procfs::usage(pids))
         .collect::<Result<Vec<_>, _>>()?;
-    let arrivals = arrivals(plan, here_at, there_at).await?;
+    let arrivals = measure_propagation(plan, here_at, there_at).await?;
     let resting = pids
         .iter()
         .map(|pids| procfs::usage(pids))
@@ -201,8 +201,9 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<Followed> {
             rest_cpu_percent: rest * 100.0,
         });
     }
-    let missing = missing(plan, here_at).await? + missing(plan, there_at).await?;
-    Ok(Followed {
+    let missing =
+        count_missing_instances(plan, here_at).await? + count_missing_instances(plan, there_at).await?;
+    Ok(SyncFigures {
         configs: plan.configs,
         services: plan.services,
         instances: plan.instances,
@@ -227,12 +228,12 @@ fn instance(service: u32, number: u32, plan: &FollowPlan) -> u32 {
 }
 
 async fn fill_configs(plan: &FollowPlan, at: SocketAddr) -> anyhow::Result<()> {
-    let fillers = (0..FILLERS).map(|filler| async move {
-        let (mut asker, mut dice) = (Asker::of(at), Dice::new(filler as u64));
-        for number in (0..plan.configs).skip(filler).step_by(FILLERS) {
+    let fillers = (0..FILL_CONNECTIONS).map(|filler| async move {
+        let (mut asker, mut dice) = (RegistryClient::of(at), SeededRng::new(filler as u64));
+        for number in (0..plan.configs).skip(filler).step_by(FILL_CONNECTIONS) {
             let mut content = String::with_capacity(plan.size + 16);
             while content.len() < plan.size {
-                content.push_str(&format!("{:016x}", dice.roll()));
+                content.push_str(&format!("{:016x}", dice.next_u64()));
             }
             content.truncate(plan.size);
             asker.publish(&data_id(number), &content).await?;
@@ -251,7 +252,7 @@ async fn register_all(
     let owners = (0..plan.instances).map(|number| {
         let services = services.clone();
         async move {
-            let mut sdk = Sdk::open(beside(at), silent()).await?;
+            let mut sdk = Sdk::open(grpc_address(at), ignore_pushes()).await?;
             for service_number in services {
                 let instance = instance(service_number, number, plan);
                 register(&mut sdk, &service(service_number), instance, &[]).await?;
@@ -262,7 +263,7 @@ async fn register_all(
     join_all(owners).await
 }
 
-async fn wait_until_copied(plan: &FollowPlan, console: &mut Asker) -> anyhow::Result<()> {
+async fn wait_for_initial_sync(plan: &FollowPlan, console: &mut RegistryClient) -> anyhow::Result<()> {
     let half = u64::from(plan.services / 2 * plan.instances);
     let rest = u64::from(plan.services * plan.instances) - half;
     let begun = Instant::now();
@@ -276,42 +277,55 @@ async fn wait_until_copied(plan: &FollowPlan, console: &mut Asker) -> anyhow::Re
         if has_all {
             return Ok(());
         }
-        let is_late = begun.elapsed() > COPY_PATIENCE;
+        let is_late = begun.elapsed() > INITIAL_SYNC_TIMEOUT;
         anyhow::ensure!(!is_late, "the initial sync did not complete in time: {status}");
         sleep(Duration::from_millis(500)).await;
     }
 }
 
 /// Changes configs and instances on each side, and measures the time until the other side has each change.
-async fn arrivals(plan: &FollowPlan, here: SocketAddr, there: SocketAddr) -> anyhow::Result<Vec<Arrival>> {
+async fn measure_propagation(
+    plan: &FollowPlan,
+    here: SocketAddr,
+    there: SocketAddr,
+) -> anyhow::Result<Vec<PropagationDelay>> {
     let mut found = Vec::new();
     for (from, to, side) in [(there, here, "there"), (here, there, "here")] {
         let (mut contents, mut created) = (Vec::new(), Vec::new());
         let (mut comings, mut goings) = (Vec::new(), Vec::new());
         for change in 0..plan.changes {
             let key = data_id(change as u32 % plan.configs.max(1));
-            contents.push(published(from, to, &key, &format!("changed {side} {change}")).await?);
-            created.push(published(from, to, &format!("{key}.new.{side}"), "created").await?);
-            let mut reader = Asker::of(to);
+            contents
+                .push(config_propagation_time(from, to, &key, &format!("changed {side} {change}")).await?);
+            created.push(config_propagation_time(from, to, &format!("{key}.new.{side}"), "created").await?);
+            let mut reader = RegistryClient::of(to);
 
             let name = service(change as u32 % plan.services.max(1));
-            let mut guest = Sdk::open(beside(from), silent()).await?;
-            register(&mut guest, &name, GUEST, &[]).await?;
-            let lists_it = async |reader: &mut Asker| {
+            let mut guest = Sdk::open(grpc_address(from), ignore_pushes()).await?;
+            register(&mut guest, &name, PROBE_INSTANCE, &[]).await?;
+            let lists_it = async |reader: &mut RegistryClient| {
                 let listed = reader.instances(&name).await?.unwrap_or_default();
-                anyhow::Ok(listed.contains(&GUEST))
+                anyhow::Ok(listed.contains(&PROBE_INSTANCE))
             };
-            comings.push(arrived(&mut reader, lists_it).await.context(name.clone())?);
+            comings.push(
+                time_until_visible(&mut reader, lists_it)
+                    .await
+                    .context(name.clone())?,
+            );
             drop(guest);
-            let has_forgotten = async |reader: &mut Asker| {
+            let has_forgotten = async |reader: &mut RegistryClient| {
                 let listed = reader.instances(&name).await?;
-                anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&GUEST)))
+                anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&PROBE_INSTANCE)))
             };
             // r-nacos can take 18 s to notice that a client has disconnected.
-            arrived(&mut Asker::of(from), &has_forgotten)
+            time_until_visible(&mut RegistryClient::of(from), &has_forgotten)
                 .await
                 .context(name.clone())?;
-            goings.push(arrived(&mut reader, has_forgotten).await.context(name.clone())?);
+            goings.push(
+                time_until_visible(&mut reader, has_forgotten)
+                    .await
+                    .context(name.clone())?,
+            );
         }
         for (what, times) in [
             ("a config changed", contents),
@@ -319,25 +333,31 @@ async fn arrivals(plan: &FollowPlan, here: SocketAddr, there: SocketAddr) -> any
             ("an instance registered", comings),
             ("an instance deregistered", goings),
         ] {
-            found.extend(Arrival::of(format!("{what} {side}"), times));
+            found.extend(PropagationDelay::of(format!("{what} {side}"), times));
         }
     }
     Ok(found)
 }
 
 /// Publishes a config on one side, and measures the time until the other side has it.
-async fn published(from: SocketAddr, to: SocketAddr, key: &str, content: &str) -> anyhow::Result<Duration> {
-    Asker::of(from).publish(key, content).await?;
-    let has_it = async |reader: &mut Asker| anyhow::Ok(reader.config(key).await?.as_deref() == Some(content));
-    let arrived = arrived(&mut Asker::of(to), has_it).await;
+async fn config_propagation_time(
+    from: SocketAddr,
+    to: SocketAddr,
+    key: &str,
+    content: &str,
+) -> anyhow::Result<Duration> {
+    RegistryClient::of(from).publish(key, content).await?;
+    let has_it =
+        async |reader: &mut RegistryClient| anyhow::Ok(reader.config(key).await?.as_deref() == Some(content));
+    let arrived = time_until_visible(&mut RegistryClient::of(to), has_it).await;
     arrived.with_context(|| key.to_owned())
 }
 
-impl Arrival {
-    fn of(what: String, mut times: Vec<Duration>) -> Option<Arrival> {
+impl PropagationDelay {
+    fn of(what: String, mut times: Vec<Duration>) -> Option<PropagationDelay> {
         times.sort_unstable();
         let ms = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        Some(Arrival {
+        Some(PropagationDelay {
             what,
             p50_ms: ms(times.get(times.len() / 2)?),
             longest_ms: ms(times.last()?),
@@ -346,9 +366,9 @@ impl Arrival {
 }
 
 /// Measures the time until a reader observes a change.
-async fn arrived(
-    reader: &mut Asker,
-    mut is_there: impl AsyncFnMut(&mut Asker) -> anyhow::Result<bool>,
+async fn time_until_visible(
+    reader: &mut RegistryClient,
+    mut is_there: impl AsyncFnMut(&mut RegistryClient) -> anyhow::Result<bool>,
 ) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     let wait = async {
@@ -357,15 +377,15 @@ async fn arrived(
         }
         anyhow::Ok(begun.elapsed())
     };
-    let waited = timeout(CHANGE_PATIENCE, wait).await;
+    let waited = timeout(PROPAGATION_TIMEOUT, wait).await;
     waited.context("timed out waiting for the change to be synced")?
 }
 
 /// Number of instances that a side does not list.
-async fn missing(plan: &FollowPlan, at: SocketAddr) -> anyhow::Result<u64> {
-    let readers = (0..FILLERS).map(|reader| async move {
-        let (mut asker, mut missing) = (Asker::of(at), 0);
-        for number in (0..plan.services).skip(reader).step_by(FILLERS) {
+async fn count_missing_instances(plan: &FollowPlan, at: SocketAddr) -> anyhow::Result<u64> {
+    let readers = (0..FILL_CONNECTIONS).map(|reader| async move {
+        let (mut asker, mut missing) = (RegistryClient::of(at), 0);
+        for number in (0..plan.services).skip(reader).step_by(FILL_CONNECTIONS) {
             let listed = asker.instances(&service(number)).await?.unwrap_or_default();
             let wanted = (0..plan.instances).map(|one| instance(number, one, plan));
             missing += wanted.filter(|one| !listed.contains(one)).count() as u64;

@@ -10,14 +10,14 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::http::{Connection, encode, write_form, write_request};
-use crate::naming::{Listed, list_request};
-use crate::peers::{Node, Peer, Running};
+use crate::naming::{InstanceList, list_request};
+use crate::peers::{Node, Peer, RunningServer};
 use crate::run::{CONFIGS, Check};
 
 /// The API route for sync operations.
 pub(super) const FOLLOW: &str = "/nacos/v3/console/rnacos/follow";
 /// Request timeout. The first list queries on a loaded server are slow.
-const PATIENCE: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Group of all configs.
 pub(super) const GROUP: &str = crate::naming::GROUP;
@@ -76,23 +76,23 @@ impl Server {
     }
 
     /// Starts the server in its own directory.
-    pub(super) async fn start(&self, nodes: usize, folder: &Path) -> anyhow::Result<Running> {
+    pub(super) async fn start(&self, nodes: usize, folder: &Path) -> anyhow::Result<RunningServer> {
         let folder = folder.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
-        Running::start(&self.peer(nodes), &folder).await
+        RunningServer::start(&self.peer(nodes), &folder).await
     }
 }
 
 /// Sends requests to a node sequentially.
 #[derive(Debug)]
-pub(super) struct Asker {
+pub(super) struct RegistryClient {
     pub(super) address: SocketAddr,
     connection: Option<Connection>,
     request: Vec<u8>,
 }
 
-impl Asker {
-    pub(super) fn of(address: SocketAddr) -> Asker {
-        Asker {
+impl RegistryClient {
+    pub(super) fn of(address: SocketAddr) -> RegistryClient {
+        RegistryClient {
             address,
             connection: None,
             request: Vec::new(),
@@ -124,9 +124,9 @@ impl Asker {
     async fn send(&mut self) -> anyhow::Result<(u16, Vec<u8>)> {
         let mut connection = match self.connection.take().filter(Connection::usable) {
             Some(connection) => connection,
-            None => timeout(PATIENCE, Connection::open(self.address)).await??,
+            None => timeout(REQUEST_TIMEOUT, Connection::open(self.address)).await??,
         };
-        let answer = timeout(PATIENCE, connection.exchange(&self.request)).await;
+        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request)).await;
         let answer = answer.with_context(|| format!("{} is not responding", self.address))??;
         let answer = (answer.status, answer.body.to_vec());
         self.connection = Some(connection);
@@ -158,7 +158,7 @@ impl Asker {
         if status != 200 {
             return Ok(None);
         }
-        Ok(Some(Listed::read(&body)?.instances()))
+        Ok(Some(InstanceList::read(&body)?.instances()))
     }
 
     /// Starts syncing with the other server.
@@ -171,7 +171,7 @@ impl Asker {
                 return Ok(());
             }
             // A new cluster reaches the feature level a moment after its start.
-            let is_late = begun.elapsed() > PATIENCE;
+            let is_late = begun.elapsed() > REQUEST_TIMEOUT;
             anyhow::ensure!(!is_late, "follow: {status} {}", String::from_utf8_lossy(&body));
             tokio::time::sleep(Duration::from_millis(200)).await;
         }

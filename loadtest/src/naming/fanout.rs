@@ -14,13 +14,13 @@ use proto::nacos::naming::{
 use proto::nacos::{Message as _, Payload};
 use tokio::time::timeout;
 
-use super::{GROUP, Listed, REGISTER, Registration, instance_of};
-use crate::fanout::{FanoutFigures, FanoutPlan, PATIENCE, Subject, Tells, measure};
-use crate::grpc::{Sdk, beside, silent, understood, wait_until_open};
+use super::{GROUP, InstanceList, REGISTER, Registration, instance_of};
+use crate::fanout::{FanoutFigures, FanoutPlan, NOTIFICATION_TIMEOUT, PushMatcher, Subject, measure};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::resolve;
 
 /// Number of instances in the service besides the one that changes.
-const OTHERS: u32 = 9;
+const OTHER_INSTANCES: u32 = 9;
 
 /// Metadata key for the number of a change.
 pub const CHANGE: &str = "change";
@@ -45,7 +45,7 @@ impl Subject for Service {
     /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
 
-    fn tells(&self) -> Tells {
+    fn push_matcher(&self) -> PushMatcher {
         Arc::new(|push, round| change_in(push) == Some(round))
     }
 
@@ -65,7 +65,7 @@ fn change_in(push: &Payload) -> Option<u32> {
         return None;
     }
     let notify: NotifySubscriberRequest<'_> = push.read().ok()?;
-    let listed = Listed::of(notify.service_info);
+    let listed = InstanceList::of(notify.service_info);
     let changed = listed
         .hosts
         .iter()
@@ -82,10 +82,10 @@ pub async fn subscribe(sdk: &mut Sdk, service: &str) -> anyhow::Result<()> {
         subscribe: true,
         ..Default::default()
     };
-    let answer = timeout(PATIENCE, sdk.ask(&request))
+    let answer = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
         .await
         .context("subscribe")??;
-    understood::<SubscribeServiceResponse<'_>>(&answer)?;
+    parse_success::<SubscribeServiceResponse<'_>>(&answer)?;
     Ok(())
 }
 
@@ -102,18 +102,23 @@ pub async fn register(
         metadata: "",
     };
     let request = registration.message(REGISTER, metadata);
-    let answer = timeout(PATIENCE, sdk.ask(&request)).await.context("register")??;
-    understood::<InstanceResponse<'_>>(&answer)?;
+    let answer = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
+        .await
+        .context("register")??;
+    parse_success::<InstanceResponse<'_>>(&answer)?;
     Ok(())
 }
 
 /// Opens a connection for each instance of the service.
 async fn owners(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<Sdk>> {
     let mut owners = Vec::new();
-    for instance in 0..=OTHERS {
-        let mut sdk = timeout(PATIENCE, Sdk::open(beside(http[0]), silent()))
-            .await
-            .context("connection timed out")??;
+    for instance in 0..=OTHER_INSTANCES {
+        let mut sdk = timeout(
+            NOTIFICATION_TIMEOUT,
+            Sdk::open(grpc_address(http[0]), ignore_pushes()),
+        )
+        .await
+        .context("connection timed out")??;
         register(&mut sdk, service, instance, &[]).await?;
         owners.push(sdk);
     }
@@ -128,7 +133,7 @@ mod tests {
     use crate::naming::ip;
 
     #[test]
-    fn a_push_tells_of_the_change_that_it_shows() {
+    fn push_matches_only_its_change() {
         let push = |instance: u32, change: u32| {
             let push = NotifySubscriberRequest {
                 service_info: ServiceInfo {

@@ -12,10 +12,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::register;
-use super::keep::Keepers;
-use super::{Listed, list_request};
+use super::heartbeats::HeartbeatClients;
+use super::{InstanceList, list_request};
 use crate::figures::Latency;
-use crate::grpc::{Sdk, silent, wait_until_open};
+use crate::grpc::{Sdk, ignore_pushes, wait_until_open};
 use crate::http::Connection;
 use crate::procfs;
 use crate::run::resolve;
@@ -24,16 +24,16 @@ use crate::stored::join_all;
 use crate::traffic::Traffic;
 
 /// Maximum time to register all instances.
-const FILL_PATIENCE: Duration = Duration::from_secs(600);
+const FILL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Maximum time from the last acknowledgement until every node lists all instances.
-const SPREAD_PATIENCE: Duration = Duration::from_secs(120);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Maximum time from the restart of a killed node until it lists all instances.
-const LOAD_PATIENCE: Duration = Duration::from_secs(120);
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Timeout of a request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Number of connections that request lists.
 const READERS: usize = 16;
@@ -47,7 +47,7 @@ const SETTLE: Duration = Duration::from_secs(10);
 /// Protocol by which instances are registered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Over {
+pub enum RegistrationProtocol {
     /// HTTP, with a heartbeat per instance every five seconds.
     Http,
     /// gRPC, with many instances per connection.
@@ -65,7 +65,7 @@ pub struct FillPlan {
     /// Process IDs of the nodes.
     pub pids: Vec<u32>,
     /// Protocol.
-    pub over: Over,
+    pub over: RegistrationProtocol,
     /// Total number of instances.
     pub instances: u32,
     /// Number of services.
@@ -82,7 +82,7 @@ impl FillPlan {
     }
 
     /// Number of instances in a service.
-    fn of_service(&self, service: u32) -> usize {
+    fn instance_count(&self, service: u32) -> usize {
         let services = self.services.max(1);
         let one_more = u32::from(service < self.instances % services);
         (self.instances / services + one_more) as usize
@@ -102,7 +102,7 @@ fn service_name(service: u32) -> String {
 
 /// Results of a fill run.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct Filled {
+pub struct FillFigures {
     /// Name of the server.
     pub name: String,
     /// `http` or `grpc`.
@@ -140,12 +140,12 @@ pub struct Filled {
     /// Number of instances that were missing in the list of a node.
     pub missing: u64,
     /// Results of the restart of the last node.
-    pub load: Option<Load>,
+    pub load: Option<RestartFigures>,
 }
 
 /// Results for a node that was killed and restarted.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct Load {
+pub struct RestartFigures {
     /// Time from its start until it listed all instances, in seconds. It includes the time to request the lists.
     pub seconds: f64,
     /// Time until it first returned a list with status 200.
@@ -156,7 +156,7 @@ pub struct Load {
     pub peer_bytes: Option<u64>,
 }
 
-impl fmt::Display for Filled {
+impl fmt::Display for FillFigures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -207,60 +207,62 @@ impl fmt::Display for Filled {
 
 /// Connections that keep the instances registered. Dropping them removes the instances.
 enum Owners {
-    Beats(Keepers),
+    Beats(HeartbeatClients),
     Connections { _held: Vec<Sdk> },
 }
 
 /// A filled server whose instances are still registered.
-pub struct Full {
+pub struct FilledServer {
     plan: FillPlan,
     http: Vec<SocketAddr>,
     owners: Owners,
     /// Results so far.
-    pub figures: Filled,
+    pub figures: FillFigures,
 }
 
-impl fmt::Debug for Full {
+impl fmt::Debug for FilledServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Full").field(&self.figures).finish()
     }
 }
 
 /// Fills the server and measures it. The instances stay registered until the result is dropped.
-pub async fn fill(plan: FillPlan) -> anyhow::Result<Full> {
+pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     anyhow::ensure!(
-        plan.over == Over::Http || plan.connections as u32 >= plan.instances.div_ceil(plan.services.max(1)),
+        plan.over == RegistrationProtocol::Http
+            || plan.connections as u32 >= plan.instances.div_ceil(plan.services.max(1)),
         "a connection can register only one instance per service: use more connections"
     );
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
-    let mut figures = Filled {
+    let mut figures = FillFigures {
         name: plan.name.clone(),
         over: format!("{:?}", plan.over).to_lowercase(),
         instances: plan.instances,
         services: plan.services,
         nodes: http.len(),
-        ..Filled::default()
+        ..FillFigures::default()
     };
-    let empty = at_rest(&plan, plan.rest.min(SETTLE)).await?;
+    let empty = measure_idle(&plan, plan.rest.min(SETTLE)).await?;
     let before = procfs::usage(&plan.pids)?;
     let begun = Instant::now();
-    let owners = own(&plan, &http).await?;
+    let owners = register_instances(&plan, &http).await?;
     figures.fill_seconds = begun.elapsed().as_secs_f64();
     let filled = procfs::usage(&plan.pids)?.since(before);
     figures.fill_cpu_us = filled.cpu.as_secs_f64() * 1e6 / f64::from(plan.instances.max(1));
 
     let begun = Instant::now();
     for address in &http {
-        let swept = wait_until_complete(&plan, *address, begun + SPREAD_PATIENCE).await?;
+        let swept = wait_until_complete(&plan, *address, begun + PROPAGATION_TIMEOUT).await?;
         figures.missing += swept.missing;
     }
     figures.spread_seconds = begun.elapsed().as_secs_f64();
     sleep(SETTLE).await;
-    let beats = owners.beats();
-    let rest = at_rest(&plan, plan.rest).await?;
+    let beats = owners.heartbeat_count();
+    let rest = measure_idle(&plan, plan.rest).await?;
     #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
-    let per_second = owners.beats().saturating_sub(beats) as f64 / plan.rest.as_secs_f64().max(1e-3);
+    let per_second =
+        owners.heartbeat_count().saturating_sub(beats) as f64 / plan.rest.as_secs_f64().max(1e-3);
     figures.beats_per_second = per_second;
     let usage = procfs::usage(&plan.pids)?;
     #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
@@ -274,7 +276,7 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<Full> {
     figures.rest_cpu_percent = rest.cpu_percent;
     figures.empty_cpu_percent = empty.cpu_percent;
     figures.peer_bytes_per_second = rest.peer_bytes_per_second.zip(empty.peer_bytes_per_second);
-    Ok(Full {
+    Ok(FilledServer {
         plan,
         http,
         owners,
@@ -282,17 +284,20 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<Full> {
     })
 }
 
-impl Full {
+impl FilledServer {
     /// Observes the last node after `restart` has killed and restarted it, until it has all instances.
-    pub async fn load(&mut self, restart: impl FnOnce() -> anyhow::Result<Vec<u32>>) -> anyhow::Result<()> {
+    pub async fn measure_restart(
+        &mut self,
+        restart: impl FnOnce() -> anyhow::Result<Vec<u32>>,
+    ) -> anyhow::Result<()> {
         let last = *self.http.last().context("no node")?;
         let before = Traffic::between(&self.plan.pids);
         let begun = Instant::now();
         self.plan.pids = restart()?;
-        let swept = wait_until_complete(&self.plan, last, begun + LOAD_PATIENCE).await?;
+        let swept = wait_until_complete(&self.plan, last, begun + RELOAD_TIMEOUT).await?;
         let traffic = Traffic::between(&self.plan.pids).zip(before);
         self.figures.missing += swept.missing;
-        self.figures.load = Some(Load {
+        self.figures.load = Some(RestartFigures {
             seconds: begun.elapsed().as_secs_f64(),
             first_answer_seconds: swept.first_answer.map_or(0.0, |at| (at - begun).as_secs_f64()),
             partial: (swept.partial, swept.empty),
@@ -303,9 +308,9 @@ impl Full {
 
     /// Returns the results, including those of the heartbeats.
     #[must_use]
-    pub fn finish(mut self) -> Filled {
+    pub fn finish(mut self) -> FillFigures {
         if let Owners::Beats(keepers) = &self.owners {
-            let found = keepers.found();
+            let found = keepers.stats();
             self.figures.beat_us = Some(Latency::of(&found.latencies()));
             self.figures.trouble = (
                 found.unknown.load(std::sync::atomic::Ordering::Relaxed),
@@ -317,30 +322,31 @@ impl Full {
 }
 
 impl Owners {
-    fn beats(&self) -> u64 {
+    fn heartbeat_count(&self) -> u64 {
         match self {
-            Self::Beats(keepers) => keepers.found().beats.load(std::sync::atomic::Ordering::Relaxed),
+            Self::Beats(keepers) => keepers.stats().beats.load(std::sync::atomic::Ordering::Relaxed),
             Self::Connections { .. } => 0,
         }
     }
 }
 
-async fn own(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<Owners> {
+async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<Owners> {
     let for_clients = if http.len() > 1 {
         &http[..http.len() - 1]
     } else {
         http
     };
     match plan.over {
-        Over::Http => {
+        RegistrationProtocol::Http => {
             let named = plan.clone();
             let service_of = Arc::new(move |instance| named.service(instance));
-            let mut keepers = Keepers::start(for_clients, HTTP_CONNECTIONS, plan.instances, service_of);
-            keepers.registered(FILL_PATIENCE).await?;
+            let mut keepers =
+                HeartbeatClients::start(for_clients, HTTP_CONNECTIONS, plan.instances, service_of);
+            keepers.wait_until_registered(FILL_TIMEOUT).await?;
             Ok(Owners::Beats(keepers))
         }
-        Over::Grpc => {
-            let connections = open_many(plan.connections, for_clients, &|_| silent()).await?;
+        RegistrationProtocol::Grpc => {
+            let connections = open_many(plan.connections, for_clients, &|_| ignore_pushes()).await?;
             let mut registering = JoinSet::new();
             for (number, mut sdk) in connections.into_iter().enumerate() {
                 let plan = plan.clone();
@@ -361,12 +367,12 @@ async fn own(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<Owners> {
 }
 
 /// Resources used by a server while only heartbeats are sent.
-struct Rest {
+struct IdleUsage {
     cpu_percent: f64,
     peer_bytes_per_second: Option<f64>,
 }
 
-async fn at_rest(plan: &FillPlan, duration: Duration) -> anyhow::Result<Rest> {
+async fn measure_idle(plan: &FillPlan, duration: Duration) -> anyhow::Result<IdleUsage> {
     let (before, traffic) = (procfs::usage(&plan.pids)?, Traffic::between(&plan.pids));
     let begun = Instant::now();
     sleep(duration).await;
@@ -377,7 +383,7 @@ async fn at_rest(plan: &FillPlan, duration: Duration) -> anyhow::Result<Rest> {
     let said = now
         .zip(traffic)
         .map(|(now, before)| now.since(&before) as f64 / seconds / plan.pids.len().max(1) as f64);
-    Ok(Rest {
+    Ok(IdleUsage {
         cpu_percent: cpu / seconds * 100.0,
         peer_bytes_per_second: said,
     })
@@ -385,7 +391,7 @@ async fn at_rest(plan: &FillPlan, duration: Duration) -> anyhow::Result<Rest> {
 
 /// Statistics of the lists that a restarted node returned until it had all instances.
 #[derive(Debug, Default)]
-struct Swept {
+struct ListScanStats {
     first_answer: Option<Instant>,
     partial: u64,
     empty: u64,
@@ -397,14 +403,14 @@ async fn wait_until_complete(
     plan: &FillPlan,
     address: SocketAddr,
     deadline: Instant,
-) -> anyhow::Result<Swept> {
+) -> anyhow::Result<ListScanStats> {
     let readers = (0..READERS).map(|reader| async move {
-        let (mut swept, mut request, mut connection) = (Swept::default(), Vec::new(), None);
+        let (mut swept, mut request, mut connection) = (ListScanStats::default(), Vec::new(), None);
         for service in (0..plan.services).skip(reader).step_by(READERS) {
-            let wanted = plan.of_service(service);
+            let wanted = plan.instance_count(service);
             list_request(&mut request, &address.to_string(), &service_name(service));
             loop {
-                let found = ask(&mut connection, address, &request).await;
+                let found = query_instance_count(&mut connection, address, &request).await;
                 if let Some(hosts) = found {
                     swept.first_answer.get_or_insert_with(Instant::now);
                     if hosts >= wanted {
@@ -422,7 +428,7 @@ async fn wait_until_complete(
         }
         anyhow::Ok(swept)
     });
-    let mut all = Swept::default();
+    let mut all = ListScanStats::default();
     for swept in join_all(readers).await? {
         all.first_answer = all.first_answer.into_iter().chain(swept.first_answer).min();
         all.partial += swept.partial;
@@ -433,16 +439,25 @@ async fn wait_until_complete(
 }
 
 /// Requests a list, and returns its number of instances if the status is 200.
-async fn ask(connection: &mut Option<Connection>, address: SocketAddr, request: &[u8]) -> Option<usize> {
+async fn query_instance_count(
+    connection: &mut Option<Connection>,
+    address: SocketAddr,
+    request: &[u8],
+) -> Option<usize> {
     if connection.as_ref().is_none_or(|connection| !connection.usable()) {
-        *connection = Some(timeout(PATIENCE, Connection::open(address)).await.ok()?.ok()?);
+        *connection = Some(
+            timeout(REQUEST_TIMEOUT, Connection::open(address))
+                .await
+                .ok()?
+                .ok()?,
+        );
     }
-    let answer = timeout(PATIENCE, connection.as_mut()?.exchange(request))
+    let answer = timeout(REQUEST_TIMEOUT, connection.as_mut()?.exchange(request))
         .await
         .ok()?
         .ok()?;
     match answer.status {
-        200 => Some(Listed::read(answer.body).ok()?.hosts.len()),
+        200 => Some(InstanceList::read(answer.body).ok()?.hosts.len()),
         _ => None,
     }
 }
@@ -454,13 +469,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_instance_has_one_owner_and_no_owner_two_of_a_service() {
+    fn instances_of_one_service_have_distinct_owners() {
         for (instances, services, connections) in [(100, 10, 10), (103, 10, 11), (1000, 100, 37), (7, 7, 1)] {
             let plan = FillPlan {
                 name: String::new(),
                 addresses: Vec::new(),
                 pids: Vec::new(),
-                over: Over::Grpc,
+                over: RegistrationProtocol::Grpc,
                 instances,
                 services,
                 connections,
@@ -470,7 +485,7 @@ mod tests {
             for instance in 0..instances {
                 assert!(pairs.insert((plan.service(instance), plan.owner(instance))));
             }
-            let sum: usize = (0..services).map(|service| plan.of_service(service)).sum();
+            let sum: usize = (0..services).map(|service| plan.instance_count(service)).sum();
             assert_eq!(sum, instances as usize);
         }
     }

@@ -14,8 +14,8 @@ use crate::http::{encode, write_form, write_request};
 
 pub mod fanout;
 pub mod fill;
-pub mod keep;
-pub mod spread;
+pub mod heartbeats;
+pub mod propagation;
 pub mod storm;
 pub(crate) mod work;
 
@@ -71,7 +71,7 @@ pub struct Host<'a> {
 /// The fields of an HTTP instance list that are checked.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Listed<'a> {
+pub struct InstanceList<'a> {
     /// Instances.
     #[serde(borrow)]
     pub hosts: Vec<Host<'a>>,
@@ -80,7 +80,7 @@ pub struct Listed<'a> {
     pub last_ref_time: i64,
 }
 
-impl<'a> Listed<'a> {
+impl<'a> InstanceList<'a> {
     /// Parses a response body.
     pub fn read(body: &'a [u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(body)
@@ -156,7 +156,7 @@ impl Registration<'_> {
     }
 
     /// Replaces the contents of `out` with a lightweight heartbeat that only identifies the instance.
-    pub fn beat(&self, out: &mut Vec<u8>, authority: &str) {
+    pub fn heartbeat(&self, out: &mut Vec<u8>, authority: &str) {
         let target = format!("{INSTANCE}/beat?{}", self.pairs(false));
         write_request(out, "PUT", authority, &target);
     }
@@ -196,7 +196,7 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
 
 /// Returns the code in a heartbeat response: 10200, or 20404 if the server does not know the instance.
 #[must_use]
-pub fn beat_code(body: &[u8]) -> Option<u64> {
+pub fn heartbeat_code(body: &[u8]) -> Option<u64> {
     let answer: serde_json::Value = serde_json::from_slice(body).ok()?;
     answer.get("code")?.as_u64()
 }
@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_tells_its_instance() {
+    fn instance_address_round_trips() {
         for instance in [0, 1, 255, 256, 70_000, INSTANCES_MAX - 1] {
             assert_eq!(instance_of(&ip(instance).to_string()), Some(instance));
         }
@@ -237,30 +237,30 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_read_however_much_else_they_hold() {
+    fn list_parsing_ignores_unknown_fields() {
         let text = list_json("s", [3, 1, 2].into_iter());
-        let listed = Listed::read(text.as_bytes()).expect("a list");
+        let listed = InstanceList::read(text.as_bytes()).expect("a list");
         assert_eq!(listed.instances(), [1, 2, 3]);
         assert_eq!(listed.last_ref_time, 1_763_802_000_123);
         assert!(listed.hosts.iter().all(|host| host.healthy && host.port == PORT));
-        assert!(Listed::read(b"{}").is_err());
+        assert!(InstanceList::read(b"{}").is_err());
     }
 
     #[test]
-    fn a_beat_names_the_instance_and_nothing_more() {
+    fn heartbeat_contains_only_instance_identity() {
         let mut request = Vec::new();
         let registration = Registration {
             service: "s",
             instance: 1,
             metadata: "{\"a\":\"b\"}",
         };
-        registration.beat(&mut request, "h:1");
+        registration.heartbeat(&mut request, "h:1");
         assert_eq!(
             String::from_utf8_lossy(&request),
             "PUT /nacos/v1/ns/instance/beat?serviceName=s&groupName=loadtest&ip=10.0.0.1&port=8000 HTTP/1.1\r\n\
              Host: h:1\r\n\r\n"
         );
-        assert_eq!(beat_code(b"{\"code\":10200}"), Some(10200));
-        assert_eq!(beat_code(b"ok"), None);
+        assert_eq!(heartbeat_code(b"{\"code\":10200}"), Some(10200));
+        assert_eq!(heartbeat_code(b"ok"), None);
     }
 }

@@ -17,16 +17,16 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::Listed;
+use super::InstanceList;
 use super::fanout::{register, subscribe};
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{OnPush, Sdk, beside, silent, wait_until_open};
+use crate::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, wait_until_open};
 use crate::procfs;
 use crate::run::resolve;
 use crate::sessions::open_many;
 
 /// Maximum time to open a connection and register over it.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum time after the last restart until a subscriber has the complete list. After that it counts as missing.
 const SETTLE: Duration = Duration::from_secs(30);
@@ -124,7 +124,7 @@ impl fmt::Display for StormFigures {
 }
 
 /// Data shared by the push handlers of all clients.
-struct Board {
+struct PushTracker {
     epoch: Instant,
     pushes: AtomicU64,
     bytes: AtomicU64,
@@ -134,7 +134,7 @@ struct Board {
     newest: Vec<Mutex<Option<(u64, Payload)>>>,
 }
 
-impl Board {
+impl PushTracker {
     fn new(clients: usize) -> Self {
         Self {
             epoch: Instant::now(),
@@ -150,7 +150,7 @@ impl Board {
         u64::try_from(self.epoch.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn take(&self, client: usize, push: &Payload) {
+    fn record_push(&self, client: usize, push: &Payload) {
         if push.type_name() != NotifySubscriberRequest::TYPE {
             return;
         }
@@ -182,7 +182,7 @@ impl Board {
 
     /// Time of the client's newest push if it is complete: as many new instances as there were old ones, and no old
     /// one.
-    fn has_whole(&self, client: usize, old: u32) -> Option<u64> {
+    fn completed_at(&self, client: usize, old: u32) -> Option<u64> {
         let (at_us, hosts, new) = self.newest(client, old)?;
         (new == u64::from(old) && hosts == new).then_some(at_us)
     }
@@ -200,7 +200,7 @@ fn hosts_in(push: &Payload, from: u32) -> u64 {
     let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() else {
         return 0;
     };
-    let instances = Listed::of(notify.service_info).instances();
+    let instances = InstanceList::of(notify.service_info).instances();
     instances.iter().filter(|instance| **instance >= from).count() as u64
 }
 
@@ -209,15 +209,17 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
     let service = format!("load.storm.{}", std::process::id());
-    let board = Arc::new(Board::new(plan.clients));
+    let board = Arc::new(PushTracker::new(plan.clients));
     let mut owners: VecDeque<(u32, Sdk)> = VecDeque::new();
-    for (instance, mut sdk) in (0..).zip(open_many(plan.instances as usize, &http, &|_| silent()).await?) {
+    for (instance, mut sdk) in
+        (0..).zip(open_many(plan.instances as usize, &http, &|_| ignore_pushes()).await?)
+    {
         register(&mut sdk, &service, instance, &[]).await?;
         owners.push_back((instance, sdk));
     }
     let on_push = |client: usize| -> OnPush {
         let board = Arc::clone(&board);
-        Arc::new(move |push: &Payload| board.take(client, push))
+        Arc::new(move |push: &Payload| board.record_push(client, push))
     };
     let mut clients = open_many(plan.clients, &http, &on_push).await?;
     for client in &mut clients {
@@ -236,7 +238,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
     let deadline = Instant::now() + SETTLE;
     while !waiting.is_empty() && Instant::now() < deadline {
         sleep(POLL).await;
-        waiting.retain(|client| match board.has_whole(*client, plan.instances) {
+        waiting.retain(|client| match board.completed_at(*client, plan.instances) {
             None => true,
             Some(at_us) => {
                 record(&mut settled, Duration::from_micros(at_us.saturating_sub(last_us)));
@@ -269,7 +271,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
 }
 
 /// Waits until no push has arrived for some time.
-async fn wait_for_quiet(board: &Board) {
+async fn wait_for_quiet(board: &PushTracker) {
     let mut seen = u64::MAX;
     let patience = Instant::now() + SETTLE;
     while Instant::now() < patience {
@@ -302,11 +304,14 @@ async fn restart_all(
                 .context("no restart is in progress")??;
             restarted.push(one?);
         }
-        let (address, service) = (beside(http[instance as usize % http.len()]), service.to_owned());
+        let (address, service) = (
+            grpc_address(http[instance as usize % http.len()]),
+            service.to_owned(),
+        );
         let old_count = plan.instances;
         restarting.spawn(async move {
             drop(old);
-            let mut sdk = timeout(PATIENCE, Sdk::open(address, silent()))
+            let mut sdk = timeout(CONNECT_TIMEOUT, Sdk::open(address, ignore_pushes()))
                 .await
                 .context("connection timed out")??;
             register(&mut sdk, &service, instance + old_count, &[]).await?;
@@ -342,17 +347,17 @@ mod tests {
     }
 
     #[test]
-    fn the_whole_is_all_that_are_new_and_none_that_is_gone() {
-        let board = Board::new(2);
-        assert_eq!(board.has_whole(0, 2), None);
+    fn complete_list_has_all_new_and_no_old_instances() {
+        let board = PushTracker::new(2);
+        assert_eq!(board.completed_at(0, 2), None);
         for wrong in [&[0, 3][..], &[1, 2, 3], &[2]] {
-            board.take(0, &push(wrong));
-            assert_eq!(board.has_whole(0, 2), None, "{wrong:?}");
+            board.record_push(0, &push(wrong));
+            assert_eq!(board.completed_at(0, 2), None, "{wrong:?}");
         }
-        board.take(0, &push(&[2, 3]));
-        assert!(board.has_whole(0, 2).is_some());
-        assert_eq!(board.has_whole(1, 2), None);
-        board.take(0, &push(&[]));
+        board.record_push(0, &push(&[2, 3]));
+        assert!(board.completed_at(0, 2).is_some());
+        assert_eq!(board.completed_at(1, 2), None);
+        board.record_push(0, &push(&[]));
         let counts = [&board.pushes, &board.empty, &board.fewest].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(counts, [5, 1, 0]);
     }

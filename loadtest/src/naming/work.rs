@@ -11,27 +11,29 @@ use proto::nacos::Payload;
 use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{GROUP, Listed, REGISTER, Registration, beat_code, list_request};
+use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_code, list_request};
 use crate::figures::Errors;
-use crate::grpc::{Manner, Sdk, beside, silent, understood, wait_until_open};
+use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::http::Connection;
-use crate::run::{CATCH_UP, PATIENCE, Plan, Problem, REDIAL, expect, refused};
+use crate::run::{
+    CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, classify_call_error, expect,
+};
 use crate::stored::join_all;
-use crate::work::{Check, Work};
+use crate::work::{Check, Workload};
 
 /// Number of instances in a service that is listed.
 pub(crate) const HOSTS: u32 = 10;
 
 /// Number of concurrent requests outside the measured part.
-const HELPERS: usize = 32;
+const SETUP_CONCURRENCY: usize = 32;
 
 /// Maximum age of an instance without heartbeats that is checked after the run. After 15 s such an instance becomes
 /// unhealthy, and after 30 s it is removed.
-const FRESH: Duration = Duration::from_secs(12);
+const VERIFIED_AGE_MAX: Duration = Duration::from_secs(12);
 
 /// Number of services that are checked on each address after a run with registrations. They are sampled at even
 /// intervals.
-const LOOKED_AT_MAX: usize = 2_000;
+const VERIFIED_SERVICES_MAX: usize = 2_000;
 
 /// Assignment of instances to services.
 #[derive(Debug, Clone)]
@@ -78,9 +80,9 @@ impl Layout {
 
 /// State of one connection.
 #[derive(Debug)]
-pub(crate) struct Part {
+pub(crate) struct NamingClientState {
     layout: Layout,
-    work: Work,
+    work: Workload,
     check: Check,
     number: u32,
     connections: u32,
@@ -93,7 +95,7 @@ pub(crate) struct Part {
     registered: Vec<(Instant, u32)>,
 }
 
-impl Part {
+impl NamingClientState {
     pub(crate) fn new(plan: &Plan, number: usize, authority: &str) -> Self {
         Self {
             layout: Layout::new(plan),
@@ -115,10 +117,10 @@ impl Part {
         connection: &mut Connection,
         turn: u32,
         roll: u32,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), OperationError> {
         let (service, instance) = match self.work {
-            Work::Register => self.layout.fresh(self.number, turn),
-            Work::Beat => {
+            Workload::Register => self.layout.fresh(self.number, turn),
+            Workload::Beat => {
                 let all = self.services * HOSTS;
                 let instance = turn.wrapping_mul(self.connections).wrapping_add(self.number) % all;
                 (instance / HOSTS, instance)
@@ -132,26 +134,31 @@ impl Part {
             metadata: "",
         };
         match self.work {
-            Work::Register => registration.register(&mut self.request, &self.authority),
-            Work::Beat => registration.beat(&mut self.request, &self.authority),
+            Workload::Register => registration.register(&mut self.request, &self.authority),
+            Workload::Beat => registration.heartbeat(&mut self.request, &self.authority),
             _ => list_request(&mut self.request, &self.authority, &name),
         }
         let answer = connection.exchange(&self.request).await?;
         let right = match self.work {
-            Work::Register => answer.body == b"ok",
-            Work::Beat => beat_code(answer.body) == Some(10200),
+            Workload::Register => answer.body == b"ok",
+            Workload::Beat => heartbeat_code(answer.body) == Some(10200),
             _ => is_listed(&mut self.seen, self.check, service, answer.body),
         };
         expect(answer.status, answer.body, right)?;
-        if self.work == Work::Register {
+        if self.work == Workload::Register {
             self.registered.push((Instant::now(), turn));
         }
         Ok(())
     }
 
     /// Sends one request over gRPC.
-    pub(crate) async fn over_grpc(&mut self, sdk: &mut Sdk, turn: u32, roll: u32) -> Result<(), Problem> {
-        if self.work == Work::GrpcRegister {
+    pub(crate) async fn over_grpc(
+        &mut self,
+        sdk: &mut Sdk,
+        turn: u32,
+        roll: u32,
+    ) -> Result<(), OperationError> {
+        if self.work == Workload::GrpcRegister {
             let (service, instance) = self.layout.fresh(self.number, turn);
             let name = self.layout.service(service);
             register_over_grpc(sdk, &name, instance).await?;
@@ -166,7 +173,7 @@ impl Part {
             group_name: GROUP.into(),
             ..Default::default()
         };
-        let answer = sdk.ask(&request).await?;
+        let answer = sdk.send_request(&request).await?;
         let Some(seen) = self.seen.get(&service).filter(|seen| *seen == answer.json()) else {
             return self.read_query(service, &answer);
         };
@@ -174,15 +181,15 @@ impl Part {
         Ok(())
     }
 
-    fn read_query(&mut self, service: u32, answer: &Payload) -> Result<(), Problem> {
-        let found: QueryServiceResponse<'_> = understood(answer).map_err(refused)?;
-        let listed = found.service_info.map(Listed::of);
-        if listed.is_some_and(|listed| is_right(self.check, service, &listed)) {
+    fn read_query(&mut self, service: u32, answer: &Payload) -> Result<(), OperationError> {
+        let found: QueryServiceResponse<'_> = parse_success(answer).map_err(classify_call_error)?;
+        let listed = found.service_info.map(InstanceList::of);
+        if listed.is_some_and(|listed| is_expected_list(self.check, service, &listed)) {
             self.seen.insert(service, answer.json().to_vec());
             return Ok(());
         }
         let shown = String::from_utf8_lossy(answer.json().get(..200).unwrap_or(answer.json())).into_owned();
-        Err(Problem::Wrong(format!("unexpected response: {shown}")))
+        Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }
 
     /// Service, number and time of every acknowledged registration.
@@ -194,14 +201,14 @@ impl Part {
     }
 }
 
-async fn register_over_grpc(sdk: &mut Sdk, service: &str, instance: u32) -> Result<(), Problem> {
+async fn register_over_grpc(sdk: &mut Sdk, service: &str, instance: u32) -> Result<(), OperationError> {
     let registration = Registration {
         service,
         instance,
         metadata: "",
     };
-    let answer = sdk.ask(&registration.message(REGISTER, &[])).await?;
-    understood::<InstanceResponse<'_>>(&answer).map_err(refused)?;
+    let answer = sdk.send_request(&registration.message(REGISTER, &[])).await?;
+    parse_success::<InstanceResponse<'_>>(&answer).map_err(classify_call_error)?;
     Ok(())
 }
 
@@ -211,14 +218,14 @@ fn is_listed(seen: &mut HashMap<u32, Vec<u8>>, check: Check, service: u32, body:
     if seen.get(&service).is_some_and(|seen| seen == body) {
         return true;
     }
-    let right = Listed::read(body).is_ok_and(|listed| is_right(check, service, &listed));
+    let right = InstanceList::read(body).is_ok_and(|listed| is_expected_list(check, service, &listed));
     if right {
         seen.insert(service, body.to_vec());
     }
     right
 }
 
-fn is_right(check: Check, service: u32, listed: &Listed<'_>) -> bool {
+fn is_expected_list(check: Check, service: u32, listed: &InstanceList<'_>) -> bool {
     match check {
         Check::Content => listed.instances().into_iter().eq(Layout::filled(service)),
         Check::Length => listed.hosts.len() == HOSTS as usize,
@@ -239,7 +246,7 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
     }
     let services = Layout::services(plan);
     let mut owners = Vec::new();
-    if plan.work == Work::Beat {
+    if plan.work == Workload::Beat {
         for_all_http(
             plan,
             addresses,
@@ -258,14 +265,17 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
     } else {
         wait_until_open(addresses).await?;
         for host in 0..HOSTS {
-            let address = beside(addresses[host as usize % addresses.len()]);
-            let mut sdk = timeout(PATIENCE, Sdk::open_as(Manner::NAMING, address, silent()))
-                .await
-                .context("connection timed out")??;
+            let address = grpc_address(addresses[host as usize % addresses.len()]);
+            let mut sdk = timeout(
+                REQUEST_TIMEOUT,
+                Sdk::open_as(ClientOptions::NAMING, address, ignore_pushes()),
+            )
+            .await
+            .context("connection timed out")??;
             for service in 0..services {
                 let name = layout.service(service);
                 let registered = register_over_grpc(&mut sdk, &name, service * HOSTS + host);
-                let registered = timeout(PATIENCE, registered)
+                let registered = timeout(REQUEST_TIMEOUT, registered)
                     .await
                     .context("registration before the run timed out")?;
                 registered
@@ -275,7 +285,7 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
         }
     }
     let expected = (0..services).map(|service| (service, Layout::filled(service).collect()));
-    let errors = look_for(&layout, addresses, expected.collect()).await?;
+    let errors = wait_until_listed(&layout, addresses, expected.collect()).await?;
     anyhow::ensure!(
         errors.total() == 0,
         "instances registered before the run are not listed: {}",
@@ -285,21 +295,21 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
 }
 
 /// Checks on every address that the acknowledged instances of a run exist.
-pub(crate) async fn look_back(
+pub(crate) async fn verify_registrations(
     plan: &Plan,
     addresses: &[SocketAddr],
-    parts: impl Iterator<Item = &Part>,
+    parts: impl Iterator<Item = &NamingClientState>,
 ) -> anyhow::Result<Errors> {
     let begun = Instant::now();
     let mut expected: HashMap<u32, Vec<u32>> = HashMap::new();
-    for (at, service, instance) in parts.flat_map(Part::registered) {
+    for (at, service, instance) in parts.flat_map(NamingClientState::registered) {
         // Over HTTP no heartbeats are sent, so old instances have expired. Over gRPC the connections keep the instances
         // alive.
-        if plan.work == Work::GrpcRegister || begun.duration_since(at) < FRESH {
+        if plan.work == Workload::GrpcRegister || begun.duration_since(at) < VERIFIED_AGE_MAX {
             expected.entry(service).or_default().push(instance);
         }
     }
-    let step = expected.len().div_ceil(LOOKED_AT_MAX).max(1);
+    let step = expected.len().div_ceil(VERIFIED_SERVICES_MAX).max(1);
     let mut expected: Vec<(u32, Vec<u32>)> = expected.into_iter().collect();
     expected.sort_unstable();
     let picked = expected
@@ -309,11 +319,11 @@ pub(crate) async fn look_back(
             instances.sort_unstable();
             (service, instances)
         });
-    look_for(&Layout::new(plan), addresses, picked.collect()).await
+    wait_until_listed(&Layout::new(plan), addresses, picked.collect()).await
 }
 
 /// Waits until each address lists all these instances for each of these services.
-async fn look_for(
+async fn wait_until_listed(
     layout: &Layout,
     addresses: &[SocketAddr],
     expected: Vec<(u32, Vec<u32>)>,
@@ -321,18 +331,18 @@ async fn look_for(
     let mut errors = Errors::default();
     for address in addresses {
         let expected = &expected;
-        let missing = (0..HELPERS).map(|helper| async move {
+        let missing = (0..SETUP_CONCURRENCY).map(|helper| async move {
             let (mut missing, mut request) = (Vec::new(), Vec::new());
             let mut connection = Connection::open(*address).await?;
-            for (service, instances) in expected.iter().skip(helper).step_by(HELPERS) {
-                let deadline = Instant::now() + CATCH_UP;
+            for (service, instances) in expected.iter().skip(helper).step_by(SETUP_CONCURRENCY) {
+                let deadline = Instant::now() + CATCH_UP_TIMEOUT;
                 list_request(&mut request, &address.to_string(), &layout.service(*service));
                 loop {
-                    let answer = timeout(PATIENCE, connection.exchange(&request))
+                    let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request))
                         .await
                         .context("the verification request timed out")??;
                     let found = match answer.status {
-                        200 => Listed::read(answer.body)?.instances(),
+                        200 => InstanceList::read(answer.body)?.instances(),
                         _ => Vec::new(),
                     };
                     let lost: Vec<u32> = instances
@@ -347,7 +357,7 @@ async fn look_for(
                         missing.push((*service, lost));
                         break;
                     }
-                    sleep(REDIAL).await;
+                    sleep(RECONNECT_DELAY).await;
                 }
             }
             anyhow::Ok(missing)
@@ -365,12 +375,16 @@ async fn look_for(
 
 /// Removes the instances that a run registered over HTTP, so that they do not expire during the next run. Those
 /// registered over gRPC are removed when their connections close; this function waits for that.
-pub(crate) async fn clear(plan: &Plan, addresses: &[SocketAddr], parts: Vec<Part>) -> anyhow::Result<()> {
+pub(crate) async fn clear(
+    plan: &Plan,
+    addresses: &[SocketAddr],
+    parts: Vec<NamingClientState>,
+) -> anyhow::Result<()> {
     if plan.check == Check::Length {
         return Ok(());
     }
     match plan.work {
-        Work::Beat => {
+        Workload::Beat => {
             let deregister = |layout: &Layout, service, host, out: &mut Vec<u8>, authority: &str| {
                 let name = layout.service(service);
                 let registration = Registration {
@@ -382,13 +396,17 @@ pub(crate) async fn clear(plan: &Plan, addresses: &[SocketAddr], parts: Vec<Part
             };
             for_all_http(plan, addresses, Layout::services(plan), deregister).await
         }
-        Work::Register => deregister_all(plan, addresses, &parts).await,
-        Work::GrpcRegister => wait_until_gone(plan, addresses, &parts).await,
+        Workload::Register => deregister_all(plan, addresses, &parts).await,
+        Workload::GrpcRegister => wait_until_gone(plan, addresses, &parts).await,
         _ => Ok(()),
     }
 }
 
-async fn deregister_all(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) -> anyhow::Result<()> {
+async fn deregister_all(
+    plan: &Plan,
+    addresses: &[SocketAddr],
+    parts: &[NamingClientState],
+) -> anyhow::Result<()> {
     let layout = &Layout::new(plan);
     let of_part = parts.iter().enumerate().map(|(number, part)| async move {
         let address = addresses[number % addresses.len()];
@@ -402,7 +420,7 @@ async fn deregister_all(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) -
                 metadata: "",
             };
             registration.deregister(&mut request, &address.to_string());
-            let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
+            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             anyhow::ensure!(
                 answer.status == 200,
                 "deregister: {} {}",
@@ -416,19 +434,23 @@ async fn deregister_all(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) -
 }
 
 /// Waits until the last services of a gRPC run are empty. The duration is not evaluated.
-async fn wait_until_gone(plan: &Plan, addresses: &[SocketAddr], parts: &[Part]) -> anyhow::Result<()> {
+async fn wait_until_gone(
+    plan: &Plan,
+    addresses: &[SocketAddr],
+    parts: &[NamingClientState],
+) -> anyhow::Result<()> {
     let layout = Layout::new(plan);
     let mut request = Vec::new();
     for (_, service, _) in parts.iter().filter_map(|part| part.registered().last()) {
-        let deadline = Instant::now() + CATCH_UP;
+        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         let mut connection = Connection::open(addresses[0]).await?;
         list_request(&mut request, &addresses[0].to_string(), &layout.service(service));
         while Instant::now() < deadline {
-            let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
-            if Listed::read(answer.body).is_ok_and(|listed| listed.hosts.is_empty()) {
+            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
+            if InstanceList::read(answer.body).is_ok_and(|listed| listed.hosts.is_empty()) {
                 break;
             }
-            sleep(REDIAL).await;
+            sleep(RECONNECT_DELAY).await;
         }
     }
     Ok(())
@@ -442,14 +464,14 @@ async fn for_all_http(
     write: impl Fn(&Layout, u32, u32, &mut Vec<u8>, &str),
 ) -> anyhow::Result<()> {
     let (layout, write) = (&Layout::new(plan), &write);
-    let helpers = (0..HELPERS).map(|helper| async move {
+    let helpers = (0..SETUP_CONCURRENCY).map(|helper| async move {
         let address = addresses[helper % addresses.len()];
         let mut connection = Connection::open(address).await?;
         let mut request = Vec::new();
-        for number in (0..services * HOSTS).skip(helper).step_by(HELPERS) {
+        for number in (0..services * HOSTS).skip(helper).step_by(SETUP_CONCURRENCY) {
             let (service, host) = (number / HOSTS, number % HOSTS);
             write(layout, service, host, &mut request, &address.to_string());
-            let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
+            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             anyhow::ensure!(
                 answer.status == 200,
                 "request outside the measured phase failed: {} {}",
@@ -470,9 +492,9 @@ mod tests {
     use crate::naming::list_json;
 
     #[test]
-    fn new_instances_are_new_and_of_one_connection_never_in_one_service() {
+    fn new_instances_are_unique_with_one_per_connection_and_service() {
         for connections in [1_usize, 5, 10, 11, 32, 256] {
-            let plan = Plan::for_test(Work::Register, connections, 100);
+            let plan = Plan::for_test(Workload::Register, connections, 100);
             let layout = Layout::new(&plan);
             let mut all = BTreeSet::new();
             for connection in 0..u32::try_from(connections).expect("small") {
@@ -487,7 +509,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_lacks_one_or_has_a_stranger_is_wrong() {
+    fn list_with_missing_or_foreign_instance_is_wrong() {
         let mut seen = HashMap::new();
         let right = list_json("s", Layout::filled(3));
         for _ in 0..2 {
@@ -502,7 +524,7 @@ mod tests {
 
     /// The minimal server handles every workload, but stores no instances that could be checked.
     #[tokio::test]
-    async fn every_kind_of_work_is_answered_by_the_floor_and_strangers_are_seen() {
+    async fn floor_serves_all_workloads_and_foreign_instances_are_detected() {
         let scratch = crate::process::Scratch::new(None, "loadtest-naming").expect("scratch");
         let port = crate::ports::pairs(1).expect("free ports")[0];
         let folder = scratch.path().to_path_buf();
@@ -518,9 +540,9 @@ mod tests {
         let part = |work, check| {
             let mut plan = Plan::for_test(work, 32, 100);
             plan.check = check;
-            Part::new(&plan, 3, &address.to_string())
+            NamingClientState::new(&plan, 3, &address.to_string())
         };
-        for work in [Work::Register, Work::Beat, Work::Query] {
+        for work in [Workload::Register, Workload::Beat, Workload::Query] {
             let mut part = part(work, Check::Length);
             for turn in 0..3 {
                 let outcome = part.over_http(&mut connection, turn, turn).await;
@@ -528,21 +550,23 @@ mod tests {
             }
             assert_eq!(
                 part.registered().count(),
-                if work == Work::Register { 3 } else { 0 }
+                if work == Workload::Register { 3 } else { 0 }
             );
         }
-        let wrong = part(Work::Query, Check::Content)
+        let wrong = part(Workload::Query, Check::Content)
             .over_http(&mut connection, 0, 5)
             .await;
-        assert!(matches!(wrong, Err(Problem::Wrong(_))));
-        let mut sdk = Sdk::open(beside(address), silent()).await.expect("registers");
-        for work in [Work::GrpcRegister, Work::GrpcQuery] {
+        assert!(matches!(wrong, Err(OperationError::Wrong(_))));
+        let mut sdk = Sdk::open(grpc_address(address), ignore_pushes())
+            .await
+            .expect("registers");
+        for work in [Workload::GrpcRegister, Workload::GrpcQuery] {
             let outcome = part(work, Check::Length).over_grpc(&mut sdk, 1, 1).await;
             assert!(outcome.is_ok(), "{work:?}");
         }
-        let wrong = part(Work::GrpcQuery, Check::Content)
+        let wrong = part(Workload::GrpcQuery, Check::Content)
             .over_grpc(&mut sdk, 1, 5)
             .await;
-        assert!(matches!(wrong, Err(Problem::Wrong(_))));
+        assert!(matches!(wrong, Err(OperationError::Wrong(_))));
     }
 }

@@ -41,7 +41,7 @@ pub trait Response<'a>: Message + Sized {
 
     /// Sets the ID of the corresponding request; `None` if the request had no ID.
     #[must_use]
-    fn answering(self, request_id: Option<Text<'a>>) -> Self;
+    fn with_request_id(self, request_id: Option<Text<'a>>) -> Self;
 }
 
 /// Declares a JSON object: a struct, its default, and how it is read and written.
@@ -81,17 +81,17 @@ macro_rules! object {
         impl ::serde::Serialize for $name<'_> {
             fn serialize<S: ::serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 use ::serde::ser::SerializeMap as _;
-                use $crate::nacos::value::Written as _;
+                use $crate::nacos::value::WritableField as _;
                 let mut map = serializer.serialize_map(None)?;
                 $(map.serialize_entry($constant, $value)?;)*
-                $(if !self.$field.is_left_out() {
+                $(if !self.$field.is_omitted() {
                     map.serialize_entry($json, &self.$field)?;
                 })*
                 map.end()
             }
         }
 
-        impl $crate::nacos::value::Written for $name<'_> {
+        impl $crate::nacos::value::WritableField for $name<'_> {
             fn json_size(&self) -> usize {
                 // Braces, and for each field its name with quotes, a colon and a comma.
                 2 $(+ $constant.len() + 16)* $(+ $json.len() + 4 + self.$field.json_size())*
@@ -110,10 +110,10 @@ macro_rules! object {
                         Ok(())
                     }
                     fn visit_map<A: ::serde::de::MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-                        use $crate::nacos::value::{FieldName, Over};
+                        use $crate::nacos::value::{FieldName, InPlaceSeed};
                         while let Some(FieldName(key)) = map.next_key::<FieldName<'de>>()? {
                             match &*key {
-                                $($json => map.next_value_seed(Over(&mut self.0.$field))?,)*
+                                $($json => map.next_value_seed(InPlaceSeed(&mut self.0.$field))?,)*
                                 _ => drop(map.next_value::<::serde::de::IgnoredAny>()?),
                             }
                         }
@@ -197,7 +197,7 @@ macro_rules! responses {
                     ..Self::default()
                 }
             }
-            fn answering(mut self, request_id: Option<$crate::nacos::Text<'a>>) -> Self {
+            fn with_request_id(mut self, request_id: Option<$crate::nacos::Text<'a>>) -> Self {
                 self.request_id = request_id;
                 self
             }
@@ -211,7 +211,7 @@ macro_rules! named {
         impl $crate::nacos::Message for $name<'_> {
             const TYPE: &'static str = stringify!($name);
             fn json_size(&self) -> usize {
-                $crate::nacos::value::Written::json_size(self)
+                $crate::nacos::value::WritableField::json_size(self)
             }
         }
     };

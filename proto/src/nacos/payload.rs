@@ -77,10 +77,10 @@ impl Payload {
             json: 0..0,
             bytes: Bytes::new(),
         };
-        each_field(&bytes, 0..bytes.len(), |number, range| match number {
+        for_each_field(&bytes, 0..bytes.len(), |number, range| match number {
             2 => payload.metadata(&bytes, range),
             // Field 1 of an `Any`, the URL of its type, is ignored.
-            3 => each_field(&bytes, range, |number, value| {
+            3 => for_each_field(&bytes, range, |number, value| {
                 if number == 2 {
                     payload.json = value;
                 }
@@ -93,12 +93,12 @@ impl Payload {
     }
 
     fn metadata(&mut self, bytes: &[u8], range: Range<usize>) -> Result<(), PayloadError> {
-        each_field(bytes, range, |number, value| {
+        for_each_field(bytes, range, |number, value| {
             match number {
                 3 => self.type_name = text(bytes, value)?,
                 7 => {
                     let (mut key, mut header) = (0..0, 0..0);
-                    each_field(bytes, value, |number, part| {
+                    for_each_field(bytes, value, |number, part| {
                         match number {
                             1 => key = text(bytes, part)?,
                             2 => header = text(bytes, part)?,
@@ -183,7 +183,7 @@ impl Payload {
 }
 
 /// Calls `on` with the number and position of each length-delimited field, and skips all others.
-fn each_field(
+fn for_each_field(
     bytes: &[u8],
     range: Range<usize>,
     mut on: impl FnMut(u32, Range<usize>) -> Result<(), PayloadError>,
@@ -245,7 +245,7 @@ pub fn frame_as<M: Message>(type_name: &str, message: &M) -> Bytes {
 /// only once. The message must have at least one field, and none with this name.
 #[must_use]
 pub fn frame_with<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
-    let ready = Ready {
+    let ready = RenderedField {
         name,
         json_bytes: json.len(),
         json: Some(json),
@@ -264,7 +264,7 @@ pub fn frame_around<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes;
 /// The first and the last part of [`frame_around`], for JSON of this size.
 #[must_use]
 pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
-    let ready = Ready {
+    let ready = RenderedField {
         name,
         json_bytes,
         json: None,
@@ -276,7 +276,7 @@ pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> 
 
 /// A field whose JSON is already rendered.
 #[derive(Clone, Copy)]
-struct Ready<'x> {
+struct RenderedField<'x> {
     name: &'x str,
     json_bytes: usize,
     /// `None` if the JSON is sent separately. Then only its length is counted, and it must be inserted before the last
@@ -307,7 +307,7 @@ fn encode<M: Message>(
     headers: &[(&str, &str)],
     client_ip: &str,
     framed: bool,
-    ready: Option<Ready<'_>>,
+    ready: Option<RenderedField<'_>>,
 ) -> Bytes {
     encode_as(M::TYPE, message, headers, client_ip, framed, ready)
 }
@@ -321,7 +321,7 @@ fn encode_as<M: Message>(
     headers: &[(&str, &str)],
     client_ip: &str,
     framed: bool,
-    ready: Option<Ready<'_>>,
+    ready: Option<RenderedField<'_>>,
 ) -> Bytes {
     let header_bytes: usize = headers
         .iter()
@@ -334,7 +334,7 @@ fn encode_as<M: Message>(
     buffer.resize(gap, 0);
     serde_json::to_writer(&mut buffer, message)
         .expect("messages are plain values, and writing to a Vec cannot fail");
-    if let Some(Ready { name, json, .. }) = ready {
+    if let Some(RenderedField { name, json, .. }) = ready {
         let brace = buffer.pop();
         assert!(
             brace == Some(b'}') && buffer.last() != Some(&b'{'),
@@ -346,7 +346,7 @@ fn encode_as<M: Message>(
     }
 
     let json_bytes = buffer.len() - gap + left_out;
-    let mut front = Front {
+    let mut front = BackwardWriter {
         buffer: &mut buffer,
         start: gap,
     };
@@ -377,13 +377,13 @@ fn encode_as<M: Message>(
 const FIELD_BYTES_MAX: usize = 6;
 
 /// Fills a buffer backwards, from `start` towards its beginning.
-struct Front<'x> {
+struct BackwardWriter<'x> {
     buffer: &'x mut [u8],
     /// Position of the first byte written so far.
     start: usize,
 }
 
-impl Front<'_> {
+impl BackwardWriter<'_> {
     fn bytes(&mut self, bytes: &[u8]) {
         let from = self.start - bytes.len();
         self.buffer[from..self.start].copy_from_slice(bytes);

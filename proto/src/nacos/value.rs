@@ -27,9 +27,9 @@ pub(super) trait Field<'de> {
 }
 
 /// A value that can be written to JSON.
-pub(super) trait Written {
+pub(super) trait WritableField {
     /// True if the field must be omitted, because it would otherwise be `null`.
-    fn is_left_out(&self) -> bool {
+    fn is_omitted(&self) -> bool {
         false
     }
 
@@ -38,9 +38,9 @@ pub(super) trait Written {
 }
 
 /// Reads a [`Field`] into an existing value.
-pub(super) struct Over<'x, T>(pub(super) &'x mut T);
+pub(super) struct InPlaceSeed<'x, T>(pub(super) &'x mut T);
 
-impl<'de, T: Field<'de>> DeserializeSeed<'de> for Over<'_, T> {
+impl<'de, T: Field<'de>> DeserializeSeed<'de> for InPlaceSeed<'_, T> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
@@ -114,7 +114,7 @@ impl<'de: 'a, 'a> Field<'de> for Text<'a> {
     }
 }
 
-impl Written for Text<'_> {
+impl WritableField for Text<'_> {
     fn json_size(&self) -> usize {
         // Escapes double the size of quotes and line breaks. An eighth is more than ordinary text needs for them; 2
         // is for the quotes around the text.
@@ -124,8 +124,8 @@ impl Written for Text<'_> {
 
 impl<'de, T: Field<'de> + Default> Field<'de> for Option<T> {
     fn read<D: Deserializer<'de>>(&mut self, json: D) -> Result<(), D::Error> {
-        struct Maybe<'x, T>(&'x mut Option<T>);
-        impl<'de, T: Field<'de> + Default> Visitor<'de> for Maybe<'_, T> {
+        struct OptionVisitor<'x, T>(&'x mut Option<T>);
+        impl<'de, T: Field<'de> + Default> Visitor<'de> for OptionVisitor<'_, T> {
             type Value = ();
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a value or null")
@@ -140,16 +140,16 @@ impl<'de, T: Field<'de> + Default> Field<'de> for Option<T> {
                 self.0.insert(T::default()).read(json)
             }
         }
-        json.deserialize_option(Maybe(self))
+        json.deserialize_option(OptionVisitor(self))
     }
 }
 
-impl<T: Written> Written for Option<T> {
-    fn is_left_out(&self) -> bool {
+impl<T: WritableField> WritableField for Option<T> {
+    fn is_omitted(&self) -> bool {
         self.is_none()
     }
     fn json_size(&self) -> usize {
-        self.as_ref().map_or(0, Written::json_size)
+        self.as_ref().map_or(0, WritableField::json_size)
     }
 }
 
@@ -175,8 +175,8 @@ impl<'de: 'a, 'a> Field<'de> for Json<'a> {
     }
 }
 
-impl Written for Json<'_> {
-    fn is_left_out(&self) -> bool {
+impl WritableField for Json<'_> {
+    fn is_omitted(&self) -> bool {
         self.0.is_none()
     }
     fn json_size(&self) -> usize {
@@ -269,9 +269,9 @@ impl Visitor<'_> for FloatReader<'_> {
 }
 
 /// Reads a boolean, and also accepts strings, 0 and 1.
-struct FlagReader<'x>(&'x mut bool);
+struct BoolReader<'x>(&'x mut bool);
 
-impl Visitor<'_> for FlagReader<'_> {
+impl Visitor<'_> for BoolReader<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -312,7 +312,7 @@ macro_rules! scalars {
                 json.deserialize_any($reader(self))
             }
         }
-        impl Written for $kind {
+        impl WritableField for $kind {
             fn json_size(&self) -> usize {
                 $size
             }
@@ -324,7 +324,7 @@ scalars! {
     i32: IntReader, 11;
     i64: IntReader, 20;
     f64: FloatReader, 24;
-    bool: FlagReader, 5;
+    bool: BoolReader, 5;
 }
 
 /// Reads any JSON value and keeps it unchanged.
@@ -335,7 +335,7 @@ impl<'de> Field<'de> for serde_json::Value {
     }
 }
 
-impl Written for serde_json::Value {
+impl WritableField for serde_json::Value {
     fn json_size(&self) -> usize {
         // A rough estimate is enough: only clients send these values.
         64
@@ -355,7 +355,7 @@ impl<'de, T: Field<'de> + Default> Field<'de> for Vec<T> {
             }
             fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
                 self.0.clear();
-                while let Some(item) = list.next_element_seed(New(PhantomData))? {
+                while let Some(item) = list.next_element_seed(DefaultSeed(PhantomData))? {
                     if self.0.len() == LIST_ITEMS_MAX {
                         return Err(de::Error::invalid_length(
                             self.0.len(),
@@ -371,7 +371,7 @@ impl<'de, T: Field<'de> + Default> Field<'de> for Vec<T> {
     }
 }
 
-impl<T: Written> Written for Vec<T> {
+impl<T: WritableField> WritableField for Vec<T> {
     fn json_size(&self) -> usize {
         2 + self.iter().map(|item| item.json_size() + 3).sum::<usize>()
     }
@@ -391,7 +391,7 @@ impl<'de: 'a, 'a, T: Field<'de> + Default> Field<'de> for BTreeMap<Text<'a>, T> 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
                 self.0.clear();
                 while let Some(FieldName(key)) = map.next_key::<FieldName<'de>>()? {
-                    let value = map.next_value_seed(New(PhantomData))?;
+                    let value = map.next_value_seed(DefaultSeed(PhantomData))?;
                     self.0.insert(key, value);
                     if self.0.len() > MAP_ENTRIES_MAX {
                         return Err(de::Error::invalid_length(self.0.len(), &"at most 10000 entries"));
@@ -404,7 +404,7 @@ impl<'de: 'a, 'a, T: Field<'de> + Default> Field<'de> for BTreeMap<Text<'a>, T> 
     }
 }
 
-impl<T: Written> Written for BTreeMap<Text<'_>, T> {
+impl<T: WritableField> WritableField for BTreeMap<Text<'_>, T> {
     fn json_size(&self) -> usize {
         2 + self
             .iter()
@@ -414,9 +414,9 @@ impl<T: Written> Written for BTreeMap<Text<'_>, T> {
 }
 
 /// Reads an element of a list or a map, starting from the default value.
-struct New<T>(PhantomData<T>);
+struct DefaultSeed<T>(PhantomData<T>);
 
-impl<'de, T: Field<'de> + Default> DeserializeSeed<'de> for New<T> {
+impl<'de, T: Field<'de> + Default> DeserializeSeed<'de> for DefaultSeed<T> {
     type Value = T;
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<T, D::Error> {

@@ -7,7 +7,7 @@ use super::{Inflight, Sizes};
 use crate::types::Index;
 
 #[test]
-fn inflight_counts_like_a_list() {
+fn inflight_matches_list_model() {
     for seed in 0..200 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut inflight = Inflight::default();
@@ -37,7 +37,7 @@ fn inflight_counts_like_a_list() {
 }
 
 #[test]
-fn an_empty_window_lets_anything_through() {
+fn empty_window_accepts_any_size() {
     let mut inflight = Inflight::default();
     assert!(!inflight.is_full(0, 0));
     inflight.push(Index(1), 1 << 30);
@@ -47,7 +47,7 @@ fn an_empty_window_lets_anything_through() {
 }
 
 #[test]
-fn sizes_count_like_a_list() {
+fn sizes_match_list_model() {
     for seed in 0..200 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut sizes = Sizes::default();

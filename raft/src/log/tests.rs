@@ -65,7 +65,7 @@ fn check(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
             index: Index(first + below(rng, last - first + 4)),
         };
         assert_eq!(
-            log.agreeable(asked),
+            log.last_possible_match(asked),
             model.agreeable(asked),
             "agreeable for {asked:?}"
         );
@@ -102,7 +102,7 @@ fn check(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
 }
 
 #[test]
-fn log_behaves_like_a_vector() {
+fn log_matches_vec_model() {
     for seed in 0..300 {
         let result = std::panic::catch_unwind(|| walk(seed));
         assert!(result.is_ok(), "seed {seed}");
@@ -144,7 +144,7 @@ fn walk(seed: u64) {
             8 => log.evict(below(&mut rng, 600) as usize),
             _ => {
                 let limit = model.durable;
-                let cut = log.cut_before(limit, retained);
+                let cut = log.compaction_index(limit, retained);
                 assert!(cut <= limit);
                 if cut > model.base.id.index {
                     let entry = model.get(cut).unwrap().clone();
@@ -162,7 +162,7 @@ fn walk(seed: u64) {
 }
 
 #[test]
-fn a_cut_keeps_about_the_retained_bytes() {
+fn compaction_keeps_approximately_retained_bytes() {
     let retained = 10_000;
     let mut log = Log::new(&Recovered::default(), retained);
     for _ in 0..1_000 {
@@ -170,14 +170,14 @@ fn a_cut_keeps_about_the_retained_bytes() {
         log.append(entry);
     }
     log.persisted(Index(1_000));
-    let cut = log.cut_before(Index(900), retained).0;
+    let cut = log.compaction_index(Index(900), retained).0;
     // With 100 bytes per entry, a hundred entries remain before the limit, with the accuracy of one mark.
     assert!((798..=802).contains(&cut), "cut at {cut}");
-    assert_eq!(log.cut_before(Index(50), retained), Index(0));
+    assert_eq!(log.compaction_index(Index(50), retained), Index(0));
 }
 
 #[test]
-fn recovered_entries_of_unknown_size_are_given_up_bit_by_bit() {
+fn recovered_entries_of_unknown_size_are_compacted_gradually() {
     let recovered = Recovered {
         terms: vec![(Index(1), Term(1))],
         last: EntryId {
@@ -187,21 +187,21 @@ fn recovered_entries_of_unknown_size_are_given_up_bit_by_bit() {
         ..Recovered::default()
     };
     let mut log = Log::new(&recovered, 100_000);
-    assert_eq!(log.cut_before(Index(1_000), 100_000), Index(0));
+    assert_eq!(log.compaction_index(Index(1_000), 100_000), Index(0));
     for _ in 0..500 {
         let entry = log.seal_next(Term(1), EntryKind::Command, Bytes::from_static(&[0; 36]));
         log.append(entry);
     }
     log.persisted(Index(1_500));
     // 50,000 new bytes replace half of the 100,000 bytes that were estimated for the old entries.
-    let cut = log.cut_before(Index(1_500), 100_000).0;
+    let cut = log.compaction_index(Index(1_500), 100_000).0;
     assert!((495..=505).contains(&cut), "cut at {cut}");
 }
 
 /// R13: entries 5 and 6 of term 1 are being written, are replaced by entry 5 of term 2, and are then appended again.
 /// The completion of the first write must not count for them.
 #[test]
-fn a_completion_of_an_overwritten_entry_proves_nothing() {
+fn write_completion_of_overwritten_entry_is_ignored() {
     let mut writes = Writes::new(crate::types::HardState::default(), Index(4));
     let first = writes.submit(None, Index(6));
     writes.truncate_from(Index(5));

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     Body, Boot, Config, Configuration, Effects, Entry, EntryKind, HardState, Identity, Incarnation, Index,
-    Input, Load, LoadWhat, Loaded, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId, Raft,
+    Input, Load, LoadTarget, Loaded, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId, Raft,
     ReadId, Recovered, SnapshotMeta, SnapshotWork, Term,
 };
 
@@ -180,7 +180,7 @@ pub(crate) fn member(id: u64) -> Member {
 }
 
 pub(crate) fn voters(ids: &[u64]) -> Configuration {
-    let mut configuration = Configuration::founding(member(ids[0]));
+    let mut configuration = Configuration::single_voter(member(ids[0]));
     for id in &ids[1..] {
         configuration.members.insert(NodeId(*id), member(*id));
         configuration.voters.insert(NodeId(*id));
@@ -268,20 +268,20 @@ impl Cluster {
             return;
         };
         node.raft.step(input);
-        self.take(id);
+        self.run_effects(id);
     }
 
     /// Executes the effects of a node until there are none left.
-    fn take(&mut self, id: NodeId) {
+    fn run_effects(&mut self, id: NodeId) {
         while self.nodes[&id].is_up && self.nodes[&id].raft.has_effects() {
             let effects = self.nodes.get_mut(&id).unwrap().raft.take_effects();
-            self.note_effects(id, &effects);
+            self.record_effects(id, &effects);
             for (to, message) in effects.send {
                 self.network.push_back((id, to, message));
             }
             let node = self.nodes.get_mut(&id).unwrap();
             for load in effects.load {
-                let answer = answer_load(&node.disk, load);
+                let answer = serve_load(&node.disk, load);
                 node.raft.step(answer);
             }
             if let Some(last) = effects.apply.last().map(Entry::index) {
@@ -324,7 +324,7 @@ impl Cluster {
         self.nodes.get_mut(&NodeId(id)).unwrap().is_disk_held = is_held;
         if !is_held {
             self.sync(NodeId(id));
-            self.take(NodeId(id));
+            self.run_effects(NodeId(id));
         }
     }
 
@@ -345,7 +345,7 @@ impl Cluster {
         let node = self.nodes.get_mut(&id).unwrap();
         let done = match work {
             SnapshotWork::Make { .. } => {
-                let (meta, file) = make_snapshot(&node.disk, &node.raft);
+                let (meta, file) = create_snapshot(&node.disk, &node.raft);
                 node.disk.snapshot = Some((meta.clone(), file));
                 Input::SnapshotMade(Some(meta))
             }
@@ -393,7 +393,7 @@ impl Cluster {
     }
 
     /// Ticks all nodes, and delivers messages after each tick.
-    pub(crate) fn pass(&mut self, ticks: u32) {
+    pub(crate) fn tick_all(&mut self, ticks: u32) {
         for _ in 0..ticks {
             let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
             for id in ids {
@@ -419,7 +419,7 @@ impl Cluster {
                     for _ in 0..self.config.election_ticks {
                         node.raft.step(Input::Tick);
                     }
-                    self.take(other);
+                    self.run_effects(other);
                 }
             }
             self.network.clear();
@@ -475,16 +475,16 @@ impl Cluster {
         self.cut.clear();
     }
 
-    fn note_effects(&mut self, id: NodeId, effects: &Effects) {
+    fn record_effects(&mut self, id: NodeId, effects: &Effects) {
         for line in describe_effects(effects) {
             self.trace.push(format!("{id} {line}"));
         }
     }
 }
 
-fn answer_load(disk: &Disk, load: Load) -> Input {
+fn serve_load(disk: &Disk, load: Load) -> Input {
     let result = match load.what {
-        LoadWhat::Entries { range, bytes_max } => {
+        LoadTarget::Entries { range, bytes_max } => {
             let mut entries: Vec<Entry> = Vec::new();
             let mut bytes = 0;
             let mut index = range.start;
@@ -503,7 +503,7 @@ fn answer_load(disk: &Disk, load: Load) -> Input {
                 Loaded::Entries(entries)
             }
         }
-        LoadWhat::Chunk {
+        LoadTarget::Chunk {
             meta,
             offset,
             bytes_max,
@@ -518,7 +518,7 @@ fn answer_load(disk: &Disk, load: Load) -> Input {
     Input::Loaded { id: load.id, result }
 }
 
-fn make_snapshot(disk: &Disk, raft: &Raft) -> (SnapshotMeta, Vec<u8>) {
+fn create_snapshot(disk: &Disk, raft: &Raft) -> (SnapshotMeta, Vec<u8>) {
     let index = disk.applied;
     let (id, checksum) = match disk.entry(index) {
         Some(entry) => (entry.id, entry.checksum),
@@ -574,10 +574,10 @@ pub(crate) fn describe_effects(effects: &Effects) -> Vec<String> {
     }
     for load in &effects.load {
         lines.push(match &load.what {
-            LoadWhat::Entries { range, bytes_max } => {
+            LoadTarget::Entries { range, bytes_max } => {
                 format!("loads {}..{} max {bytes_max}", range.start, range.end)
             }
-            LoadWhat::Chunk { meta, offset, .. } => {
+            LoadTarget::Chunk { meta, offset, .. } => {
                 format!("loads piece at {offset} of snapshot {}", meta.last.index)
             }
         });
@@ -688,12 +688,12 @@ pub(crate) fn describe(message: &Message) -> String {
                 request.term, request.last.index, request.last.term
             )
         }
-        Body::PreVoteReply(reply) => format!("PreVoteReply {} {}", reply.term, yes(reply.granted)),
+        Body::PreVoteReply(reply) => format!("PreVoteReply {} {}", reply.term, yes_or_no(reply.granted)),
         Body::Vote(request) => {
             let transfer = if request.transfer { " transfer" } else { "" };
             format!("Vote last {}@{}{transfer}", request.last.index, request.last.term)
         }
-        Body::VoteReply(reply) => format!("VoteReply {}", yes(reply.granted)),
+        Body::VoteReply(reply) => format!("VoteReply {}", yes_or_no(reply.granted)),
         Body::Append(append) => format!(
             "Append after {}@{} [{}] commit {}",
             append.previous.index,
@@ -738,6 +738,6 @@ pub(crate) fn describe(message: &Message) -> String {
     format!("t{} {text}{suspect}", message.term)
 }
 
-fn yes(is: bool) -> &'static str {
+fn yes_or_no(is: bool) -> &'static str {
     if is { "yes" } else { "no" }
 }

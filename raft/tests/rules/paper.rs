@@ -19,40 +19,40 @@ use raft::{
 };
 
 /// A single node whose peers are simulated by the test.
-struct Lone {
+struct NodeUnderTest {
     cluster: Cluster,
 }
 
-const ME: u64 = 1;
+const OWN_ID: u64 = 1;
 
-impl Lone {
+impl NodeUnderTest {
     /// Creates a voter whose peers are nodes 2 and 3.
-    fn new() -> Lone {
+    fn new() -> NodeUnderTest {
         let mut cluster = Cluster::new(&[1, 2, 3], small_config());
-        cluster.nodes.retain(|id, _| *id == NodeId(ME));
-        Lone { cluster }
+        cluster.nodes.retain(|id, _| *id == NodeId(OWN_ID));
+        NodeUnderTest { cluster }
     }
 
     /// Like `new`, but the node is the leader of term 1 and has committed its no-op.
-    fn leading() -> Lone {
-        let mut lone = Lone::new();
-        lone.win();
-        lone.hear(
+    fn new_leader() -> NodeUnderTest {
+        let mut lone = NodeUnderTest::new();
+        lone.win_election();
+        lone.receive_message(
             2,
             1,
             Body::AppendReply(AppendReply::Accepted { matched: Index(1) }),
         );
-        lone.hear(
+        lone.receive_message(
             3,
             1,
             Body::AppendReply(AppendReply::Accepted { matched: Index(1) }),
         );
-        lone.said();
+        lone.take_sent();
         lone
     }
 
     /// Wins the next election with the vote of node 2.
-    fn win(&mut self) {
+    fn win_election(&mut self) {
         let mut patience = 100;
         while self.status().role != RoleKind::PreCandidate {
             self.tick(1);
@@ -60,7 +60,7 @@ impl Lone {
             assert!(patience > 0, "does not campaign");
         }
         let asked = self.status().term.next();
-        self.hear(
+        self.receive_message(
             2,
             asked.0 - 1,
             Body::PreVoteReply(VoteReply {
@@ -68,7 +68,7 @@ impl Lone {
                 granted: true,
             }),
         );
-        self.hear(
+        self.receive_message(
             2,
             asked.0,
             Body::VoteReply(VoteReply {
@@ -80,20 +80,20 @@ impl Lone {
     }
 
     fn status(&self) -> Status {
-        self.cluster.node(ME).raft.status()
+        self.cluster.node(OWN_ID).raft.status()
     }
 
     fn tick(&mut self, count: u32) {
-        self.cluster.tick(ME, count);
+        self.cluster.tick(OWN_ID, count);
     }
 
-    fn hear(&mut self, from: u64, term: u64, body: Body) {
-        self.hear_from(sender(from), term, body);
+    fn receive_message(&mut self, from: u64, term: u64, body: Body) {
+        self.receive_message_from(sender(from), term, body);
     }
 
-    fn hear_from(&mut self, sender: Sender, term: u64, body: Body) {
+    fn receive_message_from(&mut self, sender: Sender, term: u64, body: Body) {
         self.cluster.step(
-            ME,
+            OWN_ID,
             Input::Message(Message {
                 sender,
                 term: Term(term),
@@ -103,7 +103,7 @@ impl Lone {
     }
 
     /// Messages that the node has sent since the last call.
-    fn said(&mut self) -> Vec<(u64, Body)> {
+    fn take_sent(&mut self) -> Vec<(u64, Body)> {
         self.cluster
             .network
             .drain(..)
@@ -112,21 +112,21 @@ impl Lone {
     }
 
     /// Transcript lines since the last call.
-    fn happened(&mut self) -> Vec<String> {
+    fn take_transcript(&mut self) -> Vec<String> {
         std::mem::take(&mut self.cluster.trace)
     }
 
     fn hold_disk(&mut self) {
-        self.cluster.hold_disk(ME, true);
+        self.cluster.hold_disk(OWN_ID, true);
     }
 
     fn release_disk(&mut self) {
-        self.cluster.hold_disk(ME, false);
+        self.cluster.hold_disk(OWN_ID, false);
     }
 
     /// Writes that were submitted but are not durable yet.
     fn queue(&self) -> Vec<&Persist> {
-        self.cluster.node(ME).queue.iter().collect()
+        self.cluster.node(OWN_ID).queue.iter().collect()
     }
 }
 

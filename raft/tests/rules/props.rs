@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, member, small_config};
 use bytes::Bytes;
 use raft::{
-    Append, AppendReply, Body, Boot, Checksum, Cleared, Configuration, Entry, EntryId, EntryKind, Heartbeat,
-    HeartbeatReply, Held, Incarnation, Index, Input, Member, Message, NodeId, Proposal, ProposalId,
-    ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
-    Space, Tally, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Cleared, Configuration, Entry, EntryId,
+    EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member, Message, NodeId, Proposal,
+    ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta,
+    SnapshotReply, Space, Tally, Term, VoteReply, VoteRequest,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-struct Dice(ChaCha8Rng);
+struct SeededRng(ChaCha8Rng);
 
-impl Dice {
-    fn new(seed: u64) -> Dice {
-        Dice(ChaCha8Rng::seed_from_u64(seed))
+impl SeededRng {
+    fn new(seed: u64) -> SeededRng {
+        SeededRng(ChaCha8Rng::seed_from_u64(seed))
     }
 
     fn below(&mut self, end: u64) -> u64 {
@@ -29,7 +29,7 @@ impl Dice {
     }
 
     /// Returns a value that is usually small and sometimes a boundary value.
-    fn odd(&mut self) -> u64 {
+    fn edge_biased(&mut self) -> u64 {
         match self.below(12) {
             0 => u64::MAX,
             1 => u64::MAX / 2,
@@ -40,12 +40,12 @@ impl Dice {
     }
 }
 
-fn random_configuration(dice: &mut Dice) -> Configuration {
-    let mut configuration = Configuration::founding(member(1 + dice.below(9)));
+fn random_configuration(dice: &mut SeededRng) -> Configuration {
+    let mut configuration = Configuration::single_voter(member(1 + dice.below(9)));
     for _ in 0..dice.below(9) {
         let id = NodeId(1 + dice.below(9));
         let address = "x".repeat(dice.below(40) as usize);
-        let incarnation = Incarnation(dice.odd());
+        let incarnation = Incarnation(dice.edge_biased());
         configuration.members.insert(
             id,
             Member {
@@ -72,7 +72,7 @@ fn naive_majority(voters: &BTreeSet<NodeId>, yes: &BTreeSet<NodeId>) -> bool {
 #[test]
 fn quorums_are_majorities_of_both_sets() {
     for seed in 0..2_000 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let configuration = random_configuration(&mut dice);
         let yes: BTreeSet<NodeId> = (1..=10).filter(|_| dice.coin()).map(NodeId).collect();
         let no: BTreeSet<NodeId> = (1..=10)
@@ -100,22 +100,22 @@ fn quorums_are_majorities_of_both_sets() {
 }
 
 #[test]
-fn agreed_is_the_highest_value_a_quorum_has_reached() {
+fn quorum_value_is_highest_value_reached_by_quorum() {
     for seed in 0..2_000 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let configuration = random_configuration(&mut dice);
         let values: Vec<u64> = (0..=10).map(|_| dice.below(20)).collect();
         let value = |id: NodeId| values[id.0 as usize];
         let reached = |level: u64| configuration.has_quorum(|id| value(id) >= level);
         let expected = (0..=20).rev().find(|level| reached(*level));
-        assert_eq!(configuration.agreed(value), expected, "seed {seed}");
+        assert_eq!(configuration.quorum_value(value), expected, "seed {seed}");
     }
 }
 
 #[test]
-fn configurations_survive_their_encoding() {
+fn configurations_round_trip() {
     for seed in 0..2_000 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let configuration = random_configuration(&mut dice);
         let bytes = configuration.encode();
         assert_eq!(Configuration::decode(&bytes), Ok(configuration), "seed {seed}");
@@ -126,9 +126,9 @@ fn configurations_survive_their_encoding() {
 
 /// Decoding is strict: any input that decodes is the canonical encoding of the result.
 #[test]
-fn damaged_configurations_are_refused_or_canonical() {
+fn corrupt_configurations_are_rejected_or_canonical() {
     for seed in 0..5_000 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let mut bytes = random_configuration(&mut dice).encode().to_vec();
         for _ in 0..1 + dice.below(3) {
             match dice.below(3) {
@@ -148,15 +148,15 @@ fn damaged_configurations_are_refused_or_canonical() {
 
 /// R38, R40: no peer message causes a panic in any role, and the node keeps working.
 #[test]
-fn odd_messages_never_panic() {
+fn arbitrary_messages_never_panic() {
     for seed in 0..300 {
-        let played = std::panic::catch_unwind(|| receive_odd_messages(seed));
+        let played = std::panic::catch_unwind(|| receive_arbitrary_messages(seed));
         assert!(played.is_ok(), "seed {seed}");
     }
 }
 
-fn receive_odd_messages(seed: u64) {
-    let mut dice = Dice::new(seed);
+fn receive_arbitrary_messages(seed: u64) {
+    let mut dice = SeededRng::new(seed);
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     if dice.coin() {
         cluster.elect(1);
@@ -179,10 +179,10 @@ fn receive_odd_messages(seed: u64) {
     }
 }
 
-fn random_message(dice: &mut Dice) -> Message {
+fn random_message(dice: &mut SeededRng) -> Message {
     let id = NodeId(dice.below(5));
     let incarnation = if dice.below(8) == 0 {
-        Incarnation(dice.odd())
+        Incarnation(dice.edge_biased())
     } else {
         Incarnation(id.0 * 10)
     };
@@ -191,7 +191,7 @@ fn random_message(dice: &mut Dice) -> Message {
     let boot = Boot(1 + dice.below(10) / 9);
     // Once the node adopts a very high term, it ignores the remaining messages, so such terms are rare.
     let term = Term(if dice.below(60) == 0 {
-        dice.odd()
+        dice.edge_biased()
     } else {
         1 + dice.below(4)
     });
@@ -209,13 +209,13 @@ fn random_message(dice: &mut Dice) -> Message {
     }
 }
 
-fn random_body(dice: &mut Dice, term: Term) -> Body {
+fn random_body(dice: &mut SeededRng, term: Term) -> Body {
     let entry_id = EntryId {
-        term: Term(dice.odd().min(term.0)),
-        index: Index(dice.odd()),
+        term: Term(dice.edge_biased().min(term.0)),
+        index: Index(dice.edge_biased()),
     };
     let result = if dice.coin() {
-        Ok(Index(dice.odd()))
+        Ok(Index(dice.edge_biased()))
     } else {
         Err(Refusal::NoLeader)
     };
@@ -226,7 +226,7 @@ fn random_body(dice: &mut Dice, term: Term) -> Body {
             transfer: dice.coin(),
         }),
         1 => Body::PreVoteReply(VoteReply {
-            term: Term(dice.odd()),
+            term: Term(dice.edge_biased()),
             granted: dice.coin(),
         }),
         2 => Body::Vote(VoteRequest {
@@ -240,37 +240,37 @@ fn random_body(dice: &mut Dice, term: Term) -> Body {
         }),
         4..=6 => Body::Append(random_append(dice, entry_id)),
         7 => Body::AppendReply(AppendReply::Accepted {
-            matched: Index(dice.odd()),
+            matched: Index(dice.edge_biased()),
         }),
         8 => Body::AppendReply(AppendReply::Rejected {
-            asked: Index(dice.odd()),
+            asked: Index(dice.edge_biased()),
             hint: entry_id,
         }),
         9 => Body::AppendReply(AppendReply::NoSpace),
         10 => Body::Heartbeat(Heartbeat {
-            commit: Index(dice.odd()),
-            round: dice.odd(),
-            held: dice.coin().then(|| Held {
-                incarnation: Incarnation(if dice.coin() { 10 } else { dice.odd() }),
+            commit: Index(dice.edge_biased()),
+            round: dice.edge_biased(),
+            held: dice.coin().then(|| AcknowledgedEntry {
+                incarnation: Incarnation(if dice.coin() { 10 } else { dice.edge_biased() }),
                 entry: entry_id,
             }),
-            everywhere: Index(dice.odd()),
+            everywhere: Index(dice.edge_biased()),
         }),
         11 => Body::HeartbeatReply(HeartbeatReply {
-            round: dice.odd(),
-            durable: Index(dice.odd()),
+            round: dice.edge_biased(),
+            durable: Index(dice.edge_biased()),
         }),
         12 => Body::Snapshot(random_chunk(dice, entry_id)),
         13 => Body::SnapshotReply(SnapshotReply {
             last: entry_id,
-            next_offset: dice.odd(),
-            asked: dice.coin().then(|| dice.odd()),
-            installed: dice.coin().then(|| Index(dice.odd())),
+            next_offset: dice.edge_biased(),
+            asked: dice.coin().then(|| dice.edge_biased()),
+            installed: dice.coin().then(|| Index(dice.edge_biased())),
         }),
         14 => {
             let payload = Bytes::from(vec![1; dice.below(700) as usize]);
             Body::Forward(vec![Proposal {
-                id: ProposalId(dice.odd()),
+                id: ProposalId(dice.edge_biased()),
                 payload,
                 essential: dice.coin(),
             }])
@@ -278,32 +278,32 @@ fn random_body(dice: &mut Dice, term: Term) -> Body {
         15 => match dice.below(4) {
             0 => Body::TimeoutNow,
             1 => Body::Cleared(Cleared {
-                suspicion: Boot(dice.odd()),
-                boot: Boot(dice.odd()),
+                suspicion: Boot(dice.edge_biased()),
+                boot: Boot(dice.edge_biased()),
             }),
-            2 => Body::ReadIndex(vec![ReadId(dice.odd()), ReadId(dice.odd())]),
+            2 => Body::ReadIndex(vec![ReadId(dice.edge_biased()), ReadId(dice.edge_biased())]),
             _ => {
                 let outcome = ProposalOutcome {
-                    id: ProposalId(dice.odd()),
+                    id: ProposalId(dice.edge_biased()),
                     result: Err(Refusal::NoLeader),
                 };
                 Body::ForwardReply(vec![outcome])
             }
         },
         _ => Body::ReadIndexReply(ReadIndexReply {
-            ids: vec![ReadId(dice.odd())],
+            ids: vec![ReadId(dice.edge_biased())],
             result,
             asker: Boot(dice.below(3)),
         }),
     }
 }
 
-fn random_append(dice: &mut Dice, previous: EntryId) -> Append {
+fn random_append(dice: &mut SeededRng, previous: EntryId) -> Append {
     let mut entries: Vec<Entry> = Vec::new();
-    let mut checksum = Checksum(dice.odd() as u32);
+    let mut checksum = Checksum(dice.edge_biased() as u32);
     let mut id = previous;
     for _ in 0..dice.below(4) {
-        let skip = if dice.below(8) == 0 { dice.odd() } else { 1 };
+        let skip = if dice.below(8) == 0 { dice.edge_biased() } else { 1 };
         id = EntryId {
             term: id.term,
             index: Index(id.index.0.wrapping_add(skip)),
@@ -323,11 +323,11 @@ fn random_append(dice: &mut Dice, previous: EntryId) -> Append {
     Append {
         previous,
         entries,
-        commit: Index(dice.odd()),
+        commit: Index(dice.edge_biased()),
     }
 }
 
-fn random_chunk(dice: &mut Dice, last: EntryId) -> SnapshotChunk {
+fn random_chunk(dice: &mut SeededRng, last: EntryId) -> SnapshotChunk {
     let data = Bytes::from(vec![3; dice.below(20) as usize]);
     let mut checksum = crc32fast::hash(&data);
     if dice.below(4) == 0 {
@@ -343,7 +343,7 @@ fn random_chunk(dice: &mut Dice, last: EntryId) -> SnapshotChunk {
     };
     SnapshotChunk {
         meta,
-        offset: dice.odd(),
+        offset: dice.edge_biased(),
         data,
         checksum,
     }

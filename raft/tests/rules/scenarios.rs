@@ -10,7 +10,7 @@ use crate::cluster::{self, Cluster, describe_configuration, member, small_config
 use raft::{Boot, Change, Config, Index, Input, NodeId, Space};
 
 #[test]
-fn transcripts_are_as_written() {
+fn transcripts_match_golden_files() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
     let mut paths: Vec<PathBuf> = std::fs::read_dir(folder)
         .unwrap()
@@ -22,7 +22,7 @@ fn transcripts_are_as_written() {
     let mut differing = Vec::new();
     for path in paths {
         let written = std::fs::read_to_string(&path).unwrap();
-        let seen = play(&written);
+        let seen = replay_transcript(&written);
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(&path, &seen).unwrap();
         } else if seen != written {
@@ -49,7 +49,7 @@ fn first_difference(written: &str, seen: &str) -> String {
 }
 
 /// Runs the commands of a transcript and returns the regenerated transcript.
-fn play(text: &str) -> String {
+fn replay_transcript(text: &str) -> String {
     let mut cluster = None;
     let mut seen = String::new();
     let kept = text.lines().filter(|line| !line.starts_with("  "));
@@ -61,8 +61,8 @@ fn play(text: &str) -> String {
         };
         let words: Vec<&str> = command.split_whitespace().collect();
         match &mut cluster {
-            None => cluster = Some(begin(&words)),
-            Some(cluster) => obey(cluster, &words),
+            None => cluster = Some(create_cluster(&words)),
+            Some(cluster) => run_command(cluster, &words),
         }
         for happening in cluster.as_mut().unwrap().trace.drain(..) {
             seen.push_str(&format!("  {happening}\n"));
@@ -71,7 +71,7 @@ fn play(text: &str) -> String {
     seen
 }
 
-fn begin(words: &[&str]) -> Cluster {
+fn create_cluster(words: &[&str]) -> Cluster {
     assert_eq!(words[0], "nodes", "a scenario begins with its nodes");
     let ids: Vec<u64> = words[1..].iter().filter_map(|word| word.parse().ok()).collect();
     let mut config = small_config();
@@ -91,7 +91,7 @@ fn set(config: &mut Config, key: &str, value: usize) {
     }
 }
 
-fn obey(cluster: &mut Cluster, words: &[&str]) {
+fn run_command(cluster: &mut Cluster, words: &[&str]) {
     let number = |at: usize| words[at].parse::<u64>().unwrap();
     match words[0] {
         "elect" => cluster.elect(number(1)),
@@ -102,7 +102,7 @@ fn obey(cluster: &mut Cluster, words: &[&str]) {
         }
         "read" => cluster.read(number(1)),
         "tick" => cluster.tick(number(1), number(2) as u32),
-        "pass" => cluster.pass(number(1) as u32),
+        "pass" => cluster.tick_all(number(1) as u32),
         "settle" => cluster.settle(),
         "deliver" => cluster.deliver(number(1) as usize),
         "lose" => lose(cluster, words),
@@ -142,7 +142,7 @@ fn obey(cluster: &mut Cluster, words: &[&str]) {
         "keep" => cluster.step(number(1), Input::KeepMax(number(2))),
         "compact" => cluster.step(number(1), Input::Compact(Index(number(2)))),
         "quietly" => {
-            obey(cluster, &words[1..]);
+            run_command(cluster, &words[1..]);
             cluster.trace.clear();
         }
         "status" => status(cluster),

@@ -7,8 +7,8 @@ use std::sync::{Mutex, Once};
 use std::time::Instant;
 
 use super::counters::Counters;
-use super::invariants::{Checked, Violation};
-use super::world::{Wish, World};
+use super::invariants::{CheckResult, Violation};
+use super::world::{SimOptions, World};
 
 /// Parameters of a batch of runs.
 pub(crate) struct Batch {
@@ -20,7 +20,7 @@ pub(crate) struct Batch {
 /// Result of the run of one seed.
 pub(crate) struct Outcome {
     pub(crate) counters: Counters,
-    pub(crate) result: Checked,
+    pub(crate) result: CheckResult,
 }
 
 /// Reads a number from an environment variable.
@@ -33,7 +33,7 @@ pub(crate) fn env_number(name: &str) -> Option<u64> {
 }
 
 /// Runs one seed through both phases. A panic of the core or the simulator is a failure like any other.
-pub(crate) fn run_seed(seed: u64, steps: u64, wish: Wish) -> Outcome {
+pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> Outcome {
     let mut counters = Counters::default();
     let run = AssertUnwindSafe(|| {
         let mut world = World::new(seed, wish)?;
@@ -54,7 +54,7 @@ pub(crate) fn run_seed(seed: u64, steps: u64, wish: Wish) -> Outcome {
 
 impl World {
     /// Injects faults for `steps` steps, then runs the healing phase.
-    fn run(&mut self, steps: u64) -> Checked {
+    fn run(&mut self, steps: u64) -> CheckResult {
         while self.counters.steps < steps {
             self.advance()?;
         }
@@ -75,7 +75,7 @@ thread_local! {
 }
 
 /// Suppresses the panic output of this thread, for runs in which an injected bug is expected to panic.
-fn be_quiet(quiet: bool) {
+fn suppress_panic_output(quiet: bool) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let print = std::panic::take_hook();
@@ -88,7 +88,7 @@ fn be_quiet(quiet: bool) {
     QUIET.set(quiet);
 }
 
-fn run(batch: &Batch, wish: Wish) -> Summary {
+fn run(batch: &Batch, wish: SimOptions) -> Summary {
     let next = AtomicU64::new(0);
     let stop = AtomicBool::new(false);
     let summary = Mutex::new(Summary {
@@ -101,7 +101,7 @@ fn run(batch: &Batch, wish: Wish) -> Summary {
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
-                be_quiet(wish.sim_bug.is_some() || wish.core_bug.is_some());
+                suppress_panic_output(wish.sim_bug.is_some() || wish.core_bug.is_some());
                 while !stop.load(Ordering::Relaxed) {
                     let offset = next.fetch_add(1, Ordering::Relaxed);
                     if offset >= batch.seeds {
@@ -126,9 +126,9 @@ fn run(batch: &Batch, wish: Wish) -> Summary {
 }
 
 /// Runs a batch that must pass, and prints its statistics.
-pub(crate) fn demand(name: &str, batch: &Batch) {
+pub(crate) fn assert_batch_passes(name: &str, batch: &Batch) {
     let start = Instant::now();
-    let summary = run(batch, Wish::default());
+    let summary = run(batch, SimOptions::default());
     let seconds = start.elapsed().as_secs_f64();
     let steps = summary.counters.steps;
     eprintln!(
@@ -165,7 +165,7 @@ pub(crate) fn demand(name: &str, batch: &Batch) {
 }
 
 /// Runs a batch with an injected bug, and asserts that it fails.
-pub(crate) fn demand_found(name: &str, wish: Wish, seeds: u64, steps: u64) {
+pub(crate) fn assert_bug_detected(name: &str, wish: SimOptions, seeds: u64, steps: u64) {
     // Panics of the core are expected here, so suppress their output.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));

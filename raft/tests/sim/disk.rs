@@ -16,8 +16,8 @@ use raft::{
 };
 
 use super::bug::SimBug;
-use super::dice::Dice;
 use super::machine::{Machine, decode_configuration};
+use super::rng::SeededRng;
 
 /// A log: its base and the entries after it.
 #[derive(Clone, Debug, Default)]
@@ -121,7 +121,7 @@ pub(crate) struct SnapshotFile {
 
 /// A write that is being synced.
 #[derive(Clone, Copy, Debug)]
-struct Flight {
+struct InflightWrite {
     /// Number of persists at the front of the queue that this write contains.
     count: usize,
     fails: bool,
@@ -161,11 +161,11 @@ pub(crate) struct Disk {
     pub(crate) machine: Machine,
     pub(crate) machine_synced: Machine,
     queue: VecDeque<Persist>,
-    flight: Option<Flight>,
+    flight: Option<InflightWrite>,
     /// A sync failed: no write of this process will be synced any more.
     pub(crate) poisoned: bool,
     /// Contents of stable storage, if it lags behind the page cache after a failed sync.
-    behind: Option<Box<Platter>>,
+    behind: Option<Box<StableStorage>>,
     /// The scanner sees a hole.
     scanned_damage: bool,
     /// Corruption was injected, so a suspicion is justified.
@@ -184,7 +184,7 @@ pub(crate) struct Disk {
 }
 
 #[derive(Clone, Debug)]
-struct Platter {
+struct StableStorage {
     log: Log,
     hard_state: HardState,
     base_configuration: Arc<Configuration>,
@@ -202,7 +202,7 @@ impl Disk {
     }
 
     /// The disk of a bootstrap node: configuration entry 1 in term 1, and the mark.
-    pub(crate) fn founded(entry: &Entry, bug: Option<SimBug>) -> Disk {
+    pub(crate) fn bootstrapped(entry: &Entry, bug: Option<SimBug>) -> Disk {
         let mut disk = Disk::empty(bug);
         disk.log.append(entry);
         disk.hard_state = HardState {
@@ -228,7 +228,7 @@ impl Disk {
             return false;
         }
         let count = self.queue.len().min(fold_max);
-        self.flight = Some(Flight { count, fails });
+        self.flight = Some(InflightWrite { count, fails });
         if self.bug != Some(SimBug::MarkNotLowered) {
             self.lower_mark(count);
         }
@@ -255,13 +255,13 @@ impl Disk {
     }
 
     /// Completes the sync in progress.
-    pub(crate) fn finish_sync(&mut self, dice: &mut Dice, raise_mark: bool) -> Completion {
+    pub(crate) fn finish_sync(&mut self, dice: &mut SeededRng, raise_mark: bool) -> Completion {
         let flight = self.flight.take().expect("a sync is under way");
         if flight.fails {
             self.poisoned = true;
             let cached = dice.one_in(2);
             if cached {
-                self.remember_platter();
+                self.save_stable_storage();
                 self.write_log(flight.count);
             }
             return Completion::Failed { cached };
@@ -274,9 +274,9 @@ impl Disk {
         Completion::Done(self.queue.drain(..flight.count).collect())
     }
 
-    fn remember_platter(&mut self) {
+    fn save_stable_storage(&mut self) {
         if self.behind.is_none() {
-            self.behind = Some(Box::new(Platter {
+            self.behind = Some(Box::new(StableStorage {
                 log: self.log.clone(),
                 hard_state: self.hard_state,
                 base_configuration: self.base_configuration.clone(),
@@ -320,7 +320,7 @@ impl Disk {
             self.hard_state = hard_state;
         }
         if let Some(base) = persist.compact_to {
-            self.note_base_configuration(base.id.index);
+            self.record_base_configuration(base.id.index);
             self.log.compact_to(base);
         }
     }
@@ -359,7 +359,7 @@ impl Disk {
     }
 
     /// Records the newest membership among the entries that are about to be compacted.
-    fn note_base_configuration(&mut self, index: Index) {
+    fn record_base_configuration(&mut self, index: Index) {
         let cut = self.log.entries.iter().take_while(|entry| entry.index() <= index);
         if let Some(entry) = cut.filter(|entry| entry.kind == EntryKind::Configuration).last() {
             self.base_configuration = Arc::new(decode_configuration(&entry.payload));
@@ -480,7 +480,7 @@ impl Disk {
     }
 
     /// Creates a snapshot of the state machine and syncs it.
-    pub(crate) fn make_snapshot(&mut self) -> SnapshotMeta {
+    pub(crate) fn create_snapshot(&mut self) -> SnapshotMeta {
         let bytes = self.machine.encode();
         let meta = SnapshotMeta {
             last: self.machine.applied.id,
@@ -511,7 +511,7 @@ impl Disk {
 
     /// Crashes the process. With `power`, unsynced data is lost too. Returns whether a write was in progress, and
     /// whether the crash happened between the log and the mark.
-    pub(crate) fn crash(&mut self, power: bool, dice: &mut Dice) -> (bool, bool) {
+    pub(crate) fn crash(&mut self, power: bool, dice: &mut SeededRng) -> (bool, bool) {
         let in_flight = self.flight.is_some() || !self.queue.is_empty();
         let mut between = false;
         if let Some(flight) = self.flight.take() {
@@ -539,7 +539,7 @@ impl Disk {
     }
 
     /// Drops the latest changes of the state tables, and of a log whose failed sync was never repaired.
-    fn lose_page_cache(&mut self, dice: &mut Dice) {
+    fn lose_page_cache(&mut self, dice: &mut SeededRng) {
         let newest = self.machine.applied.id.index.0;
         let keep = dice.range(self.machine_synced.applied.id.index.0, newest);
         let mut machine = self.machine_synced.clone();
@@ -560,7 +560,7 @@ impl Disk {
     }
 
     /// [`SimBug::AppliedIndexApart`]: keeps the effects of the entries, but rolls back the applied index.
-    fn forget_applied_index(&mut self, dice: &mut Dice) {
+    fn forget_applied_index(&mut self, dice: &mut SeededRng) {
         let back = dice.below(4);
         let index = Index(self.machine.applied.id.index.0.saturating_sub(back));
         if let Some(at) = self.log.at(index).filter(|_| index > self.log.base.id.index) {
@@ -571,7 +571,7 @@ impl Disk {
     /// Destroys part of the log. If `seen`, the scanner detects the hole. Otherwise the log is cleanly truncated below
     /// the mark, so that only the mark reveals the loss (a loss above the mark is undetectable, which is a known
     /// limitation).
-    pub(crate) fn rot(&mut self, dice: &mut Dice) -> bool {
+    pub(crate) fn rot(&mut self, dice: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
         let marked = self.mark.synced.index.0.min(last);
@@ -599,7 +599,7 @@ impl Disk {
     /// locally undetectable. Applied entries are kept, because log and state would otherwise be inconsistent. The
     /// newest membership is kept too: with an older one in which it is the only voter, a node would elect itself, and
     /// no core could prevent that. Returns whether any entries could be removed.
-    pub(crate) fn shorten(&mut self, dice: &mut Dice) -> bool {
+    pub(crate) fn shorten(&mut self, dice: &mut SeededRng) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
         let membership = entries.find(|entry| entry.kind == EntryKind::Configuration);
@@ -623,19 +623,19 @@ impl Disk {
     }
 
     /// Returns whether the log has grown back to where it ended before it was shortened.
-    pub(crate) fn has_regained(&self) -> bool {
+    pub(crate) fn has_regained_lost_entries(&self) -> bool {
         self.lost
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
     /// Returns whether a suspicion is justified.
-    pub(crate) fn is_harmed(&self) -> bool {
+    pub(crate) fn has_lost_data(&self) -> bool {
         self.damaged || self.lost.is_some()
     }
 
     /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
     /// the copy has. They report it when the node starts, and the node marks itself as suspect (`server/starts.rs`).
-    pub(crate) fn put_back(&mut self, copy: Disk) {
+    pub(crate) fn restore_old_copy(&mut self, copy: Disk) {
         let newest = self.mark.boot;
         *self = copy;
         self.mark.boot = newest;
@@ -653,8 +653,8 @@ impl Disk {
         self.merge_votes();
         self.finish_reset();
         self.install_if_behind();
-        let newly_suspect = self.judge();
-        self.restart_log_at_state();
+        let newly_suspect = self.update_suspicion();
+        self.reset_log_to_applied();
         if self.bug != Some(SimBug::CacheTrusted) {
             // Rule 6: the data is rewritten and synced before the node responds to any message.
             self.behind = None;
@@ -748,10 +748,10 @@ impl Disk {
     }
 
     /// Applies rule 5. Returns whether the node has just become suspect.
-    fn judge(&mut self) -> bool {
+    fn update_suspicion(&mut self) -> bool {
         let mark = self.mark.synced;
         let held = mark.index < self.log.base.id.index || self.holds(mark);
-        let lost = self.scanned_damage || !held || self.state_is_off_the_log();
+        let lost = self.scanned_damage || !held || self.state_diverges_from_log();
         self.scanned_damage = false;
         if self.bug == Some(SimBug::SuspicionEndsAtMark) && !lost {
             self.mark.suspicion = None;
@@ -763,13 +763,13 @@ impl Disk {
         newly_suspect
     }
 
-    fn state_is_off_the_log(&self) -> bool {
+    fn state_diverges_from_log(&self) -> bool {
         let applied = self.machine.applied;
         applied.id.index >= self.log.base.id.index && self.log.at(applied.id.index) != Some(applied)
     }
 
     /// Rule 5: a log that ends before the applied index is reset to that index. The state is synced first.
-    fn restart_log_at_state(&mut self) {
+    fn reset_log_to_applied(&mut self) {
         if self.machine.applied.id.index <= self.log.last().id.index {
             return;
         }

@@ -8,7 +8,7 @@ use raft::{
 use super::bug::SimBug;
 use super::disk::Completion;
 use super::invariants::{
-    Checked, Violation, bounded_terms, configuration_safety, durable_promises, justified_suspicion,
+    CheckResult, Violation, bounded_terms, configuration_safety, durable_promises, justified_suspicion,
     leader_completeness, monotone_progress, quorum_durability, suspects_do_not_count,
 };
 use super::machine::Outcome;
@@ -19,7 +19,7 @@ use super::world::{SimEvent, World};
 
 impl World {
     /// Passes an input to the core and executes the resulting effects.
-    pub(crate) fn step(&mut self, at: usize, input: Input) -> Checked {
+    pub(crate) fn step(&mut self, at: usize, input: Input) -> CheckResult {
         match &mut self.nodes[at].process {
             Some(process) => process.raft.step(input),
             None => return Ok(()),
@@ -29,14 +29,14 @@ impl World {
 
     /// Executes effects until there are none left. If the plan applies entries immediately, they are applied here in a
     /// loop, because a backlog can have thousands of entries and the core may emit them one by one.
-    pub(crate) fn drain(&mut self, at: usize) -> Checked {
+    pub(crate) fn drain(&mut self, at: usize) -> CheckResult {
         loop {
             let Some(process) = &mut self.nodes[at].process else {
                 return Ok(());
             };
             if process.raft.has_effects() {
                 let effects = process.raft.take_effects();
-                self.carry_out(at, effects)?;
+                self.execute_effects(at, effects)?;
             } else if !process.apply_scheduled && !process.apply_queue.is_empty() {
                 self.apply_queued(at)?;
             } else {
@@ -52,7 +52,7 @@ impl World {
             .expect("effects of a running process")
     }
 
-    fn carry_out(&mut self, at: usize, effects: Effects) -> Checked {
+    fn execute_effects(&mut self, at: usize, effects: Effects) -> CheckResult {
         let Effects {
             send,
             persist,
@@ -66,7 +66,7 @@ impl World {
         } = effects;
         // Handle the role change first, because entries in the same effects were appended in the new role.
         if let Some(change) = role {
-            self.note_role(at, change)?;
+            self.record_role_change(at, change)?;
         }
         let elected = role.is_some_and(|change| change.role == RoleKind::Leader);
         if elected {
@@ -76,7 +76,7 @@ impl World {
             self.submit(at, persist)?;
         }
         if let Some(configuration) = configuration {
-            self.process(at).memberships.reported(&configuration)?;
+            self.process(at).memberships.check_reported(&configuration)?;
         }
         for (to, message) in send {
             self.send(at, to, message)?;
@@ -95,10 +95,10 @@ impl World {
             );
         }
         for read in reads {
-            self.read_answered(at, read)?;
+            self.on_read_outcome(at, read)?;
         }
         for outcome in outcomes {
-            self.proposal_answered(at, outcome)?;
+            self.on_proposal_outcome(at, outcome)?;
         }
         match snapshot {
             Some(SnapshotWork::Make { at_least }) => {
@@ -114,7 +114,7 @@ impl World {
                 );
             }
             Some(SnapshotWork::Install(meta)) => {
-                let delay = self.install_takes();
+                let delay = self.install_duration();
                 let life = self.nodes[at].life;
                 self.process(at).installing = Some(meta);
                 self.schedule(delay, SimEvent::Install { node: at, life });
@@ -127,7 +127,7 @@ impl World {
         Ok(())
     }
 
-    fn install_takes(&mut self) -> u64 {
+    fn install_duration(&mut self) -> u64 {
         if !self.plan.installs_long {
             return self.dice.range(100, 10 * MS);
         }
@@ -137,9 +137,9 @@ impl World {
 
     // ---- roles -------------------------------------------------------------------------------------
 
-    fn note_role(&mut self, at: usize, change: RoleChange) -> Checked {
+    fn record_role_change(&mut self, at: usize, change: RoleChange) -> CheckResult {
         if self.trace {
-            self.say(&format!("n{} is {change:?}", at + 1));
+            self.print_trace(&format!("n{} is {change:?}", at + 1));
         }
         let uid = self.nodes[at].uid;
         let suspect = self.nodes[at].disk.mark.suspicion.is_some();
@@ -149,12 +149,12 @@ impl World {
         process.role = change.role;
         process.leader = change.leader;
         process.commit_at_election = None;
-        let Some(configuration) = process.memberships.in_force() else {
+        let Some(configuration) = process.memberships.effective() else {
             return Ok(());
         };
         let roll = &self.oracle.roll;
         if change.role == RoleKind::Candidate {
-            bounded_terms::campaigns(
+            bounded_terms::check_campaign(
                 roll,
                 configuration,
                 uid,
@@ -164,7 +164,14 @@ impl World {
             )?;
         }
         if change.role == RoleKind::Leader {
-            suspects_do_not_count::elected(roll, configuration, uid, change.term, process.votes, suspect)?;
+            suspects_do_not_count::check_elected_by_quorum(
+                roll,
+                configuration,
+                uid,
+                change.term,
+                process.votes,
+                suspect,
+            )?;
             process.commit_at_election = Some(process.raft.status().committed);
             self.counters.elections += 1;
             self.oracle.elections.leads(uid, change.term)?;
@@ -173,7 +180,7 @@ impl World {
     }
 
     /// Checks the log of a new leader before it appends anything.
-    fn check_elected(&mut self, at: usize) -> Checked {
+    fn check_elected(&mut self, at: usize) -> CheckResult {
         let node = &self.nodes[at];
         let term = node.process.as_ref().expect("running").term;
         let base = node.disk.submitted_base();
@@ -184,7 +191,7 @@ impl World {
 
     // ---- the disk ----------------------------------------------------------------------------------
 
-    fn submit(&mut self, at: usize, mut persist: Persist) -> Checked {
+    fn submit(&mut self, at: usize, mut persist: Persist) -> CheckResult {
         self.check_submitted(at, &persist)?;
         if persist.raise_suspicion {
             self.counters.losses_noticed += 1;
@@ -205,7 +212,7 @@ impl World {
         Ok(())
     }
 
-    fn check_submitted(&mut self, at: usize, persist: &Persist) -> Checked {
+    fn check_submitted(&mut self, at: usize, persist: &Persist) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
         process.cursors.token(persist.token)?;
@@ -224,14 +231,14 @@ impl World {
         }
         process.memberships.submit(persist);
         for entry in &persist.entries {
-            let fresh = self.oracle.logs.taken(entry)?;
+            let fresh = self.oracle.logs.record_append(entry)?;
             if is_configuration(entry) {
                 let before = process.memberships.append(entry)?;
                 if fresh && process.role == RoleKind::Leader {
                     self.counters.changes_accepted += 1;
                     let status = process.raft.status();
                     let commit_term = node.disk.submitted_at(status.committed).map(|held| held.id.term);
-                    configuration_safety::appended_by_leader(
+                    configuration_safety::check_leader_append(
                         process.term,
                         before,
                         status.committed,
@@ -259,7 +266,7 @@ impl World {
     }
 
     /// Handles a completed sync.
-    pub(crate) fn synced(&mut self, at: usize) -> Checked {
+    pub(crate) fn synced(&mut self, at: usize) -> CheckResult {
         let raise_mark = self.dice.chance_ppm(self.plan.mark_raise_ppm);
         let node = &mut self.nodes[at];
         let was_suspect = node.disk.mark.suspicion.is_some();
@@ -269,7 +276,7 @@ impl World {
                 self.counters.failed_syncs += 1;
                 self.counters.failed_syncs_cached += u64::from(cached);
                 if self.trace {
-                    self.say(&format!("n{}: a sync fails, cached: {cached}", at + 1));
+                    self.print_trace(&format!("n{}: a sync fails, cached: {cached}", at + 1));
                 }
                 let delay = self.dice.range(1, 30 * MS);
                 let life = self.nodes[at].life;
@@ -279,19 +286,19 @@ impl World {
         }
     }
 
-    fn persisted(&mut self, at: usize, persists: Vec<Persist>, was_suspect: bool) -> Checked {
+    fn persisted(&mut self, at: usize, persists: Vec<Persist>, was_suspect: bool) -> CheckResult {
         let node = &mut self.nodes[at];
         let uid = node.uid;
         if node.is_clean() {
             for entry in persists.iter().flat_map(|persist| &persist.entries) {
-                self.oracle.logs.is_durable(entry, uid);
+                self.oracle.logs.record_durable(entry, uid);
             }
         }
         if was_suspect && node.disk.mark.suspicion.is_none() {
             self.counters.suspicions_cleared += 1;
-            suspects_do_not_count::cleared(node.id, &node.disk, node.lost_at, &self.oracle.history)?;
+            suspects_do_not_count::check_cleared(node.id, &node.disk, node.lost_at, &self.oracle.history)?;
             for entry in &node.disk.log.entries {
-                self.oracle.logs.is_durable(entry, uid);
+                self.oracle.logs.record_durable(entry, uid);
             }
         }
         self.maybe_sync(at);
@@ -310,13 +317,13 @@ impl World {
     }
 
     /// Handles a completed disk read for a slow member.
-    pub(crate) fn loaded(&mut self, at: usize, load: Load) -> Checked {
+    pub(crate) fn loaded(&mut self, at: usize, load: Load) -> CheckResult {
         let disk = &self.nodes[at].disk;
         let result = match load.what {
-            raft::LoadWhat::Entries { range, bytes_max } => {
+            raft::LoadTarget::Entries { range, bytes_max } => {
                 disk.read_entries(range.start, range.end, bytes_max)
             }
-            raft::LoadWhat::Chunk {
+            raft::LoadTarget::Chunk {
                 meta,
                 offset,
                 bytes_max,
@@ -327,7 +334,7 @@ impl World {
 
     // ---- messages ----------------------------------------------------------------------------------
 
-    fn send(&mut self, at: usize, to: NodeId, mut message: Message) -> Checked {
+    fn send(&mut self, at: usize, to: NodeId, mut message: Message) -> CheckResult {
         if self.plan.is_old {
             match &mut message.body {
                 Body::Heartbeat(heartbeat) => heartbeat.held = None,
@@ -352,7 +359,7 @@ impl World {
             return Err(Violation::new("addressing", text));
         }
         let meant = if self.plan.handshake {
-            node.meant(to)
+            node.recipient_incarnations(to)
         } else {
             [None; 2]
         };
@@ -364,7 +371,7 @@ impl World {
         })
     }
 
-    fn transmit(&mut self, envelope: Envelope) -> Checked {
+    fn transmit(&mut self, envelope: Envelope) -> CheckResult {
         let (from, to) = (envelope.from, envelope.to);
         let drops = !self.healing && self.dice.chance_ppm(self.plan.drop_ppm);
         if drops || self.net.is_cut(from, to) {
@@ -394,12 +401,12 @@ impl World {
 
     // ---- the state machine -------------------------------------------------------------------------
 
-    fn take_committed(&mut self, at: usize, entries: Vec<raft::Entry>) -> Checked {
+    fn take_committed(&mut self, at: usize, entries: Vec<raft::Entry>) -> CheckResult {
         self.check_first_commit(at)?;
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
         for entry in entries {
-            monotone_progress::applies(&node.disk, process.given, &entry)?;
+            monotone_progress::check_apply(&node.disk, process.given, &entry)?;
             process.given = entry.index();
             process.apply_queue.push_back(entry);
         }
@@ -414,7 +421,7 @@ impl World {
     }
 
     /// R3: the first commit of a leader is an entry of its own term.
-    fn check_first_commit(&mut self, at: usize) -> Checked {
+    fn check_first_commit(&mut self, at: usize) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
         let Some(before) = process
@@ -435,13 +442,13 @@ impl World {
     }
 
     /// Applies the queued entries after the simulated apply delay.
-    pub(crate) fn apply_due(&mut self, at: usize) -> Checked {
+    pub(crate) fn apply_due(&mut self, at: usize) -> CheckResult {
         self.process(at).apply_scheduled = false;
         self.drain(at)
     }
 
     /// Applies all queued entries. The caller executes the resulting effects.
-    fn apply_queued(&mut self, at: usize) -> Checked {
+    fn apply_queued(&mut self, at: usize) -> CheckResult {
         let entries = std::mem::take(&mut self.process(at).apply_queue);
         let Some(last) = entries.back().map(raft::Entry::index) else {
             return Ok(());
@@ -455,7 +462,7 @@ impl World {
         Ok(())
     }
 
-    fn apply(&mut self, at: usize, entry: &raft::Entry) -> Checked {
+    fn apply(&mut self, at: usize, entry: &raft::Entry) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
         let outcome = node.disk.machine.apply(entry, self.plan.bug);
@@ -510,7 +517,7 @@ impl World {
         process.raft.step(Input::Compact(Index(applied)));
     }
 
-    pub(crate) fn make_snapshot(&mut self, at: usize, at_least: Index) -> Checked {
+    pub(crate) fn create_snapshot(&mut self, at: usize, at_least: Index) -> CheckResult {
         let disk = &self.nodes[at].disk;
         let applied = disk.machine.applied.id.index;
         // A snapshot received in the meantime is newer than any that could be created now.
@@ -519,12 +526,12 @@ impl World {
             .as_ref()
             .is_none_or(|file| file.meta.last.index <= applied);
         let made = applied >= at_least && is_newest && !self.dice.one_in(10);
-        let meta = made.then(|| self.nodes[at].disk.make_snapshot());
+        let meta = made.then(|| self.nodes[at].disk.create_snapshot());
         self.counters.snapshots_made += u64::from(made);
         self.step(at, Input::SnapshotMade(meta))
     }
 
-    pub(crate) fn install(&mut self, at: usize) -> Checked {
+    pub(crate) fn install(&mut self, at: usize) -> CheckResult {
         self.apply_queued(at)?;
         self.drain(at)?;
         let Some(process) = &mut self.nodes[at].process else {
@@ -550,7 +557,7 @@ impl World {
             return Err(Violation::new("monotone_progress", text));
         }
         self.counters.snapshots_installed += 1;
-        self.oracle.history.holds(&node.disk.machine)?;
+        self.oracle.history.check_loaded_state(&node.disk.machine)?;
         let process = node.process.as_mut().expect("running");
         process.given = meta.last.index;
         process.compacted = meta.last.index.0;
@@ -559,7 +566,7 @@ impl World {
     }
 
     /// Reports the free disk space to the core, like the real space monitor.
-    pub(crate) fn set_space(&mut self, at: usize, space: Space) -> Checked {
+    pub(crate) fn set_space(&mut self, at: usize, space: Space) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };

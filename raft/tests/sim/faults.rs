@@ -5,16 +5,16 @@ use raft::Space;
 
 use super::bug::SimBug;
 use super::disk::Disk;
-use super::invariants::{Checked, is_quorum};
+use super::invariants::{CheckResult, is_quorum};
 use super::plan::{MS, NODES_MAX};
-use super::world::{SimEvent, World, founding_entry};
+use super::world::{SimEvent, World, bootstrap_entry};
 
 /// Injects a fault into the node at the given position.
-type Fault = fn(&mut World, usize) -> Checked;
+type Fault = fn(&mut World, usize) -> CheckResult;
 
 impl World {
     /// Injects the next fault.
-    pub(crate) fn fault(&mut self) -> Checked {
+    pub(crate) fn fault(&mut self) -> CheckResult {
         let weights = self.plan.faults.clone();
         let table: [(u64, Fault); 13] = [
             (weights.kill, World::kill),
@@ -23,7 +23,7 @@ impl World {
             (weights.rot, World::rot),
             (weights.wipe, World::wipe),
             (weights.shorten, World::shorten),
-            (weights.put_back, World::put_back),
+            (weights.put_back, World::restore_old_copy),
             (weights.partition, World::partition),
             (weights.one_way, World::cut_one_way),
             (weights.isolate, World::isolate),
@@ -52,18 +52,18 @@ impl World {
         Ok(())
     }
 
-    fn kill(&mut self, at: usize) -> Checked {
+    fn kill(&mut self, at: usize) -> CheckResult {
         self.counters.kills += 1;
         self.stop(at, false)
     }
 
-    fn power_cut(&mut self, at: usize) -> Checked {
+    fn power_cut(&mut self, at: usize) -> CheckResult {
         self.counters.power_cuts += 1;
         self.stop(at, true)
     }
 
     /// R37: cuts the power of all nodes simultaneously.
-    fn blackout(&mut self, _: usize) -> Checked {
+    fn blackout(&mut self, _: usize) -> CheckResult {
         self.counters.blackouts += 1;
         for at in 0..self.nodes.len() {
             self.stop(at, true)?;
@@ -75,12 +75,12 @@ impl World {
 
     /// Returns whether the node may lose acknowledged data: every membership in effect on any node must keep an intact
     /// quorum.
-    fn may_be_harmed(&self, victim: usize) -> bool {
-        self.survives(victim, |_| true)
+    fn may_lose_data(&self, victim: usize) -> bool {
+        self.quorum_survives_loss_of(victim, |_| true)
     }
 
-    /// Like `may_be_harmed`, but counts only the other nodes whose disk satisfies `holds`.
-    fn survives(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
+    /// Like `may_lose_data`, but counts only the other nodes whose disk satisfies `holds`.
+    fn quorum_survives_loss_of(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
         if self.damages >= self.plan.damage_max || self.now < self.changing_until {
             return false;
         }
@@ -104,8 +104,8 @@ impl World {
             })
     }
 
-    fn rot(&mut self, at: usize) -> Checked {
-        if !self.may_be_harmed(at) {
+    fn rot(&mut self, at: usize) -> CheckResult {
+        if !self.may_lose_data(at) {
             return Ok(());
         }
         // Bit rot is detected when the data directory is opened, so stop the process first.
@@ -115,7 +115,7 @@ impl World {
             self.counters.rots += 1;
             if self.trace {
                 let disk = &self.nodes[at].disk;
-                self.say(&format!(
+                self.print_trace(&format!(
                     "n{} rots: {:?} left, {:?}",
                     at + 1,
                     disk.log.last().id,
@@ -128,13 +128,13 @@ impl World {
 
     /// Removes acknowledged entries from the log without leaving evidence on the disk. The node votes based on the
     /// remaining log, so no core can tolerate this unless a majority of the other nodes has all entries.
-    pub(crate) fn shorten(&mut self, at: usize) -> Checked {
+    pub(crate) fn shorten(&mut self, at: usize) -> CheckResult {
         let last = self.nodes[at].disk.log.last().id;
         let holds = |disk: &Disk| {
             let log = disk.durable_log();
             last.index < log.base.id.index || log.at(last.index).is_some_and(|held| held.id == last)
         };
-        if !self.nodes[at].is_clean() || !self.survives(at, holds) {
+        if !self.nodes[at].is_clean() || !self.quorum_survives_loss_of(at, holds) {
             return Ok(());
         }
         self.stop(at, true)?;
@@ -145,7 +145,7 @@ impl World {
             self.counters.logs_shortened += 1;
             if self.trace {
                 let left = self.nodes[at].disk.log.last().id;
-                self.say(&format!(
+                self.print_trace(&format!(
                     "n{} comes back with {left:?} instead of {last:?}",
                     at + 1
                 ));
@@ -155,34 +155,34 @@ impl World {
     }
 
     /// Restores an older copy of the entire data directory: log, votes, state and snapshots.
-    fn put_back(&mut self, at: usize) -> Checked {
-        if self.nodes[at].copy.is_none() || !self.may_be_harmed(at) {
+    fn restore_old_copy(&mut self, at: usize) -> CheckResult {
+        if self.nodes[at].copy.is_none() || !self.may_lose_data(at) {
             return Ok(());
         }
         self.stop(at, true)?;
         let node = &mut self.nodes[at];
         if let Some(copy) = node.copy.take() {
-            node.disk.put_back(*copy);
+            node.disk.restore_old_copy(*copy);
             self.damages += 1;
             self.counters.folders_put_back += 1;
             if self.trace {
                 let left = self.nodes[at].disk.log.last().id;
-                self.say(&format!("n{} has an older copy, up to {left:?}", at + 1));
+                self.print_trace(&format!("n{} has an older copy, up to {left:?}", at + 1));
             }
         }
         Ok(())
     }
 
     /// Empties the data directory. The node is a different member from now on (R30).
-    fn wipe(&mut self, at: usize) -> Checked {
-        if !self.may_be_harmed(at) {
+    fn wipe(&mut self, at: usize) -> CheckResult {
+        if !self.may_lose_data(at) {
             return Ok(());
         }
         self.stop(at, true)?;
         self.damages += 1;
         self.counters.wipes += 1;
         if self.trace {
-            self.say(&format!("n{} is wiped", at + 1));
+            self.print_trace(&format!("n{} is wiped", at + 1));
         }
         self.nodes[at].disk = Disk::empty(self.plan.bug);
         self.nodes[at].copy = None;
@@ -194,32 +194,32 @@ impl World {
         self.nodes[at].incarnation = incarnation;
         self.nodes[at].uid = self.oracle.roll.uid(id, incarnation);
         if self.plan.bug == Some(SimBug::FoundsTwice) && at == 0 {
-            self.found_again(at);
+            self.bootstrap_again(at);
         }
         Ok(())
     }
 
     /// [`SimBug::FoundsTwice`]: `AUTO_INIT` on an empty disk next to a running cluster (R50).
-    fn found_again(&mut self, at: usize) {
+    fn bootstrap_again(&mut self, at: usize) {
         let member = self.nodes[at].member();
         let founding = raft::Configuration {
             voters: [member.id].into(),
             members: [(member.id, member)].into(),
             outgoing: Default::default(),
         };
-        self.nodes[at].disk = Disk::founded(&founding_entry(&founding), self.plan.bug);
+        self.nodes[at].disk = Disk::bootstrapped(&bootstrap_entry(&founding), self.plan.bug);
     }
 
     // ---- the network -------------------------------------------------------------------------------
 
-    fn mend_later(&mut self) {
+    fn schedule_heal(&mut self) {
         self.counters.partitions += 1;
         let delay = self.dice.around(400 * MS);
         self.schedule(delay, SimEvent::Mend);
     }
 
     /// Splits the nodes into two groups that cannot reach each other.
-    fn partition(&mut self, _: usize) -> Checked {
+    fn partition(&mut self, _: usize) -> CheckResult {
         let side = self.dice.bits();
         for from in 0..self.nodes.len() {
             for to in 0..self.nodes.len() {
@@ -228,12 +228,12 @@ impl World {
                 }
             }
         }
-        self.mend_later();
+        self.schedule_heal();
         Ok(())
     }
 
     /// Drops the outgoing or the incoming messages of one node, for one peer or for all (R34).
-    fn cut_one_way(&mut self, at: usize) -> Checked {
+    fn cut_one_way(&mut self, at: usize) -> CheckResult {
         let only = if self.dice.one_in(2) {
             Some(self.dice.below(NODES_MAX as u64) as usize)
         } else {
@@ -247,35 +247,35 @@ impl World {
             }
         }
         self.counters.partitions_one_way += 1;
-        self.mend_later();
+        self.schedule_heal();
         Ok(())
     }
 
-    fn isolate(&mut self, at: usize) -> Checked {
+    fn isolate(&mut self, at: usize) -> CheckResult {
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
             self.net.cut(at, other);
             self.net.cut(other, at);
         }
-        self.mend_later();
+        self.schedule_heal();
         Ok(())
     }
 
     // ---- slowness ----------------------------------------------------------------------------------
 
-    fn pause(&mut self, at: usize) -> Checked {
+    fn pause(&mut self, at: usize) -> CheckResult {
         self.counters.pauses += 1;
         let length = self.dice.around(500 * MS);
         self.nodes[at].paused_until = self.now + length;
         Ok(())
     }
 
-    fn slow_disk(&mut self, at: usize) -> Checked {
+    fn slow_disk(&mut self, at: usize) -> CheckResult {
         let length = self.dice.around(500 * MS);
         self.nodes[at].slow_until = self.now + length;
         Ok(())
     }
 
-    fn fill_disk(&mut self, at: usize) -> Checked {
+    fn fill_disk(&mut self, at: usize) -> CheckResult {
         if !self.nodes[at].is_up() || self.nodes[at].paused_until > self.now {
             return Ok(());
         }
@@ -288,9 +288,9 @@ impl World {
     }
 
     /// Ends all faults: heals the links, resumes paused nodes, frees disk space, and starts all nodes.
-    pub(crate) fn end_faults(&mut self) -> Checked {
+    pub(crate) fn end_faults(&mut self) -> CheckResult {
         self.healing = true;
-        self.net.mend();
+        self.net.heal_links();
         for at in 0..self.nodes.len() {
             let node = &mut self.nodes[at];
             node.paused_until = 0;

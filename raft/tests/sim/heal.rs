@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use raft::{Append, Body, Boot, Entry, EntryId, EntryKind, Input, Message, Sender, Space};
 
-use super::invariants::{Checked, Violation, acknowledged_writes};
+use super::invariants::{CheckResult, Violation, acknowledged_writes};
 use super::machine::KEYS_MAX;
 use super::node::SessionState;
 use super::plan::MS;
@@ -13,14 +13,14 @@ use super::world::World;
 
 /// Timeout of the healing phase, in virtual time. Elections take at most a few seconds with the longest timeouts of any
 /// plan; the rest is for removing and adding members one by one.
-const HEAL_US: u64 = 120_000 * MS;
+const HEAL_TIMEOUT_US: u64 = 120_000 * MS;
 
 /// Interval at which the simulated operator checks the cluster.
-const LOOK_US: u64 = 50 * MS;
+const OPERATOR_POLL_INTERVAL_US: u64 = 50 * MS;
 
 impl World {
     /// Runs the healing phase.
-    pub(crate) fn heal(&mut self) -> Checked {
+    pub(crate) fn heal(&mut self) -> CheckResult {
         self.end_faults()?;
         // Use a light client load instead of the plan's, so that the writes below can settle.
         self.plan.client_every_us = 5 * MS;
@@ -30,19 +30,19 @@ impl World {
         // links, a lagging node would appear to be stuck.
         self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MS);
         self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MS);
-        self.run_for_settling(
+        self.run_until_done(
             |world| world.writes_and_reads_done(),
             "one write and one read of every key",
         )?;
         if self.plan.installs_long {
-            self.run_for_settling(
+            self.run_until_done(
                 |world| Ok(world.all_keep_up()),
                 "members that keep up with the writes",
             )?;
         }
-        self.shorten_a_follower()?;
+        self.shorten_follower_log()?;
         self.quiet = true;
-        self.run_for_settling(|world| world.settled(), "a settled cluster")?;
+        self.run_until_done(|world| world.settled(), "a settled cluster")?;
         self.check_end()?;
         self.check_conflicts()
     }
@@ -61,7 +61,7 @@ impl World {
 
     /// Occasionally shortens a follower's log. Only the current leader can detect this loss, and no other fault is
     /// active that could replace that leader.
-    fn shorten_a_follower(&mut self) -> Checked {
+    fn shorten_follower_log(&mut self) -> CheckResult {
         let leader = self.leader();
         let at = self.dice.below(self.nodes.len() as u64) as usize;
         if leader.is_some() && leader != Some(at) && self.dice.one_in(4) {
@@ -73,7 +73,7 @@ impl World {
 
     /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No core can
     /// repair that, but every node that has the entry must keep it and report the conflict.
-    fn check_conflicts(&mut self) -> Checked {
+    fn check_conflicts(&mut self) -> CheckResult {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else {
                 continue;
@@ -126,20 +126,20 @@ impl World {
     }
 
     /// Advances time, with the simulated operator active, until `done` returns true.
-    fn run_for_settling(
+    fn run_until_done(
         &mut self,
         mut done: impl FnMut(&mut World) -> Result<bool, Violation>,
         what: &str,
-    ) -> Checked {
-        let end = self.now + HEAL_US;
+    ) -> CheckResult {
+        let end = self.now + HEAL_TIMEOUT_US;
         let mut look = self.now;
         while self.now < end {
             self.advance()?;
             if self.now < look {
                 continue;
             }
-            look = self.now + LOOK_US;
-            self.operator_heals()?;
+            look = self.now + OPERATOR_POLL_INTERVAL_US;
+            self.run_operator_repairs()?;
             if done(self)? {
                 return Ok(());
             }
@@ -147,7 +147,7 @@ impl World {
         let nodes: Vec<String> = self.nodes.iter().map(|node| self.describe(node)).collect();
         let text = format!(
             "no sign of {what} after {} s without faults:\n{}",
-            HEAL_US / MS / 1_000,
+            HEAL_TIMEOUT_US / MS / 1_000,
             nodes.join("\n")
         );
         Err(Violation::new("liveness", text))
@@ -164,7 +164,7 @@ impl World {
     }
 
     /// Removes wiped members, adds nodes that are not members, and restarts nodes that can no longer write.
-    fn operator_heals(&mut self) -> Checked {
+    fn run_operator_repairs(&mut self) -> CheckResult {
         if let Some(leader) = self.leader()
             && let Some(change) = self.needed_change(leader)
         {
@@ -243,7 +243,7 @@ impl World {
         Ok(true)
     }
 
-    fn check_end(&self) -> Checked {
+    fn check_end(&self) -> CheckResult {
         for node in &self.nodes {
             acknowledged_writes::check(
                 &self.oracle.history,

@@ -2,8 +2,8 @@
 
 use raft::{Incarnation, Message};
 
-use super::dice::Dice;
 use super::plan::{NODES_MAX, Plan};
+use super::rng::SeededRng;
 
 /// A message in flight.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl Network {
     pub(crate) fn arrival(
         &mut self,
         plan: &Plan,
-        dice: &mut Dice,
+        dice: &mut SeededRng,
         calm: bool,
         now: u64,
         from: usize,
@@ -78,7 +78,7 @@ impl Network {
     }
 
     /// Restores all links.
-    pub(crate) fn mend(&mut self) {
+    pub(crate) fn heal_links(&mut self) {
         self.cut = [0; NODES_MAX];
     }
 }

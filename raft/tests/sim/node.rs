@@ -11,7 +11,7 @@ use raft::{
 use super::disk::Disk;
 use super::invariants::Uid;
 use super::invariants::configuration_safety::Memberships;
-use super::invariants::linearizable_reads::Told;
+use super::invariants::linearizable_reads::ClientObservations;
 use super::invariants::monotone_progress::Cursors;
 use super::invariants::suspects_do_not_count::Grants;
 use super::machine::{Command, OpId, WINDOW};
@@ -75,7 +75,7 @@ pub(crate) struct Process {
 pub(crate) struct PendingRead {
     pub(crate) id: ReadId,
     pub(crate) key: u8,
-    pub(crate) before: Told,
+    pub(crate) before: ClientObservations,
     pub(crate) index: Option<Index>,
 }
 
@@ -201,7 +201,7 @@ impl Node {
 
     /// The incarnations of `to` that may receive a message: the one in the membership, and the most recently seen one.
     /// (A lagging node may know only an earlier incarnation of its leader, but its responses must still be delivered.)
-    pub(crate) fn meant(&self, to: NodeId) -> [Option<Incarnation>; 2] {
+    pub(crate) fn recipient_incarnations(&self, to: NodeId) -> [Option<Incarnation>; 2] {
         let Some(process) = &self.process else {
             return [None; 2];
         };
@@ -209,7 +209,7 @@ impl Node {
         [
             process
                 .memberships
-                .in_force()
+                .effective()
                 .and_then(|known| known.incarnation_of(to)),
             heard,
         ]

@@ -4,7 +4,7 @@
 use raft::{Config, Entry};
 
 use super::bug::SimBug;
-use super::dice::Dice;
+use super::rng::SeededRng;
 
 /// One millisecond in microseconds, the unit of virtual time.
 pub(crate) const MS: u64 = 1_000;
@@ -93,10 +93,10 @@ pub(crate) struct Plan {
 
 impl Plan {
     /// Generates the plan of a seed.
-    pub(crate) fn draw(dice: &mut Dice, bug: Option<SimBug>) -> Plan {
+    pub(crate) fn generate(dice: &mut SeededRng, bug: Option<SimBug>) -> Plan {
         let voters = dice.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
         let spares = dice.size(0, 2);
-        let config = draw_config(dice);
+        let config = random_config(dice);
         let drift = dice.pick(&[0u64, 2, 10, 30]);
         let tick_us = (0..NODES_MAX)
             .map(|_| 20 * MS + 200 * dice.below(drift + 1))
@@ -157,7 +157,7 @@ impl Plan {
                 Some(200 * MS),
                 Some(600 * MS),
             ]),
-            faults: draw_faults(dice),
+            faults: random_fault_weights(dice),
             damage_max: dice.pick(&[1, 3, 12]),
             bug,
         }
@@ -165,7 +165,7 @@ impl Plan {
 }
 
 /// Generates small limits, so that every window fills up and reopens within a run.
-fn draw_config(dice: &mut Dice) -> Config {
+fn random_config(dice: &mut SeededRng) -> Config {
     // A membership of all nodes must fit into one entry.
     let entry_bytes_max = dice.size(450, 900);
     let minimum = 2 * (entry_bytes_max + Entry::OVERHEAD_BYTES);
@@ -189,7 +189,7 @@ fn draw_config(dice: &mut Dice) -> Config {
     }
 }
 
-fn draw_faults(dice: &mut Dice) -> FaultWeights {
+fn random_fault_weights(dice: &mut SeededRng) -> FaultWeights {
     let mut weight = |high: u64| if dice.one_in(2) { dice.range(1, high) } else { 0 };
     FaultWeights {
         kill: weight(6),

@@ -4,7 +4,7 @@
 use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, ReadOutcome, RoleKind};
 
 use super::bug::SimBug;
-use super::invariants::{Checked, is_quorum, linearizable_reads};
+use super::invariants::{CheckResult, is_quorum, linearizable_reads};
 use super::machine::Outcome;
 use super::node::{PendingRead, SessionState};
 use super::plan::MS;
@@ -17,11 +17,11 @@ const RETRY_US: u64 = 150 * MS;
 const READS_MAX: usize = 64;
 
 /// Proposal ID of membership changes and transfers. It belongs to no process generation.
-const OPERATOR: ProposalId = ProposalId(u64::MAX);
+const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
 
 impl World {
     /// Issues the next client operation.
-    pub(crate) fn client_operation(&mut self) -> Checked {
+    pub(crate) fn client_operation(&mut self) -> CheckResult {
         let at = self.dice.below(self.nodes.len() as u64) as usize;
         let work = self.plan.work.clone();
         let total = work.write + work.read + work.change + work.transfer;
@@ -44,7 +44,7 @@ impl World {
     // ---- writes ------------------------------------------------------------------------------------
 
     /// Writes a random key through this node.
-    pub(crate) fn client_write(&mut self, at: usize) -> Checked {
+    pub(crate) fn client_write(&mut self, at: usize) -> CheckResult {
         if !self.is_reachable(at) {
             return Ok(());
         }
@@ -82,7 +82,7 @@ impl World {
     }
 
     /// Retries writes that have timed out.
-    pub(crate) fn retry_writes(&mut self, at: usize) -> Checked {
+    pub(crate) fn retry_writes(&mut self, at: usize) -> CheckResult {
         let Some(then) = self.now.checked_sub(RETRY_US) else {
             return Ok(());
         };
@@ -102,7 +102,7 @@ impl World {
     }
 
     /// Handles a proposal that the core has appended or rejected.
-    pub(crate) fn proposal_answered(&mut self, at: usize, outcome: ProposalOutcome) -> Checked {
+    pub(crate) fn on_proposal_outcome(&mut self, at: usize, outcome: ProposalOutcome) -> CheckResult {
         if outcome.result.is_ok() {
             return Ok(());
         }
@@ -125,11 +125,11 @@ impl World {
         process.proposer.pending.remove(&counter);
         self.oracle
             .refusals
-            .refused(stamp, self.oracle.once.took_effect(stamp))
+            .record_rejection(stamp, self.oracle.once.took_effect(stamp))
     }
 
     /// Handles an entry applied on this node, and responds to the operations that this node proposed.
-    pub(crate) fn operation_applied(&mut self, at: usize, index: Index, outcome: Outcome) -> Checked {
+    pub(crate) fn operation_applied(&mut self, at: usize, index: Index, outcome: Outcome) -> CheckResult {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
             return Ok(());
@@ -167,12 +167,12 @@ impl World {
                 proposer.session = SessionState::Closed;
                 return Ok(());
             }
-            Outcome::Written { key, version, .. } => self.oracle.told.tell(key, version),
+            Outcome::Written { key, version, .. } => self.oracle.told.observe_version(key, version),
             _ => {}
         }
         self.counters.writes_acked += 1;
-        self.oracle.told.tell_index(index);
-        self.oracle.once.answered(write.stamp)
+        self.oracle.told.observe_index(index);
+        self.oracle.once.check_acknowledged(write.stamp)
     }
 
     /// [`SimBug::SessionReused`]: the new boot reuses the session of the first boot, with the counter reset to 0.
@@ -190,7 +190,7 @@ impl World {
     // ---- reads -------------------------------------------------------------------------------------
 
     /// A linearizable read of a random key on this node.
-    pub(crate) fn client_read(&mut self, at: usize) -> Checked {
+    pub(crate) fn client_read(&mut self, at: usize) -> CheckResult {
         let key = self.dice.below(u64::from(self.plan.keys)) as u8;
         let batch = if self.dice.one_in(4) {
             self.dice.range(2, 4)
@@ -201,7 +201,7 @@ impl World {
     }
 
     /// Issues a batch of reads of one key on this node.
-    pub(crate) fn read(&mut self, at: usize, key: u8, batch: u64) -> Checked {
+    pub(crate) fn read(&mut self, at: usize, key: u8, batch: u64) -> CheckResult {
         if !self.is_reachable(at) {
             return Ok(());
         }
@@ -228,7 +228,7 @@ impl World {
     }
 
     /// Handles the core's response to a read index request.
-    pub(crate) fn read_answered(&mut self, at: usize, outcome: ReadOutcome) -> Checked {
+    pub(crate) fn on_read_outcome(&mut self, at: usize, outcome: ReadOutcome) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -250,7 +250,7 @@ impl World {
     }
 
     /// Serves the reads whose read index has been applied.
-    pub(crate) fn serve_reads(&mut self, at: usize) -> Checked {
+    pub(crate) fn serve_reads(&mut self, at: usize) -> CheckResult {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
             return Ok(());
@@ -266,8 +266,8 @@ impl World {
             }
             process.reads.swap_remove(place);
             let version = machine.versions[usize::from(read.key)];
-            linearizable_reads::served(&read.before, read.key, version)?;
-            self.oracle.told.tell(read.key, version);
+            linearizable_reads::check_served_read(&read.before, read.key, version)?;
+            self.oracle.told.observe_version(read.key, version);
             self.counters.reads_served += 1;
             self.counters.reads_served_by_followers += u64::from(process.role != RoleKind::Leader);
         }
@@ -278,23 +278,29 @@ impl World {
 
     /// Requests a membership change from the leader: the one that a wiped node needs, or else a random one that keeps a
     /// quorum of intact voters.
-    pub(crate) fn operator_change(&mut self) -> Checked {
+    pub(crate) fn operator_change(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
         let change = self.needed_change(leader).or_else(|| self.random_change(leader));
         let Some(change) = change else { return Ok(()) };
         if self.trace {
-            self.say(&format!("operator asks n{}: {change:?}", leader + 1));
+            self.print_trace(&format!("operator asks n{}: {change:?}", leader + 1));
         }
         self.changing_until = self.now + 500 * MS;
-        self.step(leader, Input::Change { id: OPERATOR, change })
+        self.step(
+            leader,
+            Input::Change {
+                id: OPERATOR_PROPOSAL_ID,
+                change,
+            },
+        )
     }
 
     /// Returns a change that removes a wiped member, or adds a node that is not a member.
     pub(crate) fn needed_change(&mut self, leader: usize) -> Option<Change> {
         let process = self.nodes[leader].process.as_ref()?;
-        let configuration = process.memberships.in_force()?.clone();
+        let configuration = process.memberships.effective()?.clone();
         let gone = self.nodes.iter().find(|node| {
             configuration
                 .incarnation_of(node.id)
@@ -326,7 +332,7 @@ impl World {
             .process
             .as_ref()?
             .memberships
-            .in_force()?
+            .effective()?
             .clone();
         let mut after = (*configuration).clone();
         after.voters.remove(&self.nodes[at].id);
@@ -335,7 +341,7 @@ impl World {
         keeps_quorum.then(|| Change::Remove(self.nodes[at].id))
     }
 
-    fn operator_transfer(&mut self) -> Checked {
+    fn operator_transfer(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
@@ -348,12 +354,18 @@ impl World {
         if to == Some(self.nodes[leader].id) {
             return Ok(());
         }
-        self.step(leader, Input::Transfer { id: OPERATOR, to })
+        self.step(
+            leader,
+            Input::Transfer {
+                id: OPERATOR_PROPOSAL_ID,
+                to,
+            },
+        )
     }
 
     /// Returns whether the member is the current incarnation of a node and has lost no data.
     pub(crate) fn is_clean_member(&self, member: &raft::Member) -> bool {
         let node = &self.nodes[member.id.0 as usize - 1];
-        node.incarnation == member.incarnation && node.is_clean() && node.disk.has_regained()
+        node.incarnation == member.incarnation && node.is_clean() && node.disk.has_regained_lost_entries()
     }
 }

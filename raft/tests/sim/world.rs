@@ -9,17 +9,17 @@ use raft::{
 };
 
 use super::counters::Counters;
-use super::dice::Dice;
 use super::disk::Disk;
 use super::invariants::configuration_safety::Memberships;
 use super::invariants::monotone_progress::Cursors;
 use super::invariants::suspects_do_not_count::Grants;
-use super::invariants::{Checked, justified_suspicion, spare_ticks};
+use super::invariants::{CheckResult, deferrable_ticks, justified_suspicion};
 use super::machine::{KEYS_MAX, OpId};
 use super::network::Network;
 use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;
 use super::plan::{MS, NODES_MAX, Plan};
+use super::rng::SeededRng;
 
 /// A scheduled event. Events of a process carry its generation (`life`).
 #[derive(Clone, Debug)]
@@ -105,7 +105,7 @@ pub(crate) enum CoreBug {}
 
 /// Options of a simulation besides its seed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Wish {
+pub(crate) struct SimOptions {
     pub(crate) sim_bug: Option<super::bug::SimBug>,
     pub(crate) core_bug: Option<CoreBug>,
     pub(crate) trace: bool,
@@ -114,7 +114,7 @@ pub(crate) struct Wish {
 /// A simulated cluster.
 pub(crate) struct World {
     pub(crate) plan: Plan,
-    pub(crate) dice: Dice,
+    pub(crate) dice: SeededRng,
     /// Virtual time since the start, in microseconds.
     pub(crate) now: u64,
     queue: BinaryHeap<Reverse<Scheduled>>,
@@ -145,9 +145,9 @@ pub(crate) struct World {
 
 impl World {
     /// Creates the simulation for a seed and starts its initial cluster.
-    pub(crate) fn new(seed: u64, wish: Wish) -> Result<World, super::invariants::Violation> {
-        let mut dice = Dice::new(seed);
-        let mut plan = Plan::draw(&mut dice, wish.sim_bug);
+    pub(crate) fn new(seed: u64, wish: SimOptions) -> Result<World, super::invariants::Violation> {
+        let mut dice = SeededRng::new(seed);
+        let mut plan = Plan::generate(&mut dice, wish.sim_bug);
         set_core_bug(&mut plan, wish.core_bug);
         plan.config
             .validate()
@@ -177,7 +177,7 @@ impl World {
             heal_goal: None,
             heal_reads: None,
         };
-        world.found()?;
+        world.bootstrap()?;
         let first_client = world.plan.client_every_us;
         world.schedule(first_client, SimEvent::Client);
         if let Some(every) = world.plan.fault_every_us {
@@ -187,7 +187,7 @@ impl World {
     }
 
     /// Writes entry 1 on every voter. Spare nodes get empty data directories.
-    fn found(&mut self) -> Checked {
+    fn bootstrap(&mut self) -> CheckResult {
         let total = self.plan.voters + self.plan.spares;
         for at in 0..total {
             let id = NodeId(at as u64 + 1);
@@ -218,10 +218,10 @@ impl World {
             voters,
             outgoing: Default::default(),
         };
-        let entry = founding_entry(&founding);
-        self.oracle.logs.taken(&entry)?;
+        let entry = bootstrap_entry(&founding);
+        self.oracle.logs.record_append(&entry)?;
         for at in 0..self.plan.voters {
-            self.nodes[at].disk = Disk::founded(&entry, self.plan.bug);
+            self.nodes[at].disk = Disk::bootstrapped(&entry, self.plan.bug);
         }
         for at in 0..total {
             self.start(at)?;
@@ -251,7 +251,7 @@ impl World {
     }
 
     /// Processes the next event.
-    pub(crate) fn advance(&mut self) -> Checked {
+    pub(crate) fn advance(&mut self) -> CheckResult {
         let Reverse(scheduled) = self.queue.pop().expect("ticks and clients never end");
         self.now = scheduled.at;
         match scheduled.event {
@@ -278,7 +278,7 @@ impl World {
                 self.fault()
             }
             SimEvent::Mend => {
-                self.net.mend();
+                self.net.heal_links();
                 Ok(())
             }
             SimEvent::Start { node } => self.start(node),
@@ -288,7 +288,7 @@ impl World {
 
     /// Handles an event of one process. It is dropped if the process has exited, and postponed while the process is
     /// paused.
-    fn process_event(&mut self, event: SimEvent) -> Checked {
+    fn process_event(&mut self, event: SimEvent) -> CheckResult {
         let (node, life) = match &event {
             SimEvent::Tick { node, life }
             | SimEvent::Synced { node, life }
@@ -319,7 +319,7 @@ impl World {
                 self.loaded(node, *load)
             }
             SimEvent::Apply { .. } => self.apply_due(node),
-            SimEvent::MakeSnapshot { at_least, .. } => self.make_snapshot(node, at_least),
+            SimEvent::MakeSnapshot { at_least, .. } => self.create_snapshot(node, at_least),
             SimEvent::Install { .. } => self.install(node),
             SimEvent::Exit { .. } => self.stop(node, false),
             SimEvent::SpaceReturns { .. } => self.set_space(node, raft::Space::Ample),
@@ -327,20 +327,20 @@ impl World {
         }
     }
 
-    fn tick(&mut self, at: usize, life: u64) -> Checked {
+    fn tick(&mut self, at: usize, life: u64) -> CheckResult {
         let period = self.plan.tick_us[at];
         self.schedule(period, SimEvent::Tick { node: at, life });
         self.retry_writes(at)?;
         if let Some(process) = &mut self.nodes[at].process
-            && process.raft.spare_ticks() > 0
+            && process.raft.deferrable_ticks() > 0
         {
             process.raft.step(Input::Tick);
-            return spare_ticks::check(at, &process.raft.take_effects());
+            return deferrable_ticks::check(at, &process.raft.take_effects());
         }
         self.step(at, Input::Tick)
     }
 
-    fn deliver(&mut self, slot: u32) -> Checked {
+    fn deliver(&mut self, slot: u32) -> CheckResult {
         let envelope = self.net.take(slot);
         let to = envelope.to;
         if self.nodes[to].paused_until > self.now && self.nodes[to].is_up() {
@@ -356,10 +356,10 @@ impl World {
             return self.lose(envelope.from, to);
         }
         self.counters.steps += 1;
-        self.note_grants(to, &envelope.message);
+        self.record_grants(to, &envelope.message);
         if self.trace {
             let message = &envelope.message;
-            self.say(&format!(
+            self.print_trace(&format!(
                 "n{} <- n{} t{} {:?}",
                 to + 1,
                 envelope.from + 1,
@@ -371,7 +371,7 @@ impl World {
     }
 
     /// Drops a message, and possibly notifies the sender.
-    pub(crate) fn lose(&mut self, from: usize, to: usize) -> Checked {
+    pub(crate) fn lose(&mut self, from: usize, to: usize) -> CheckResult {
         self.counters.dropped += 1;
         let told = self.nodes[from].is_up()
             && self.nodes[from].paused_until <= self.now
@@ -384,7 +384,7 @@ impl World {
     }
 
     /// Records the vote grants that are delivered to a candidate.
-    fn note_grants(&mut self, to: usize, message: &raft::Message) {
+    fn record_grants(&mut self, to: usize, message: &raft::Message) {
         let sender = &message.sender;
         let uid = self.oracle.roll.uid(sender.id, sender.incarnation);
         let Some(process) = &mut self.nodes[to].process else {
@@ -406,7 +406,7 @@ impl World {
     // ---- processes ---------------------------------------------------------------------------------
 
     /// Starts a node from the contents of its disk.
-    pub(crate) fn start(&mut self, at: usize) -> Checked {
+    pub(crate) fn start(&mut self, at: usize) -> CheckResult {
         self.lives += 1;
         let life = self.lives;
         let seed = self.dice.bits();
@@ -425,10 +425,10 @@ impl World {
             self.counters.suspicions_raised += 1;
         }
         justified_suspicion::check(node.id, &node.disk, opened.newly_suspect)?;
-        self.oracle.history.holds(&node.disk.machine)?;
+        self.oracle.history.check_loaded_state(&node.disk.machine)?;
         if node.is_clean() {
             for entry in &node.disk.log.entries {
-                self.oracle.logs.is_durable(entry, node.uid);
+                self.oracle.logs.record_durable(entry, node.uid);
             }
         }
         let (identity, recovered) = (opened.identity, opened.recovered);
@@ -477,14 +477,14 @@ impl World {
                 .expect("just started")
                 .raft
                 .status();
-            self.say(&format!("n{} starts: {status:?}", at + 1));
+            self.print_trace(&format!("n{} starts: {status:?}", at + 1));
         }
         self.schedule(phase, SimEvent::Tick { node: at, life });
         self.drain(at)
     }
 
     /// Stops the process and schedules a restart. With `power`, unsynced data is lost.
-    pub(crate) fn stop(&mut self, at: usize, power: bool) -> Checked {
+    pub(crate) fn stop(&mut self, at: usize, power: bool) -> CheckResult {
         if self.nodes[at].is_up() {
             self.end_process(at, power);
         } else if power {
@@ -504,7 +504,7 @@ impl World {
 
     fn end_process(&mut self, at: usize, power: bool) {
         if self.trace {
-            self.say(&format!("n{} ends, power cut: {power}", at + 1));
+            self.print_trace(&format!("n{} ends, power cut: {power}", at + 1));
         }
         self.lives += 1;
         let node = &mut self.nodes[at];
@@ -527,13 +527,13 @@ impl World {
     }
 
     /// Prints one line of the trace.
-    pub(crate) fn say(&self, line: &str) {
+    pub(crate) fn print_trace(&self, line: &str) {
         eprintln!("{:>10} {:>6} {line}", self.now, self.counters.steps);
     }
 }
 
 /// Configuration entry 1, as written by the bootstrap node.
-pub(crate) fn founding_entry(configuration: &Configuration) -> Entry {
+pub(crate) fn bootstrap_entry(configuration: &Configuration) -> Entry {
     let id = EntryId {
         term: Term(1),
         index: Index(1),

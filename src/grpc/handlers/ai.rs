@@ -15,10 +15,10 @@ use proto::nacos::{Json, Response, Text, code};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::naming::Connected;
+use super::naming::NamingClientState;
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
 use crate::service::ai::skills::key;
-use crate::service::ai::{self, AgentRelease, Audience, McpRelease, ReleaseAs};
+use crate::service::ai::{self, AgentRelease, Audience, McpRelease, McpReleaseMode};
 use crate::service::naming::NewInstance;
 use domain::access::Action;
 use domain::ai::agent::Endpoint as AgentEndpoint;
@@ -98,7 +98,7 @@ async fn query_mcp<'a>(
                 .services()
                 .clients
                 .expensive
-                .enter(crate::grpc::guard::address(call), bytes)
+                .acquire(crate::grpc::guard::address(call), bytes)
                 .await?;
             let rendered = tokio::task::spawn_blocking(move || {
                 let _slot = slot;
@@ -134,9 +134,9 @@ async fn release_mcp<'a>(
         },
     };
     let how = if request.as_draft {
-        ReleaseAs::Draft { is_there: false }
+        McpReleaseMode::Draft { is_there: false }
     } else {
-        ReleaseAs::Version
+        McpReleaseMode::Version
     };
     let (servers, caller) = (&call.services().ai.mcp, call.observed_caller());
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
@@ -148,16 +148,16 @@ async fn release_mcp<'a>(
 
 /// The operation that a client requests for an endpoint.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Wish {
+enum EndpointOperation {
     Register,
     Deregister,
 }
 
-impl Wish {
-    fn read(kind: &str) -> Result<Wish, Failure> {
+impl EndpointOperation {
+    fn read(kind: &str) -> Result<EndpointOperation, Failure> {
         match kind {
-            "registerEndpoint" => Ok(Wish::Register),
-            "deregisterEndpoint" => Ok(Wish::Deregister),
+            "registerEndpoint" => Ok(EndpointOperation::Register),
+            "deregisterEndpoint" => Ok(EndpointOperation::Deregister),
             other => Err(Failure::parameter(format!(
                 "parameter `type` should be registerEndpoint or deregisterEndpoint, not {other}"
             ))),
@@ -170,7 +170,7 @@ async fn mcp_endpoint<'a>(
     request: McpServerEndpointRequest<'a>,
 ) -> Result<McpServerEndpointResponse<'a>, Failure> {
     call.services().ai.wait_until_ready().await?;
-    let wish = Wish::read(&request.kind)?;
+    let wish = EndpointOperation::read(&request.kind)?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
     let metadata = version.map(|version| (mcp::INSTANCE_VERSION.to_owned(), version.to_owned()));
@@ -180,9 +180,9 @@ async fn mcp_endpoint<'a>(
         i64::from(request.port),
         metadata.into_iter().collect(),
     )?;
-    if (wish, version) == (Wish::Deregister, None) {
+    if (wish, version) == (EndpointOperation::Deregister, None) {
         // Clients send no version when they deregister, and the latest version may have changed since they registered.
-        let client = &Connected::of(call)?.client;
+        let client = &NamingClientState::of(call)?.client;
         let registered = client.registered();
         for service in call.services().ai.mcp.services(&namespace, name)? {
             if registered.contains(&service) {
@@ -190,11 +190,12 @@ async fn mcp_endpoint<'a>(
             }
         }
     } else {
-        let service =
-            call.services()
-                .ai
-                .mcp
-                .service_to_join(&namespace, name, version, &call.observed_caller())?;
+        let service = call.services().ai.mcp.registration_service(
+            &namespace,
+            name,
+            version,
+            &call.observed_caller(),
+        )?;
         change(call, &service, wish, instance)?;
     }
     Ok(McpServerEndpointResponse {
@@ -226,13 +227,13 @@ fn instance(
 fn change(
     call: &Call,
     service: &ServiceKey,
-    wish: Wish,
+    wish: EndpointOperation,
     instance: (Endpoint, Instance, bool),
 ) -> Result<(), Failure> {
-    let client = &Connected::of(call)?.client;
+    let client = &NamingClientState::of(call)?.client;
     match wish {
-        Wish::Register => client.register(service, vec![instance])?,
-        Wish::Deregister => client.deregister(service, instance.0),
+        EndpointOperation::Register => client.register(service, vec![instance])?,
+        EndpointOperation::Deregister => client.deregister(service, instance.0),
     }
     Ok(())
 }
@@ -290,7 +291,7 @@ async fn agent_endpoint<'a>(
     call: &'a Call,
     request: AgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
-    let wish = Wish::read(&request.kind)?;
+    let wish = EndpointOperation::read(&request.kind)?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (version, instance) = agent_instance(call, &object("endpoint", &request.endpoint)?)?;
     let service = call.services().ai.agents.service(
@@ -342,7 +343,7 @@ async fn agent_endpoints<'a>(
         &call.observed_caller(),
     )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
-    Connected::of(call)?.client.register(&service, set)?;
+    NamingClientState::of(call)?.client.register(&service, set)?;
     Ok(AgentEndpointResponse {
         kind: "batchRegisterEndpoint".into(),
         ..AgentEndpointResponse::ok()
@@ -360,7 +361,7 @@ async fn query_prompt<'a>(
         &ai::namespace(Some(&request.namespace))?,
         &request.name,
     )?;
-    let selected = services.ai.resources.selected(
+    let selected = services.ai.resources.resolve_version(
         &key,
         given(&request.version),
         given(&request.label),

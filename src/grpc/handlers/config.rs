@@ -2,7 +2,7 @@
 
 mod listen;
 
-pub(in crate::grpc) use listen::{end_forbidden, expect, has_forbidden, part};
+pub(in crate::grpc) use listen::{expect_listeners, has_forbidden, prompt_reconnect, review_listeners};
 
 use std::borrow::Cow;
 
@@ -12,17 +12,17 @@ use proto::nacos::config::{
 };
 use proto::nacos::{Message, Response, Text, code};
 
-use crate::grpc::dispatch::{Call, EncodedAnswer, Failure, Row, bad_body, rows};
+use crate::grpc::dispatch::{Call, EncodedResponse, Failure, Row, bad_body, rows};
 use crate::grpc::guard;
-use crate::service::config::{Name, NewConfig, Reading};
-use domain::config::{Client, Entry, Gray, RuleKind, Variant};
+use crate::service::config::{Name, NewConfig, ServedVersion};
+use domain::config::{Client, Entry, Gray, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// All rows for configs.
 pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
-    ROWS.iter().chain(BORROWING).chain(listen::ROWS)
+    ROWS.iter().chain(BORROWING_ROWS).chain(listen::ROWS)
 }
 
 const ROWS: &[Row] = rows! {
@@ -32,12 +32,12 @@ const ROWS: &[Row] = rows! {
 
 /// Handlers whose responses borrow from data that lives only as long as the handler, so that small content is copied
 /// only once, into the frame.
-const BORROWING: &[Row] = &[Row {
+const BORROWING_ROWS: &[Row] = &[Row {
     name: ConfigQueryRequest::TYPE,
     run: query,
 }];
 
-fn query(call: Call) -> BoxFuture<'static, EncodedAnswer> {
+fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         let request: ConfigQueryRequest<'_> = match call.payload.read() {
             Ok(request) => request,
@@ -54,28 +54,32 @@ fn query(call: Call) -> BoxFuture<'static, EncodedAnswer> {
             )),
             Err(failure) => Err(failure),
         };
-        EncodedAnswer::of(without_config, id)
+        EncodedResponse::of(without_config, id)
     })
 }
 
 /// The response with a config's content. Large content is encoded once for all clients.
-async fn with_content(call: &Call, reading: &Reading, request: &ConfigQueryRequest<'_>) -> EncodedAnswer {
+async fn with_content(
+    call: &Call,
+    reading: &ServedVersion,
+    request: &ConfigQueryRequest<'_>,
+) -> EncodedResponse {
     let (answer, id) = (found(reading), request.request_id.clone());
     if given(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
-        return EncodedAnswer::of(Ok(not_modified(answer)), id);
+        return EncodedResponse::of(Ok(not_modified(answer)), id);
     }
     if let Some(json) = call.services().clients.large_texts.json(reading.content()).await {
         call.compress(&json).await;
-        return call.answer_with(&answer.answering(id), "content", &json);
+        return call.response_with_field(&answer.with_request_id(id), "content", &json);
     }
     let with_text = |content| ConfigQueryResponse {
         content: Some(content),
         ..answer
     };
-    EncodedAnswer::of(text(reading.key(), reading.content()).map(with_text), id)
+    EncodedResponse::of(text(reading.key(), reading.content()).map(with_text), id)
 }
 
-async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Reading>, Failure> {
+async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<ServedVersion>, Failure> {
     guard::admit(call, request).await?;
     let key = name(&request.tenant, &request.group, &request.data_id).key()?;
     let tag = given(request.tag.as_ref());
@@ -91,10 +95,10 @@ async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Re
     }
     // Called before the config is read. So a change in between causes a notification, and does not count as already
     // read.
-    let reports_late = listen::has_read(call, &key);
+    let reports_late = listen::record_read(call, &key);
     let reading = services.configs.read(&key, tag, &client(call));
     if reports_late && let Some(reading) = &reading {
-        listen::has_received(call, &key, reading);
+        listen::record_received(call, &key, reading);
     }
     Ok(reading)
 }
@@ -118,17 +122,17 @@ fn client_tag(call: &Call) -> Option<&str> {
 const TAG_HEADER: &str = "Vipserver-Tag";
 
 /// The response without the content.
-fn found(reading: &Reading) -> ConfigQueryResponse<'_> {
+fn found(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     match reading {
-        Reading::Formal(entry) => formal(entry),
-        Reading::Matched(gray) => {
+        ServedVersion::Formal(entry) => stable_response(entry),
+        ServedVersion::Matched(gray) => {
             let tag = match gray.rule.kind {
                 RuleKind::Tag => Some(&*gray.rule.expression),
                 RuleKind::Beta | RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => None,
             };
-            variant(gray, tag)
+            gray_response(gray, tag)
         }
-        Reading::Tag(gray, tag) => variant(gray, Some(tag)),
+        ServedVersion::Tag(gray, tag) => gray_response(gray, Some(tag)),
     }
 }
 
@@ -145,9 +149,9 @@ fn not_modified(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     }
 }
 
-fn formal(entry: &Entry) -> ConfigQueryResponse<'_> {
+fn stable_response(entry: &Entry) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
-        md5: Some(digits(&entry.md5_hex)),
+        md5: Some(md5_text(&entry.md5_hex)),
         content_type: Some(entry.attributes.kind.as_str().into()),
         encrypted_data_key: Some((&*entry.attributes.encrypted_data_key).into()),
         last_modified: entry.modified_ms,
@@ -155,9 +159,9 @@ fn formal(entry: &Entry) -> ConfigQueryResponse<'_> {
     }
 }
 
-fn variant<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
+fn gray_response<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
     ConfigQueryResponse {
-        md5: Some(digits(&gray.md5_hex)),
+        md5: Some(md5_text(&gray.md5_hex)),
         content_type: Some(gray.attributes.kind.as_str().into()),
         encrypted_data_key: Some((&*gray.attributes.encrypted_data_key).into()),
         last_modified: gray.modified_ms,
@@ -167,7 +171,7 @@ fn variant<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> 
     }
 }
 
-fn digits(md5: &Md5Hex) -> Text<'_> {
+fn md5_text(md5: &Md5Hex) -> Text<'_> {
     md5.as_str().into()
 }
 
@@ -229,7 +233,7 @@ async fn remove<'a>(
     let tag = given(request.tag.as_ref());
     tag.map_or(Ok(()), validate::tag)
         .map_err(|invalid| Error::Invalid(invalid.to_string()))?;
-    let variant = tag.map_or(Variant::Formal, Variant::tag);
+    let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
     call.services()
         .configs
         .remove(key, variant, &call.caller())

@@ -1,7 +1,7 @@
 //! Watching all configs, or all services, that match a pattern (nacos-protocol.md, "Patterns"). The two only differ in
 //! the names of messages and fields.
 
-mod wording;
+mod messages;
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -14,20 +14,20 @@ use proto::nacos::naming::{NamingFuzzyWatchRequest, NamingFuzzyWatchResponse};
 use proto::nacos::{Response, Text};
 use tokio::sync::oneshot;
 
-use self::wording::Wording;
+use self::messages::FuzzyMessages;
 use super::naming;
 use crate::grpc::connection::Client;
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
 use crate::grpc::guard::{self, Check};
-use crate::grpc::rights::Rights;
-use crate::service::access::Needs;
-use crate::service::access::review::Reviewed;
+use crate::grpc::permissions::ClientPermissions;
+use crate::service::access::AccessRequirement;
+use crate::service::access::review::PermissionReview;
 use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchResult};
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
 /// Timeout for an acknowledgement. When it expires, the push counts as lost (nacos-protocol.md, "Pushes").
-const ACK_WITHIN: Duration = Duration::from_secs(3);
+const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Error code: the pattern limit is reached, and this pattern is not watched.
 const TOO_MANY_PATTERNS: i32 = 50_310;
@@ -74,14 +74,14 @@ struct PatternRequest<'r, 'a> {
     initializing: bool,
 }
 
-async fn watch<'a, K: Wording, R: Response<'a>>(
+async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
     call: &Call,
     asked: PatternRequest<'_, '_>,
 ) -> Result<R, Failure> {
     match asked.kind {
         "WATCH" => {}
         "CANCEL_WATCH" => {
-            if let Some(watching) = call.client.find_extension::<Watching<K>>() {
+            if let Some(watching) = call.client.find_extension::<FuzzyWatchState<K>>() {
                 watching.watch.cancel(asked.pattern);
             }
             return Ok(R::ok());
@@ -91,12 +91,12 @@ async fn watch<'a, K: Wording, R: Response<'a>>(
             return Err(Failure::parameter(text));
         }
     }
-    let watching = Watching::<K>::of(call).ok_or(Failure::unregistered())?;
+    let watching = FuzzyWatchState::<K>::of(call).ok_or(Failure::unregistered())?;
     let known = asked.known.iter().map(AsRef::as_ref);
     let services = call.services();
     let visible = visible::<K>(asked.pattern, &call.rights());
-    if !visible.is_everything() {
-        call.connections().withholds_from(&call.client);
+    if !visible.is_unrestricted() {
+        call.connections().mark_withheld(&call.client);
     }
     let watched = services.watch_fuzzy(&watching.watch, asked.pattern, known, asked.initializing, visible);
     let (code, message) = match watched.await? {
@@ -108,31 +108,31 @@ async fn watch<'a, K: Wording, R: Response<'a>>(
 }
 
 /// Applies the client's current permissions to the names that it is notified of.
-pub(super) fn review(client: &Client, rights: &Rights<'_>) -> Reviewed {
+pub(super) fn review(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
     let partial = review_of::<ConfigKey>(client, rights) + review_of::<ServiceKey>(client, rights);
-    Reviewed {
+    PermissionReview {
         withheld: partial,
-        ..Reviewed::default()
+        ..PermissionReview::default()
     }
 }
 
-fn review_of<K: Wording>(client: &Client, rights: &Rights<'_>) -> usize {
-    let watching = client.find_extension::<Watching<K>>();
+fn review_of<K: FuzzyMessages>(client: &Client, rights: &ClientPermissions<'_>) -> usize {
+    let watching = client.find_extension::<FuzzyWatchState<K>>();
     let is_partial =
         watching.is_some_and(|watching| watching.watch.review(|text| visible::<K>(text, rights)));
     usize::from(is_partial)
 }
 
 /// The matches of a pattern that the client may read.
-fn visible<K: Wording>(text: &str, rights: &Rights<'_>) -> Visible {
+fn visible<K: FuzzyMessages>(text: &str, rights: &ClientPermissions<'_>) -> VisibilityFilter {
     let namespace = text.split(">>").next().unwrap_or_default();
     // The same rule as in `guard::pattern`.
     if !namespace.contains('*') {
         return rights.visible(K::KIND, NamespaceId::new(namespace).as_str());
     }
-    match rights.permit(&Needs::Administrator) {
-        true => Visible::everything(),
-        false => Visible::nothing(),
+    match rights.permit(&AccessRequirement::Administrator) {
+        true => VisibilityFilter::everything(),
+        false => VisibilityFilter::nothing(),
     }
 }
 
@@ -144,29 +144,29 @@ pub(super) fn has_forbidden(client: &Client, check: &mut Check<'_>) -> (bool, bo
     )
 }
 
-fn has_forbidden_of<K: Wording>(client: &Client, check: &mut Check<'_>) -> bool {
-    let watching = client.find_extension::<Watching<K>>();
+fn has_forbidden_of<K: FuzzyMessages>(client: &Client, check: &mut Check<'_>) -> bool {
+    let watching = client.find_extension::<FuzzyWatchState<K>>();
     let patterns = watching.map(|watching| watching.watch.patterns());
     let mut patterns = patterns.into_iter().flatten();
     patterns.any(|text| guard::pattern(&text, K::KIND, check).is_err())
 }
 
 /// The patterns watched by a connection. Dropped together with the connection.
-struct Watching<K: Wording> {
+struct FuzzyWatchState<K: FuzzyMessages> {
     watch: Arc<FuzzyWatch<K>>,
     /// Dropping this ends the task that sends notifications.
     _alive: oneshot::Sender<Infallible>,
 }
 
-impl<K: Wording> Watching<K> {
+impl<K: FuzzyMessages> FuzzyWatchState<K> {
     /// The client's fuzzy watch state. On its first pattern, creates the state and starts the notification task. `None`
     /// if the client is unregistered.
-    fn of(call: &Call) -> Option<Arc<Watching<K>>> {
+    fn of(call: &Call) -> Option<Arc<FuzzyWatchState<K>>> {
         let client = &call.client;
         client.extension(|| {
             let watch = Arc::new(call.services().open_fuzzy_watch::<K>());
             let (alive, gone) = oneshot::channel::<Infallible>();
-            let pusher = ToClient(Arc::clone(client), PhantomData::<fn() -> K>);
+            let pusher = FuzzyStreamPusher(Arc::clone(client), PhantomData::<fn() -> K>);
             let (services, watched) = (Arc::clone(call.services()), Arc::clone(&watch));
             call.tasks().spawn_while_running(async move {
                 tokio::select! {
@@ -178,7 +178,7 @@ impl<K: Wording> Watching<K> {
                     }
                 }
             });
-            Watching {
+            FuzzyWatchState {
                 watch,
                 _alive: alive,
             }
@@ -187,18 +187,18 @@ impl<K: Wording> Watching<K> {
 }
 
 /// Sends notifications over the client's stream, with the messages for `K`.
-struct ToClient<K>(Arc<Client>, PhantomData<fn() -> K>);
+struct FuzzyStreamPusher<K>(Arc<Client>, PhantomData<fn() -> K>);
 
-impl<K: Wording> FuzzyPusher for ToClient<K> {
-    fn carry(&self, notice: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<K> {
+impl<K: FuzzyMessages> FuzzyPusher for FuzzyStreamPusher<K> {
+    fn send_notification(&self, notice: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<K> {
         let client = Arc::clone(&self.0);
         async move {
             let pushed = match &notice {
                 FuzzyNotice::Change(key, exists) => {
-                    let push = client.push(ACK_WITHIN, |id| K::change(id, key, *exists));
+                    let push = client.push(ACK_TIMEOUT, |id| K::change(id, key, *exists));
                     push.await
                 }
-                sync => client.push(ACK_WITHIN, |id| K::sync(id, sync)).await,
+                sync => client.push(ACK_TIMEOUT, |id| K::sync(id, sync)).await,
             };
             pushed.is_ok()
         }

@@ -19,7 +19,10 @@ async fn health_check<'a>(
     // Naming clients may stay on a lagging node: it serves their instances, and the Python SDK is slow to re-register
     // them.
     if let Err(lagging) = call.check_not_evacuated()
-        && call.client.find_extension::<naming::Connected>().is_none()
+        && call
+            .client
+            .find_extension::<naming::NamingClientState>()
+            .is_none()
     {
         return Err(lagging);
     }

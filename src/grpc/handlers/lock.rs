@@ -9,11 +9,11 @@ use proto::nacos::lock::{
 
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
 use crate::grpc::gateway::Gateway;
-use crate::grpc::rights::Rights;
+use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
-use crate::service::access::Needs;
+use crate::service::access::AccessRequirement;
 use domain::access::{self, Action, Resource};
-use domain::lock::{Asker, Edit, Kind, LockAnswer, LockKey, NAME_BYTES_MAX};
+use domain::lock::{Edit, Kind, LockKey, LockOutcome, LockRequester, NAME_BYTES_MAX};
 use engine::shutdown::Shutdown;
 
 /// Duration of a lease whose `expiredTime` is negative.
@@ -49,30 +49,30 @@ async fn operate<'a>(
     })
 }
 
-fn lock_result_of(answer: LockAnswer) -> LockResult<'static> {
+fn lock_result_of(answer: LockOutcome) -> LockResult<'static> {
     let number = |count: u32| i32::try_from(count).unwrap_or(i32::MAX);
     match answer {
-        LockAnswer::Held { count, token } => LockResult {
+        LockOutcome::Held { count, token } => LockResult {
             success: true,
             reentrant_count: number(count),
             fencing_token: i64::try_from(token).ok(),
             ..LockResult::default()
         },
-        LockAnswer::Waiting { position } => LockResult {
+        LockOutcome::Waiting { position } => LockResult {
             wait_position: number(position),
             waiting: true,
             ..LockResult::default()
         },
-        LockAnswer::Released { count } => LockResult {
+        LockOutcome::Released { count } => LockResult {
             success: true,
             reentrant_count: number(count),
             ..LockResult::default()
         },
-        LockAnswer::Done => LockResult {
+        LockOutcome::Done => LockResult {
             success: true,
             ..LockResult::default()
         },
-        LockAnswer::Refused(refusal) => LockResult {
+        LockOutcome::Refused(refusal) => LockResult {
             error_message: Some(refusal.to_string().into()),
             ..LockResult::default()
         },
@@ -85,7 +85,7 @@ fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure
     let connection = &*call.client.id;
     let owner = asked.owner.as_deref().filter(|owner| !owner.trim().is_empty());
     let owner: Box<str> = name("owner", owner.unwrap_or(connection))?.into();
-    let asker = || Asker {
+    let asker = || LockRequester {
         owner: owner.clone(),
         connection: connection.into(),
     };
@@ -108,7 +108,7 @@ fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure
         "RELEASE" => Edit::Release { lock, owner },
         "CANCEL_WAIT" => Edit::Leave { lock, owner },
         other => {
-            return Err(wrong(format!(
+            return Err(invalid_lock_parameter(format!(
                 "lockOperationEnum {other} is not allowed for clients"
             )));
         }
@@ -117,7 +117,7 @@ fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure
 
 fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
     let kind = Kind::parse(&asked.lock_type)
-        .ok_or_else(|| wrong(format!("unknown lockType {}", asked.lock_type)))?;
+        .ok_or_else(|| invalid_lock_parameter(format!("unknown lockType {}", asked.lock_type)))?;
     Ok(LockKey {
         kind,
         name: name("key", &asked.key)?.into(),
@@ -126,7 +126,7 @@ fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
 
 fn name<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
     if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
-        return Err(wrong(format!(
+        return Err(invalid_lock_parameter(format!(
             "the lock {what} must be 1 to {NAME_BYTES_MAX} bytes long"
         )));
     }
@@ -135,14 +135,14 @@ fn name<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
 
 fn lease_ms(asked: &LockInstance<'_>) -> Result<u64, Failure> {
     match asked.expired_time {
-        None => Err(wrong("expiredTime is missing".to_owned())),
-        Some(0) => Err(wrong("expiredTime must not be 0".to_owned())),
+        None => Err(invalid_lock_parameter("expiredTime is missing".to_owned())),
+        Some(0) => Err(invalid_lock_parameter("expiredTime must not be 0".to_owned())),
         Some(ms) => Ok(u64::try_from(ms).unwrap_or(LEASE_MS).min(LEASE_MS_MAX)),
     }
 }
 
 /// An invalid parameter, reported with `errorCode` 0 as by the Java server.
-fn wrong(message: String) -> Failure {
+fn invalid_lock_parameter(message: String) -> Failure {
     Failure::Answer { code: 0, message }
 }
 
@@ -157,7 +157,7 @@ impl Drop for ConnectionLocks {
     fn drop(&mut self) {
         let (id, services) = (Arc::clone(&self.id), Arc::clone(&self.services));
         self.tasks
-            .spawn_while_running(async move { services.locks.leave(&id).await });
+            .spawn_while_running(async move { services.locks.release_connection(&id).await });
     }
 }
 
@@ -172,7 +172,9 @@ pub(in crate::grpc) async fn notify(gateway: Arc<Gateway>) {
                 name: Some(&*key.name),
                 ..Resource::all(access::Kind::Lock, "")
             };
-            if !Rights::of(gateway.access(), &client).permit(&Needs::Resource(resource, Action::Write)) {
+            if !ClientPermissions::of(gateway.access(), &client)
+                .permit(&AccessRequirement::Resource(resource, Action::Write))
+            {
                 // The lock is offered to the next client if this one does not acquire it.
                 continue;
             }

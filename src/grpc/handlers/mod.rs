@@ -19,8 +19,8 @@ use super::connection::Client;
 use super::dispatch::Row;
 use super::gateway::Gateway;
 use super::guard::Check;
-use super::rights::Rights;
-use crate::service::access::review::Reviewed;
+use super::permissions::ClientPermissions;
+use crate::service::access::review::PermissionReview;
 use domain::model::ServiceKey;
 
 /// All rows of the table.
@@ -34,32 +34,32 @@ pub(super) use lock::notify as notify_locks;
 
 /// Called when a client has registered.
 pub(super) fn registered(client: &Arc<Client>, gateway: &Gateway) {
-    config::expect(client, gateway);
+    config::expect_listeners(client, gateway);
     naming::connected(client, gateway);
 }
 
 /// Called when a client was asked to move to another node.
-pub(super) fn moving(client: &Client) {
-    if let Some(connected) = client.find_extension::<naming::Connected>() {
+pub(super) fn on_move_requested(client: &Client) {
+    if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
         connected.client.expect_move();
     }
 }
 
 /// Pushes a service to a client that subscribes to it, even if it has not changed.
 pub(super) fn push_service(client: &Client, service: &ServiceKey) {
-    if let Some(connected) = client.find_extension::<naming::Connected>() {
+    if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
         connected.client.push(service);
     }
 }
 
 /// Called before the stream of a client ends.
-pub(super) fn parting(client: &Client) {
-    config::part(client);
+pub(super) fn on_stream_ending(client: &Client) {
+    config::prompt_reconnect(client);
 }
 
 /// Withholds configs, services and names that the client may not read, and resumes pushes for those that it may.
-pub(super) fn review(client: &Client, gateway: &Gateway, rights: &Rights<'_>) -> Reviewed {
-    config::end_forbidden(client, gateway, rights)
+pub(super) fn review(client: &Client, gateway: &Gateway, rights: &ClientPermissions<'_>) -> PermissionReview {
+    config::review_listeners(client, gateway, rights)
         + naming::review(client, rights)
         + fuzzy::review(client, rights)
 }
@@ -90,14 +90,14 @@ pub(super) fn forbidden(client: &Client, check: &mut Check<'_>) -> Vec<&'static 
 
 #[cfg(test)]
 mod tests {
-    use crate::grpc::dispatch::is_about_configs;
+    use crate::grpc::dispatch::is_config_request;
 
     /// Every new row must be added here, so that its author decides whether it needs data from the log.
     #[test]
-    fn what_waits_for_the_log_and_what_does_not() {
+    fn every_request_type_declares_whether_it_needs_the_log() {
         let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::rows()
             .map(|row| row.name)
-            .partition(|name| is_about_configs(name));
+            .partition(|name| is_config_request(name));
         waits.sort_unstable();
         assert_eq!(
             waits,

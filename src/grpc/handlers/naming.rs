@@ -1,6 +1,6 @@
 //! Naming requests over gRPC: registering, querying, subscribing (nacos-protocol.md, "Services over gRPC").
 
-mod connected;
+mod client_state;
 mod reading;
 
 use proto::nacos::naming::{
@@ -9,16 +9,16 @@ use proto::nacos::naming::{
 };
 use proto::nacos::{Response, Text};
 
-pub(super) use connected::Connected;
+pub(super) use client_state::NamingClientState;
 
 use crate::grpc::connection::Client;
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
 use crate::grpc::gateway::Gateway;
 use crate::grpc::guard::Check;
-use crate::grpc::rights::Rights;
+use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
-use crate::service::access::Needs;
-use crate::service::access::review::Reviewed;
+use crate::service::access::AccessRequirement;
+use crate::service::access::review::PermissionReview;
 use crate::service::naming::{NewInstance, ServiceName};
 use domain::access::{Action, Kind, Resource};
 use domain::model::{Endpoint, PageRequest, ServiceKey};
@@ -46,36 +46,36 @@ pub(super) fn connected(client: &Client, gateway: &Gateway) {
 }
 
 /// Withholds services that the client may not read, and resumes pushes for those that it may.
-pub(super) fn review(client: &Client, rights: &Rights<'_>) -> Reviewed {
-    let Some(connected) = client.find_extension::<Connected>() else {
-        return Reviewed::default();
+pub(super) fn review(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
+    let Some(connected) = client.find_extension::<NamingClientState>() else {
+        return PermissionReview::default();
     };
     let mut may_read = |service: &ServiceKey| rights.permit(&read(service));
     connected.client.review(&mut may_read)
 }
 
 /// The permission required to receive pushes of a service.
-fn read(service: &ServiceKey) -> Needs<'_> {
-    Needs::Resource(Resource::service(service), Action::Read)
+fn read(service: &ServiceKey) -> AccessRequirement<'_> {
+    AccessRequirement::Resource(Resource::service(service), Action::Read)
 }
 
 /// Returns whether the client subscribes to a service that it may not read.
 pub(super) fn subscribes_to_forbidden(client: &Client, check: &mut Check<'_>) -> bool {
-    let connected = client.find_extension::<Connected>();
+    let connected = client.find_extension::<NamingClientState>();
     let services = connected.map(|connected| connected.client.services());
     services.is_some_and(|services| is_any_forbidden(&services, Action::Read, check))
 }
 
 /// Returns whether the client has registered an instance for which it now has no permission.
 pub(super) fn has_registered_forbidden(client: &Client, check: &mut Check<'_>) -> bool {
-    let connected = client.find_extension::<Connected>();
+    let connected = client.find_extension::<NamingClientState>();
     let services = connected.map(|connected| connected.client.registered());
     services.is_some_and(|services| is_any_forbidden(&services, Action::Write, check))
 }
 
 fn is_any_forbidden(services: &[ServiceKey], action: Action, check: &mut Check<'_>) -> bool {
     let mut services = services.iter();
-    services.any(|service| check(Needs::Resource(Resource::service(service), action)).is_err())
+    services.any(|service| check(AccessRequirement::Resource(Resource::service(service), action)).is_err())
 }
 
 const ROWS: &[Row] = rows! {
@@ -93,11 +93,13 @@ async fn instance<'a>(call: &'a Call, request: InstanceRequest<'a>) -> Result<In
     match &*kind {
         "registerInstance" => {
             let instance = one(call, request.instance)?;
-            Connected::of(call)?.client.register(&service, vec![instance])?;
+            NamingClientState::of(call)?
+                .client
+                .register(&service, vec![instance])?;
         }
         "deregisterInstance" => {
             let endpoint = new_instance(request.instance)?.endpoint()?;
-            Connected::of(call)?.client.deregister(&service, endpoint);
+            NamingClientState::of(call)?.client.deregister(&service, endpoint);
         }
         other => return Err(unknown_kind(other)),
     }
@@ -118,7 +120,7 @@ async fn batch<'a>(
     }
     let set = request.instances.into_iter().map(|sent| one(call, sent));
     let set = set.collect::<Result<Vec<_>, Failure>>()?;
-    Connected::of(call)?.client.register(&service, set)?;
+    NamingClientState::of(call)?.client.register(&service, set)?;
     Ok(BatchInstanceResponse {
         kind: request.kind,
         ..BatchInstanceResponse::ok()

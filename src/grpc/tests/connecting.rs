@@ -9,10 +9,10 @@ use proto::nacos::{Message as _, request_frame};
 use tokio::time::{Instant, sleep};
 
 use super::support::*;
-use crate::service::clients::{Connected as _, Destination};
+use crate::service::clients::{ClientConnections as _, Destination};
 
 #[tokio::test(start_paused = true)]
-async fn a_client_comes_as_java_does_and_is_known_by_what_it_said() {
+async fn java_handshake_registers_client_with_its_setup() {
     let port = Port::open();
     let (_client, _stream, ours) = port.registered().await;
     assert_eq!(&*ours.setup.client_ip, "10.1.2.3");
@@ -29,7 +29,7 @@ async fn a_client_comes_as_java_does_and_is_known_by_what_it_said() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn abilities_are_told_only_to_those_who_told_theirs() {
+async fn abilities_are_sent_only_to_clients_that_sent_theirs() {
     let port = Port::open();
     let mut client = port.client().await;
     let mut stream = client.stream().await;
@@ -48,7 +48,7 @@ async fn abilities_are_told_only_to_those_who_told_theirs() {
 /// The Rust SDK opens the stream and sends the setup, then a health check, then a server check. The health check may
 /// overtake the setup.
 #[tokio::test(start_paused = true)]
-async fn a_call_that_comes_before_the_setup_waits_for_it() {
+async fn early_request_waits_for_setup() {
     let port = Port::open();
     let mut client = port.client().await;
     let mut stream = client.stream().await;
@@ -63,7 +63,7 @@ async fn a_call_that_comes_before_the_setup_waits_for_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_without_setup_is_told_so() {
+async fn connection_without_setup_gets_unregistered_error() {
     let port = Port::open();
     let mut client = port.client().await;
     let begun = Instant::now();
@@ -92,7 +92,7 @@ async fn a_connection_without_setup_is_told_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_starting_says_so_and_takes_nobody() {
+async fn starting_node_rejects_clients() {
     let port = Port::loading();
     let mut client = port.client().await;
     for kind in ["ServerCheckRequest", "HealthCheckRequest", "WhoKnows"] {
@@ -107,7 +107,7 @@ async fn a_node_that_is_starting_says_so_and_takes_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_without_a_leader_takes_clients_and_tells_nothing_of_configs() {
+async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
     let port = Port::loading();
     port.gateway.readiness.set_naming();
     let (mut client, _stream, _) = port.registered().await;
@@ -142,7 +142,7 @@ async fn a_node_without_a_leader_takes_clients_and_tells_nothing_of_configs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_setup_and_a_second_stream_change_nothing() {
+async fn second_setup_and_second_stream_have_no_effect() {
     let port = Port::open();
     let (mut client, mut stream, ours) = port.registered().await;
     stream
@@ -154,7 +154,7 @@ async fn a_second_setup_and_a_second_stream_change_nothing() {
         .await;
     assert_eq!(client.try_stream().await.err().as_deref(), Some("8"));
     assert_eq!(client.health().await.codes(), (200, 0));
-    assert!(!ours.is_gone());
+    assert!(!ours.is_unregistered());
     assert_eq!(
         port.gateway.connections().clients()[0].setup.version,
         ours.setup.version
@@ -162,7 +162,7 @@ async fn a_second_setup_and_a_second_stream_change_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_kept_for_a_client_goes_with_it() {
+async fn client_state_is_dropped_on_disconnect() {
     let port = Port::open();
     let (client, stream, ours) = port.registered().await;
     let kept = ours.extension(|| 7_u32).expect("it is there");
@@ -174,37 +174,33 @@ async fn what_is_kept_for_a_client_goes_with_it() {
     drop((client.send, stream));
     sleep(Duration::from_secs(1)).await;
     assert!(weak.upgrade().is_none());
-    assert!(ours.is_gone() && ours.extension(|| 9_u32).is_none());
+    assert!(ours.is_unregistered() && ours.extension(|| 9_u32).is_none());
     assert!(port.gateway.connections().is_empty());
     assert_eq!(port.metrics.registered.load(Relaxed), 0);
     assert_eq!(port.metrics.open.load(Relaxed), 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_client_is_asked_and_stays_if_it_answers_anything() {
+async fn idle_client_is_probed_and_kept_if_it_responds() {
     let port = Port::open();
     let (_client, mut stream, ours) = port.registered().await;
     let ask = stream.next().await.expect("it is asked");
     assert_eq!(ask.type_name(), "ClientDetectionRequest");
-    assert!(
-        (20_000..24_000).contains(&ours.silent_ms()),
-        "{}",
-        ours.silent_ms()
-    );
+    assert!((20_000..24_000).contains(&ours.idle_ms()), "{}", ours.idle_ms());
     stream.acknowledge(&ask, "WhateverResponse", 200).await;
     sleep(Duration::from_secs(15)).await;
-    assert!(!ours.is_gone());
+    assert!(!ours.is_unregistered());
     // This time the client does not respond.
     let begun = Instant::now();
     assert!(stream.next().await.is_some());
     assert!(stream.next().await.is_none(), "its stream is ended");
-    assert!(ours.is_gone());
+    assert!(ours.is_unregistered());
     assert!(begun.elapsed() < Duration::from_secs(20));
     assert_eq!(port.metrics.detection_closes.load(Relaxed), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_talks_is_never_asked() {
+async fn active_client_is_never_probed() {
     let port = Port::open();
     let (mut client, _stream, ours) = port.registered().await;
     for _ in 0..20 {
@@ -212,11 +208,11 @@ async fn a_client_that_talks_is_never_asked() {
         assert_eq!(client.health().await.codes(), (200, 0));
     }
     assert_eq!(port.metrics.detections.load(Relaxed), 0);
-    assert!(!ours.is_gone());
+    assert!(!ours.is_unregistered());
 }
 
 #[tokio::test(start_paused = true)]
-async fn clients_are_asked_to_move_a_few_at_a_time_and_the_newest_first() {
+async fn clients_are_moved_in_batches_newest_first() {
     let port = Port::open();
     let mut clients = Vec::new();
     for _ in 0..150 {
@@ -257,7 +253,7 @@ async fn clients_are_asked_to_move_a_few_at_a_time_and_the_newest_first() {
 
 /// The stream ends immediately, so that the client switches to another node. Pending requests still get a response.
 #[tokio::test(start_paused = true)]
-async fn a_node_that_stops_sends_its_clients_away_and_answers_what_it_has_begun() {
+async fn shutdown_ends_streams_and_completes_pending_requests() {
     let port = Port::open();
     let (mut client, mut stream, _) = port.registered().await;
     let slow = ConfigPublishRequest::default();
@@ -285,7 +281,7 @@ async fn a_node_that_stops_sends_its_clients_away_and_answers_what_it_has_begun(
 /// Without special handling, such a stream would delay shutdown until the timeout, because there is no registered
 /// client whose stream could be ended.
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_never_said_whose_it_is_holds_up_no_stop() {
+async fn unregistered_stream_does_not_delay_shutdown() {
     let port = Port::open();
     let mut client = port.client().await;
     let mut stream = client.stream().await;

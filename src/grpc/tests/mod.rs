@@ -2,7 +2,7 @@
 //! are idle, so a test that waits 300 seconds finishes immediately.
 
 mod connecting;
-mod encrypted;
+mod protocol_violations;
 mod pushing;
 mod support;
-mod wrong;
+mod tls;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::support::*;
 use crate::grpc::{self, PushError};
 
-const ACK: Duration = Duration::from_secs(3);
+const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
     let message = |id| ConfigChangeNotifyRequest {
@@ -17,13 +17,13 @@ async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
         data_id: data_id.into(),
         ..ConfigChangeNotifyRequest::default()
     };
-    client.push(ACK, message).await
+    client.push(ACK_TIMEOUT, message).await
 }
 
 /// The Go SDK acknowledges config pushes with the type used for naming pushes, and with `success` false despite code
 /// 200.
 #[tokio::test(start_paused = true)]
-async fn an_answer_belongs_to_the_push_whose_id_it_has_whatever_its_type() {
+async fn ack_is_matched_by_id_regardless_of_type() {
     let port = Port::open();
     let (_client, mut stream, ours) = port.registered().await;
     let (first, second, ()) = tokio::join!(notify(&ours, "a"), notify(&ours, "b"), async {
@@ -50,7 +50,7 @@ async fn an_answer_belongs_to_the_push_whose_id_it_has_whatever_its_type() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_without_result_is_a_failure_and_no_answer_is_late() {
+async fn ack_without_result_fails_and_missing_ack_times_out() {
     let port = Port::open();
     let (_client, mut stream, ours) = port.registered().await;
     let (refused, ()) = tokio::join!(notify(&ours, "a"), async {
@@ -66,7 +66,7 @@ async fn an_answer_without_result_is_a_failure_and_no_answer_is_late() {
     assert!(matches!(refused, Err(PushError::Refused { .. })));
     let begun = Instant::now();
     assert_eq!(notify(&ours, "b").await, Err(PushError::Late));
-    assert_eq!(begun.elapsed(), ACK);
+    assert_eq!(begun.elapsed(), ACK_TIMEOUT);
     let push = stream.next().await.unwrap();
     stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     let pushes = &port.metrics.pushes;
@@ -75,7 +75,7 @@ async fn an_answer_without_result_is_a_failure_and_no_answer_is_late() {
 
 /// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_still_reads_a_large_push_is_not_late() {
+async fn large_push_does_not_time_out_while_client_reads() {
     const MANY: usize = 3 << 20;
     const FEW: usize = 6 * (32 << 10);
     let port = Port::open();
@@ -86,29 +86,29 @@ async fn a_client_that_still_reads_a_large_push_is_not_late() {
             ..ConfigChangeNotifyRequest::default()
         };
         let list = bytes::Bytes::from(format!("\"{}\"", "i".repeat(bytes)));
-        ours.push_with(ACK, message, "serviceInfo", list.into())
+        ours.push_with(ACK_TIMEOUT, message, "serviceInfo", list.into())
     };
     let (pushed, ()) = tokio::join!(push(MANY), async {
         // The client's window is smaller than the push, so most of it cannot be sent yet.
-        tokio::time::sleep(5 * ACK).await;
+        tokio::time::sleep(5 * ACK_TIMEOUT).await;
         let push = stream.next().await.unwrap();
         assert_eq!(client.health().await.codes(), (200, 0));
-        tokio::time::sleep(5 * ACK).await;
+        tokio::time::sleep(5 * ACK_TIMEOUT).await;
         stream.acknowledge(&push, "NotifySubscriberResponse", 200).await;
     });
     assert_eq!(pushed, Ok(()));
     let (late, sent) = tokio::join!(push(FEW), async {
-        tokio::time::sleep(ACK).await;
+        tokio::time::sleep(ACK_TIMEOUT).await;
         assert!(stream.next().await.is_some());
         Instant::now()
     });
     assert_eq!(late, Err(PushError::Late));
-    assert_eq!(sent.elapsed(), ACK + Duration::from_secs(6));
+    assert_eq!(sent.elapsed(), ACK_TIMEOUT + Duration::from_secs(6));
     assert_eq!(port.metrics.pushes.sent.load(Relaxed), 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_waits_for_a_client_that_goes_is_told() {
+async fn pending_push_fails_on_disconnect() {
     let port = Port::open();
     let (client, mut stream, ours) = port.registered().await;
     let (gone, ()) = tokio::join!(notify(&ours, "a"), async {
@@ -122,7 +122,7 @@ async fn whoever_waits_for_a_client_that_goes_is_told() {
 /// One client never reads from its socket. It receives fewer and fewer messages, uses bounded memory, delays no other
 /// client, and is eventually disconnected.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_never_reads_holds_nobody_up() {
+async fn stalled_client_delays_no_other() {
     let port = Port::open();
     let (stuck_client, _stuck_stream, stuck) = port.registered().await;
     let (_client, mut stream, ours) = port.registered().await;
@@ -153,7 +153,7 @@ async fn a_client_that_never_reads_holds_nobody_up() {
         } => registered,
         ended = &mut connection => panic!("{ended:?}"),
     };
-    assert!(stuck.is_gone());
+    assert!(stuck.is_unregistered());
     let long = "d".repeat(10 << 10);
     let mut busy = 0;
     for _ in 0..200 {
@@ -179,7 +179,7 @@ async fn a_client_that_never_reads_holds_nobody_up() {
     assert_eq!((pushed, begun.elapsed()), (Ok(()), Duration::ZERO));
     // The client is disconnected after even the liveness probe could not be sent.
     let begun = Instant::now();
-    while !mute.is_gone() {
+    while !mute.is_unregistered() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert!(begun.elapsed() < Duration::from_secs(40));
     }
@@ -188,7 +188,7 @@ async fn a_client_that_never_reads_holds_nobody_up() {
 
 /// The stream's window is small, but the socket has free space. Messages that do not fit are queued and sent in order.
 #[tokio::test(start_paused = true)]
-async fn a_small_window_delays_pushes_and_keeps_their_order() {
+async fn small_window_delays_pushes_and_preserves_order() {
     let port = Port::open();
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(1_000);
@@ -220,7 +220,7 @@ async fn a_small_window_delays_pushes_and_keeps_their_order() {
 
 /// A push of ten megabytes reaches a client with a small window if no other message is waiting.
 #[tokio::test(start_paused = true)]
-async fn the_largest_message_gets_through() {
+async fn maximum_size_push_is_delivered() {
     let port = Port::open();
     let (_client, mut stream, ours) = port.registered().await;
     let long = "d".repeat(10_000_000);

@@ -16,7 +16,7 @@ use crate::grpc::Gateway;
 use crate::grpc::dispatch::{Call, Failure, Row, Table, rows};
 pub(super) use ::support::grpc_client::{Client, Outcome, Stream, framed, json, setup};
 use engine::error::Error;
-use engine::listener::WireKind;
+use engine::listener::ConnectionStreamKind;
 use engine::listener::{Limits, Listener, Server};
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
@@ -95,7 +95,8 @@ impl Port {
         let port = 10_000 + (PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
         let (ours, theirs) = tokio::io::duplex(SOCKET_BYTES);
         let (remote, local) = (([10, 0, 0, 9], port).into(), ([127, 0, 0, 1], 9848).into());
-        self.server.attend(remote, local, WireKind::Memory(ours));
+        self.server
+            .spawn_connection(remote, local, ConnectionStreamKind::Memory(ours));
         theirs
     }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::access::audit::AuditFilter;
@@ -24,8 +24,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/audit/export"    Users   Log V3 export;
 };
 
-fn search(call: Call<'_>) -> Result<Answer> {
-    let (wanted, (below, size)) = (wanted(&call.params)?, page(&call.params)?);
+fn search(call: Call<'_>) -> Result<HandlerOutput> {
+    let (wanted, (below, size)) = (audit_filter(&call.params)?, page(&call.params)?);
     call.reply_searching(move |services| services.access.audit(&wanted, below, size))
 }
 
@@ -36,29 +36,29 @@ fn page(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
     Ok((params.number("below", "long")?, size))
 }
 
-fn activity(call: Call<'_>) -> Result<Answer> {
-    let (wanted, (below, size)) = (activity_wanted(&call.params)?, page(&call.params)?);
+fn activity(call: Call<'_>) -> Result<HandlerOutput> {
+    let (wanted, (below, size)) = (activity_filter(&call.params)?, page(&call.params)?);
     let rights = call.rights();
     call.reply_searching(move |services| services.activity(&rights, &wanted, below, size))
 }
 
-fn export_activity(call: Call<'_>) -> Result<Answer> {
-    let (wanted, rights) = (activity_wanted(&call.params)?, call.rights());
+fn export_activity(call: Call<'_>) -> Result<HandlerOutput> {
+    let (wanted, rights) = (activity_filter(&call.params)?, call.rights());
     let services = Arc::clone(call.services);
     call.reply_exporting(move || {
         reply::json_lines(move |writer| services.export_activity(&rights, &wanted, writer))
     })
 }
 
-fn activity_wanted(params: &Params<'_>) -> Result<ActivityFilter> {
+fn activity_filter(params: &Params<'_>) -> Result<ActivityFilter> {
     let given = |name| params.get(name).filter(|text| !text.is_empty());
     let kinds = params.elements("kind").into_iter().map(|name| {
         serde_json::from_value(name.as_str().into())
             .map_err(|_unknown| Error::Invalid(format!("unknown resource kind '{name:.64}'")))
     });
     Ok(ActivityFilter {
-        audit: wanted(params)?,
-        part: SearchText::part(given("part").unwrap_or_default())?,
+        audit: audit_filter(params)?,
+        part: SearchText::substring(given("part").unwrap_or_default())?,
         namespace: given("namespaceId").map(NamespaceId::new),
         kinds: kinds.collect::<Result<_>>()?,
         name: given("name").map(str::to_owned),
@@ -68,20 +68,20 @@ fn activity_wanted(params: &Params<'_>) -> Result<ActivityFilter> {
 }
 
 /// All matching rows, one JSON object on each line.
-fn export(call: Call<'_>) -> Result<Answer> {
-    let wanted = wanted(&call.params)?;
+fn export(call: Call<'_>) -> Result<HandlerOutput> {
+    let wanted = audit_filter(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_exporting(move || {
         reply::json_lines(move |writer| services.access.export_audit(&wanted, writer))
     })
 }
 
-fn wanted(params: &Params<'_>) -> Result<AuditFilter> {
+fn audit_filter(params: &Params<'_>) -> Result<AuditFilter> {
     let text = |name| params.get(name).unwrap_or_default();
     Ok(AuditFilter {
         user: text("user").to_owned(),
-        action: SearchText::part(text("action"))?,
-        target: SearchText::part(text("target"))?,
+        action: SearchText::substring(text("action"))?,
+        target: SearchText::substring(text("target"))?,
         from_ms: params.number("fromMs", "long")?,
         to_ms: params.number("toMs", "long")?,
     })

@@ -2,7 +2,7 @@
 
 use super::request::twins;
 use super::request::{OK, change, given, namespace, pattern, required, visible};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::{self, AgentRelease};
@@ -24,14 +24,14 @@ fn agent(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     Ok((namespace(call)?, required(&call.params, "agentName")?.to_owned()))
 }
 
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = agent(&call)?;
     let [version, kind] = ["version", "registrationType"].map(|name| given(&call.params, name));
     let agents = &call.services.ai.agents;
     call.reply(agents.card(&namespace, &name, version, kind, &call.caller())?)
 }
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
     let (pattern, visible) = (pattern(&call.params, "agentName")?, visible(&call, &namespace)?);
     call.reply_listing(move |services, list| {
@@ -40,7 +40,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn versions(call: Call<'_>) -> Result<Answer> {
+fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = agent(&call)?;
     call.reply(
         call.services
@@ -64,21 +64,21 @@ fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
     })
 }
 
-fn create(call: Call<'_>) -> Result<Answer> {
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let new = card(&call, "URL")?;
     change(&call, |services, caller| async move {
         Ok((OK, services.ai.agents.release(&new, &caller).await?))
     })
 }
 
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let new = card(&call, "")?;
     change(&call, |services, caller| async move {
         Ok((OK, services.ai.agents.change(&new, &caller).await?))
     })
 }
 
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = agent(&call)?;
     let version = given(&call.params, "version").map(str::to_owned);
     change(&call, |services, caller| async move {

@@ -8,14 +8,14 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
 
 use super::request::{OK, given, namespace, required};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::ai::http_clients::{self, Registration};
 use crate::service::ai::skills::key;
 use crate::service::clients::expensive::LIST_BYTES;
-use domain::ai::resource::{Key, Kind, Stored};
+use domain::ai::resource::{Key, Kind, StoredVersion};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -23,33 +23,33 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/client/ai/capabilities"            Checked Nothing V3 capabilities;
     Get    "/v3/client/ai/prompt"                  Checked Log     V3 prompt;
     Get    "/v3/client/ai/skills"                  Shown   Log     V3 skill;
-    Post   "/v3/client/ai/mcp/endpoints"           Checked Log     V3 serve;
-    Delete "/v3/client/ai/mcp/endpoints"           Checked Log     V3 stop_serving;
+    Post   "/v3/client/ai/mcp/endpoints"           Checked Log     V3 register_endpoint;
+    Delete "/v3/client/ai/mcp/endpoints"           Checked Log     V3 deregister_endpoint;
     Put    "/v3/client/ai/mcp/endpoints/heartbeat" Checked Log     V3 heartbeat;
 };
 
 /// The AI registry features that this server supports. The client uses them to choose which requests to send.
-fn capabilities(call: Call<'_>) -> Result<Answer> {
+fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(json!({
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
             // rnacos only: changes can be dry runs and proposals. A node of version 0.3 would apply them immediately.
-            "releaseRoutes": call.services.configs.releases.are_known_to_all_nodes(),
+            "releaseRoutes": call.services.configs.releases.is_supported_by_all_nodes(),
         },
     }))
 }
 
 /// The version that a client requests.
-fn selected(call: &Call<'_>, key: &Key) -> Result<Stored> {
+fn selected(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
     let (version, label) = (given(&call.params, "version"), given(&call.params, "label"));
     call.services
         .ai
         .resources
-        .selected(key, version, label, &call.caller())
+        .resolve_version(key, version, label, &call.caller())
 }
 
-fn prompt(call: Call<'_>) -> Result<Answer> {
+fn prompt(call: Call<'_>) -> Result<HandlerOutput> {
     let key = key(
         Kind::Prompt,
         &namespace(&call)?,
@@ -57,12 +57,16 @@ fn prompt(call: Call<'_>) -> Result<Answer> {
     )?;
     let selected = selected(&call, &key)?;
     if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
-        return Ok(Answer::Ready(reply::reply(StatusCode::NOT_MODIFIED, None, "")));
+        return Ok(HandlerOutput::Ready(reply::reply(
+            StatusCode::NOT_MODIFIED,
+            None,
+            "",
+        )));
     }
     call.reply_blocking(move |services| services.ai.resources.prompt_json(&key, &selected))
 }
 
-fn skill(call: Call<'_>) -> Result<Answer> {
+fn skill(call: Call<'_>) -> Result<HandlerOutput> {
     let key = key(Kind::Skill, &namespace(&call)?, required(&call.params, "name")?)?;
     let selected = selected(&call, &key)?;
     if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
@@ -70,19 +74,19 @@ fn skill(call: Call<'_>) -> Result<Answer> {
         *reply.headers_mut() = headers(&key, &selected);
         reply.headers_mut().remove(CONTENT_TYPE);
         reply.headers_mut().remove(CONTENT_DISPOSITION);
-        return Ok(Answer::Ready(reply));
+        return Ok(HandlerOutput::Ready(reply));
     }
-    let answer = Answer::blocking(call.services, move |services| zip(services, &key, &selected));
+    let answer = HandlerOutput::blocking(call.services, move |services| zip(services, &key, &selected));
     call.expensive(LIST_BYTES, answer)
 }
 
 /// The zip file of a skill, exactly as it was packed.
-pub(super) fn zip(services: &Services, key: &Key, stored: &Stored) -> Result<Reply> {
+pub(super) fn zip(services: &Services, key: &Key, stored: &StoredVersion) -> Result<Reply> {
     let packed = services.ai.resources.content(key, &stored.version)?;
     Ok(reply::with_headers(headers(key, stored), packed))
 }
 
-fn headers(key: &Key, stored: &Stored) -> HeaderMap {
+fn headers(key: &Key, stored: &StoredVersion) -> HeaderMap {
     let md5 = stored.md5.hex();
     let texts = [
         (CONTENT_TYPE, "application/zip".to_owned()),
@@ -107,12 +111,12 @@ fn headers(key: &Key, stored: &Stored) -> HeaderMap {
 }
 
 /// The ID that the client has assigned itself.
-fn program(call: &Call<'_>) -> Result<String> {
-    http_clients::check_client(call.request.header("x-nacos-client-id")).map(str::to_owned)
+fn client_id(call: &Call<'_>) -> Result<String> {
+    http_clients::validate_client_id(call.request.header("x-nacos-client-id")).map(str::to_owned)
 }
 
 /// The heartbeat timing for a client.
-fn times() -> Value {
+fn heartbeat_timing() -> Value {
     json!({
         "heartbeatIntervalMillis": http_clients::HEARTBEAT_MS,
         "unhealthyTimeoutMillis": http_clients::UNHEALTHY_MS,
@@ -131,30 +135,32 @@ fn registration(call: &Call<'_>) -> Result<Registration> {
             .trim()
             .parse()
             .map_err(|_| Error::Invalid(format!("invalid port {port}: expected a number from 0 to 65535")))?,
-        program: program(call)?,
+        program: client_id(call)?,
     })
 }
 
-fn serve(call: Call<'_>) -> Result<Answer> {
+fn register_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
     let (registration, services, caller) = (registration(&call)?, Arc::clone(call.services), call.caller());
     let version = given(&call.params, "version").map(|version| version.trim().to_owned());
     call.reply_later(async move {
         let servers = &services.ai.mcp;
-        servers.serve(&registration, version.as_deref(), &caller).await?;
-        Ok(times())
+        servers
+            .register_endpoint(&registration, version.as_deref(), &caller)
+            .await?;
+        Ok(heartbeat_timing())
     })
 }
 
-fn stop_serving(call: Call<'_>) -> Result<Answer> {
+fn deregister_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
     let (registration, services, caller) = (registration(&call)?, Arc::clone(call.services), call.caller());
-    let stopped = async move { services.ai.mcp.stop_serving(&registration, &caller).await };
+    let stopped = async move { services.ai.mcp.deregister_endpoint(&registration, &caller).await };
     call.done_after(stopped, OK)
 }
 
-fn heartbeat(call: Call<'_>) -> Result<Answer> {
-    let (program, services, caller) = (program(&call)?, Arc::clone(call.services), call.caller());
+fn heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
+    let (program, services, caller) = (client_id(&call)?, Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         services.ai.mcp.heartbeat(&program, &caller).await?;
-        Ok(times())
+        Ok(heartbeat_timing())
     })
 }

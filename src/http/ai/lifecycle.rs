@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use super::request::twins;
 use super::request::{self, OK, given, namespace, required};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route};
 use crate::service::ai::skills::key;
-use domain::ai::resource::{Contents, Key, Kind, Resource, ResourceRefusal, read_tags};
+use domain::ai::resource::{AiResourceError, Contents, Key, Kind, Resource, read_tags};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -40,13 +40,13 @@ pub(super) static ROWS: &[Route] = twins! {
 };
 
 /// Whether a route is for prompts.
-fn is_of_prompts(call: &Call<'_>) -> bool {
+fn is_prompt_route(call: &Call<'_>) -> bool {
     call.route.path.contains("/ai/prompt")
 }
 
 /// The prompt or skill in the request.
 pub(super) fn named(call: &Call<'_>) -> Result<Key> {
-    let (kind, parameter) = if is_of_prompts(call) {
+    let (kind, parameter) = if is_prompt_route(call) {
         (Kind::Prompt, "promptKey")
     } else {
         (Kind::Skill, "skillName")
@@ -68,8 +68,8 @@ pub(super) fn is_public(scope: &str) -> Result<bool> {
 /// Changes the prompt or skill in the request.
 pub(super) fn change(
     call: &Call<'_>,
-    change: impl Fn(&mut Resource) -> std::result::Result<Contents, ResourceRefusal> + Send + Sync + 'static,
-) -> Result<Answer> {
+    change: impl Fn(&mut Resource) -> std::result::Result<Contents, AiResourceError> + Send + Sync + 'static,
+) -> Result<HandlerOutput> {
     let key = named(call)?;
     request::change(call, |services, caller| async move {
         let change = |resource: &mut Resource| Ok((OK, change(resource)?));
@@ -81,9 +81,9 @@ fn version(call: &Call<'_>) -> Result<String> {
     required(&call.params, "version").map(|version| version.trim().to_owned())
 }
 
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
-    let done: serde_json::Value = if is_of_prompts(&call) {
+    let done: serde_json::Value = if is_prompt_route(&call) {
         true.into()
     } else {
         OK.into()
@@ -94,7 +94,7 @@ fn delete(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Deletes the version `version`, or all but the `keep` newest ones. Responds with the number deleted.
-fn delete_versions(call: Call<'_>) -> Result<Answer> {
+fn delete_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let kept = given(&call.params, "keep").map(|text| text.trim().parse::<usize>());
     let (version, kept) = match (given(&call.params, "version"), kept) {
@@ -118,11 +118,11 @@ fn delete_versions(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn delete_draft(call: Call<'_>) -> Result<Answer> {
+fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
     change(&call, Resource::delete_draft)
 }
 
-fn submit(call: Call<'_>) -> Result<Answer> {
+fn submit(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let version = given(&call.params, "version").map(|version| version.trim().to_owned());
     request::change(&call, |services, caller| async move {
@@ -137,26 +137,26 @@ fn submit(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Changes the state of a version.
-fn turn(
+fn transition_version(
     call: &Call<'_>,
-    turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), ResourceRefusal>,
-) -> Result<Answer> {
+    turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), AiResourceError>,
+) -> Result<HandlerOutput> {
     let version = version(call)?;
     change(call, move |resource| {
         turn(resource, &version, clock::wall_ms()).map(|()| Contents::new())
     })
 }
 
-fn publish(call: Call<'_>) -> Result<Answer> {
-    turn(&call, Resource::publish)
+fn publish(call: Call<'_>) -> Result<HandlerOutput> {
+    transition_version(&call, Resource::publish)
 }
 
-fn force_publish(call: Call<'_>) -> Result<Answer> {
-    turn(&call, Resource::force_publish)
+fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
+    transition_version(&call, Resource::force_publish)
 }
 
 /// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
-fn redraft(call: Call<'_>) -> Result<Answer> {
+fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, version) = (named(&call)?, version(&call)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
@@ -168,32 +168,32 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Whether the request applies to all versions of a skill.
-fn is_for_all(call: &Call<'_>) -> bool {
+fn is_for_all_versions(call: &Call<'_>) -> bool {
     given(&call.params, "scope") == Some("skill")
 }
 
-fn online(call: Call<'_>) -> Result<Answer> {
-    if is_for_all(&call) {
+fn online(call: Call<'_>) -> Result<HandlerOutput> {
+    if is_for_all_versions(&call) {
         return enable(&call, true);
     }
-    turn(&call, Resource::publish)
+    transition_version(&call, Resource::publish)
 }
 
-fn offline(call: Call<'_>) -> Result<Answer> {
-    if is_for_all(&call) {
+fn offline(call: Call<'_>) -> Result<HandlerOutput> {
+    if is_for_all_versions(&call) {
         return enable(&call, false);
     }
-    turn(&call, Resource::take_offline)
+    transition_version(&call, Resource::take_offline)
 }
 
-fn enable(call: &Call<'_>, enabled: bool) -> Result<Answer> {
+fn enable(call: &Call<'_>, enabled: bool) -> Result<HandlerOutput> {
     change(call, move |resource| {
         resource.is_disabled = !enabled;
         Ok(Contents::new())
     })
 }
 
-fn set_labels(call: Call<'_>) -> Result<Answer> {
+fn set_labels(call: Call<'_>) -> Result<HandlerOutput> {
     let labels: BTreeMap<Box<str>, Box<str>> = serde_json::from_str(required(&call.params, "labels")?)
         .map_err(|error| {
             Error::Invalid(format!(
@@ -205,7 +205,7 @@ fn set_labels(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn set_tags(call: Call<'_>) -> Result<Answer> {
+fn set_tags(call: Call<'_>) -> Result<HandlerOutput> {
     let tags = read_tags(call.params.get("bizTags").unwrap_or_default());
     change(&call, move |resource| {
         resource.tags.clone_from(&tags);
@@ -213,7 +213,7 @@ fn set_tags(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn set_scope(call: Call<'_>) -> Result<Answer> {
+fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
     let is_public = is_public(required(&call.params, "scope")?)?;
     change(&call, move |resource| {
         resource.is_public = is_public;

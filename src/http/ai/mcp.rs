@@ -4,10 +4,10 @@ use serde_json::Value;
 
 use super::request::twins;
 use super::request::{OK, change, given, namespace, pattern, required, visible};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::ai::{self, Audience, McpRelease, ReleaseAs};
+use crate::service::ai::{self, Audience, McpRelease, McpReleaseMode};
 use domain::ai::mcp::{self, Summary};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -48,27 +48,27 @@ pub(super) fn server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     Ok((namespace, name))
 }
 
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     get_for(&call, Audience::Clients)
 }
 
-fn get_any(call: Call<'_>) -> Result<Answer> {
+fn get_any(call: Call<'_>) -> Result<HandlerOutput> {
     get_for(&call, Audience::Operators)
 }
 
-fn get_for(call: &Call<'_>, audience: Audience) -> Result<Answer> {
+fn get_for(call: &Call<'_>, audience: Audience) -> Result<HandlerOutput> {
     let ((namespace, name), version) = (server(call)?, given(&call.params, "version"));
     let servers = &call.services.ai.mcp;
     let found = servers.server(&namespace, &name, version, audience, &call.caller())?;
     let (dialect, large_bytes) = (call.route.dialect, found.large_bytes());
     let render = move || Ok(dialect.reply_json(found.render()?.into()));
     match large_bytes {
-        Some(bytes) => call.expensive(bytes, Answer::blocking(call.services, |_| render())),
-        None => render().map(Answer::Ready),
+        Some(bytes) => call.expensive(bytes, HandlerOutput::blocking(call.services, |_| render())),
+        None => render().map(HandlerOutput::Ready),
     }
 }
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
     let (pattern, visible) = (pattern(&call.params, "mcpName")?, visible(&call, &namespace)?);
     call.reply_listing(move |services, list| {
@@ -95,7 +95,7 @@ pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
 }
 
 /// Requires an endpoint for the server, unless clients run it locally.
-fn with_endpoint(release: McpRelease) -> Result<McpRelease> {
+fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
     if release.endpoint.is_none() && !mcp::is_local(&release.server) {
         return Err(Error::missing("endpointSpecification"));
     }
@@ -103,38 +103,42 @@ fn with_endpoint(release: McpRelease) -> Result<McpRelease> {
 }
 
 /// Releases a version and responds with the ID of the server.
-fn put(call: &Call<'_>, new: McpRelease, how: ReleaseAs) -> Result<Answer> {
+fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
     change(call, |services, caller| async move {
         let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;
         Ok((stored.remove("id"), released))
     })
 }
 
-fn create(call: Call<'_>) -> Result<Answer> {
-    put(&call, with_endpoint(specification(&call)?)?, ReleaseAs::Server)
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
+    put(
+        &call,
+        require_endpoint(specification(&call)?)?,
+        McpReleaseMode::Server,
+    )
 }
 
-fn release(call: Call<'_>) -> Result<Answer> {
+fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let how = match call.params.flag("createDraft")? {
-        Some(true) => ReleaseAs::Draft { is_there: false },
-        _ => ReleaseAs::Version,
+        Some(true) => McpReleaseMode::Draft { is_there: false },
+        _ => McpReleaseMode::Version,
     };
     put(&call, specification(&call)?, how)
 }
 
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let new = specification(&call)?;
     let as_latest = call.params.flag("latest")?.unwrap_or(false);
     change(&call, |services, caller| async move {
         let changed = services
             .ai
             .mcp
-            .release(&new, ReleaseAs::Change { as_latest }, &caller);
+            .release(&new, McpReleaseMode::Change { as_latest }, &caller);
         Ok((OK, changed.await?.1))
     })
 }
 
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = server(&call)?;
     let version = given(&call.params, "version").map(str::to_owned);
     let chosen = move |summary: &Summary| match &version {
@@ -149,12 +153,12 @@ fn delete(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn set_status(call: Call<'_>) -> Result<Answer> {
+fn set_status(call: Call<'_>) -> Result<HandlerOutput> {
     let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
     set(&call, mcp::ENABLED, move |_| Ok(enabled.into()))
 }
 
-fn set_scope(call: Call<'_>) -> Result<Answer> {
+fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
     let is_public = super::lifecycle::is_public(required(&call.params, "scope")?)?;
     set(&call, "scope", move |_| {
         Ok(if is_public { "PUBLIC" } else { "PRIVATE" }.into())
@@ -166,7 +170,7 @@ pub(super) fn set(
     call: &Call<'_>,
     field: &'static str,
     value: impl Fn(&Summary) -> Result<Value> + Send + Sync + 'static,
-) -> Result<Answer> {
+) -> Result<HandlerOutput> {
     let (namespace, name) = server(call)?;
     change(call, |services, caller| async move {
         let set = |summary: &mut Summary, _: &str| {

@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use super::mcp::{server, set, specification};
 use super::request::twins;
 use super::request::{change, given, required};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::ServerJson;
-use crate::service::ai::{Audience, McpRelease, ReleaseAs};
-use domain::ai::mcp::{Summary, Turn, version_of};
+use crate::service::ai::{Audience, McpRelease, McpReleaseMode};
+use domain::ai::mcp::{Summary, VersionTransition, version_of};
 use domain::ai::resource::State;
 use domain::ai::text;
 use engine::error::{Error, Result};
@@ -21,7 +21,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = twins! {
     Get    "/mcp/versions"      versions;
-    Post   "/mcp/draft"         make_draft;
+    Post   "/mcp/draft"         create_draft;
     Put    "/mcp/draft"         change_draft;
     Delete "/mcp/draft"         delete_draft;
     Post   "/mcp/submit"        submit;
@@ -48,7 +48,7 @@ fn version_json(summary: &Summary, version: &str, state: State) -> Value {
     })
 }
 
-fn versions(call: Call<'_>) -> Result<Answer> {
+fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     let ((namespace, name), page) = (server(&call)?, page_v3(&call.params)?);
     let summary = call
         .services
@@ -61,7 +61,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
     let all: Vec<_> = all
         .map(|(version, state)| version_json(&summary, version, state))
         .collect();
-    call.reply(PageJson::from(page.part_of(all)))
+    call.reply(PageJson::from(page.paginate(all)))
 }
 
 /// Parses a draft from the form. Name and version may be given as separate parameters.
@@ -87,12 +87,12 @@ fn draft(call: &Call<'_>) -> Result<McpRelease> {
     Ok(release)
 }
 
-fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
+fn put_draft(call: &Call<'_>, is_there: bool) -> Result<HandlerOutput> {
     let new = draft(call)?;
     change(call, |services, caller| async move {
         let servers = &services.ai.mcp;
         let (stored, released) = servers
-            .release(&new, ReleaseAs::Draft { is_there }, &caller)
+            .release(&new, McpReleaseMode::Draft { is_there }, &caller)
             .await?;
         let (name, version) = (text(&stored, "name").unwrap_or_default(), version_of(&stored));
         // Tools and endpoints are omitted if the caller has only write permission, or if the draft is only proposed.
@@ -101,22 +101,22 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
             .and_then(ServerJson::render)
             .ok();
         let found = found
-            .filter(|_| caller.routing.is_now())
+            .filter(|_| caller.routing.is_immediate())
             .unwrap_or_else(|| json!(stored).to_string());
         let found = RawValue::from_string(found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok((found, released))
     })
 }
 
-fn make_draft(call: Call<'_>) -> Result<Answer> {
+fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     put_draft(&call, false)
 }
 
-fn change_draft(call: Call<'_>) -> Result<Answer> {
+fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
     put_draft(&call, true)
 }
 
-fn delete_draft(call: Call<'_>) -> Result<Answer> {
+fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = server(&call)?;
     change(&call, |services, caller| async move {
         let draft = |summary: &Summary| match summary.draft() {
@@ -131,46 +131,55 @@ fn delete_draft(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Changes the state of a version and responds with the version.
-fn turn(call: &Call<'_>, version: Option<&str>, turn: Turn) -> Result<Answer> {
+fn transition_version(
+    call: &Call<'_>,
+    version: Option<&str>,
+    turn: VersionTransition,
+) -> Result<HandlerOutput> {
     let (namespace, name) = server(call)?;
     let version = version.map(|version| version.trim().to_owned());
     change(call, |services, caller| async move {
-        let turned = services
-            .ai
-            .mcp
-            .turn(&namespace, &name, version.as_deref(), turn, &caller);
+        let turned =
+            services
+                .ai
+                .mcp
+                .change_version_state(&namespace, &name, version.as_deref(), turn, &caller);
         let ((version, summary), released) = turned.await?;
         let state = summary.state(&version).unwrap_or(State::Offline);
         Ok((version_json(&summary, &version, state), released))
     })
 }
 
-fn submit(call: Call<'_>) -> Result<Answer> {
-    turn(&call, given(&call.params, "version"), Turn::Submit)
+fn submit(call: Call<'_>) -> Result<HandlerOutput> {
+    transition_version(&call, given(&call.params, "version"), VersionTransition::Submit)
 }
 
-fn publish(call: Call<'_>) -> Result<Answer> {
+fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     let how = match call.params.flag("latest")? {
-        Some(true) => Turn::MakeLatest,
-        _ => Turn::Publish,
+        Some(true) => VersionTransition::MakeLatest,
+        _ => VersionTransition::Publish,
     };
-    turn(&call, Some(required(&call.params, "version")?), how)
+    transition_version(&call, Some(required(&call.params, "version")?), how)
 }
 
-fn force_publish(call: Call<'_>) -> Result<Answer> {
-    turn(
+fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
+    transition_version(
         &call,
         Some(required(&call.params, "version")?),
-        Turn::ForcePublish,
+        VersionTransition::ForcePublish,
     )
 }
 
-fn offline(call: Call<'_>) -> Result<Answer> {
-    turn(&call, Some(required(&call.params, "version")?), Turn::TakeOffline)
+fn offline(call: Call<'_>) -> Result<HandlerOutput> {
+    transition_version(
+        &call,
+        Some(required(&call.params, "version")?),
+        VersionTransition::TakeOffline,
+    )
 }
 
 /// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
-fn redraft(call: Call<'_>) -> Result<Answer> {
+fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
     let ((_, name), version) = (server(&call)?, required(&call.params, "version")?);
     Err(Error::Invalid(format!(
         "version {version} of MCP server {name} is not under review: this server does not support reviews"
@@ -178,7 +187,7 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Replaces the labels, which point to published versions.
-fn set_labels(call: Call<'_>) -> Result<Answer> {
+fn set_labels(call: Call<'_>) -> Result<HandlerOutput> {
     let labels: BTreeMap<String, String> =
         serde_json::from_str(required(&call.params, "labels")?).map_err(|error| {
             Error::Invalid(format!(

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::lifecycle::{self, named};
 use super::request::twins;
 use super::request::{OK, change, given, namespace, pattern, required, visible};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::reply;
 use crate::http::routes::{Call, Route};
@@ -15,12 +15,12 @@ use crate::service::ai::resources::check_text;
 use crate::service::ai::skills::{Body, NewVersion};
 use domain::access;
 use domain::ai::prompt::{Prompt, TEMPLATE_BYTES_MAX};
-use domain::ai::resource::{Key, Kind, Resource, Stored, read_tags};
+use domain::ai::resource::{Key, Kind, Resource, StoredVersion, read_tags};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = twins! {
-    Post "/prompt"                  publish_at_once;
+    Post "/prompt"                  create_and_publish;
     Get  "/prompt/list"             list;
     Get  "/prompt/versions"         versions;
     Get  "/prompt/governance"       governance;
@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Get  "/prompt/detail"           version;
     Get  "/prompt/version"          version;
     Get  "/prompt/version/download" download;
-    Post "/prompt/draft"            make_draft;
+    Post "/prompt/draft"            create_draft;
     Put  "/prompt/draft"            change_draft;
     Put  "/prompt/description"      describe;
 };
@@ -54,7 +54,7 @@ fn summary(name: &str, resource: &Resource) -> Value {
 }
 
 /// A version in list format.
-pub(super) fn version_json(name_field: &str, name: &str, stored: &Stored) -> Value {
+pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion) -> Value {
     json!({
         name_field: name,
         "version": stored.version,
@@ -71,7 +71,7 @@ pub(super) fn version_json(name_field: &str, name: &str, stored: &Stored) -> Val
     })
 }
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
     let (pattern, visible) = (pattern(&call.params, "promptKey")?, visible(&call, &namespace)?);
     let tag = given(&call.params, "bizTags").map(str::to_owned);
@@ -83,12 +83,12 @@ fn list(call: Call<'_>) -> Result<Answer> {
                 .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag));
             has_tag && pattern.matches(name) && visible.shows(&access::Resource::ai(&namespace, Some(name)))
         });
-        let found = page.part_of(found);
+        let found = page.paginate(found);
         list.reply(PageJson::lazy(&found, |(name, resource)| summary(name, resource)))
     })
 }
 
-fn governance(call: Call<'_>) -> Result<Answer> {
+fn governance(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let mut shown = summary(&key.name, &resource);
@@ -104,18 +104,18 @@ fn governance(call: Call<'_>) -> Result<Answer> {
     call.reply(shown)
 }
 
-fn versions(call: Call<'_>) -> Result<Answer> {
+fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, page) = (named(&call)?, page_v3(&call.params)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
         .map(|stored| version_json("promptKey", &key.name, stored))
         .collect();
-    call.reply(PageJson::from(page.part_of(versions)))
+    call.reply(PageJson::from(page.paginate(versions)))
 }
 
 /// The version that an operator requests, in any state. Defaults to the draft, or else the latest version.
-pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
+pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
     let resource = call.services.ai.resources.get(key, &call.caller())?;
     let found = match given(&call.params, "version") {
         Some(version) => resource.version(version.trim()),
@@ -126,7 +126,7 @@ pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
         .ok_or_else(|| Error::NotFound(format!("{} {} has no such version", key.kind.as_str(), key.name)))
 }
 
-fn version(call: Call<'_>) -> Result<Answer> {
+fn version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let stored = any_version(&call, &key)?;
     call.reply_blocking(move |services| {
@@ -142,30 +142,33 @@ fn version(call: Call<'_>) -> Result<Answer> {
 }
 
 /// The template as a Markdown file.
-fn download(call: Call<'_>) -> Result<Answer> {
+fn download(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let stored = any_version(&call, &key)?;
-    Ok(Answer::blocking(call.services, move |services: &Services| {
-        let prompt = services.ai.resources.prompt(&key, &stored.version)?;
-        let mut reply = reply::text(prompt.template);
-        let headers = reply.headers_mut();
-        headers.insert(
-            CONTENT_TYPE,
-            HeaderValue::from_static("text/markdown;charset=UTF-8"),
-        );
-        let is_plain = key
-            .name
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
-        let name = if is_plain { &*key.name } else { "prompt" };
-        let name = format!("attachment;filename={name}-{}.md", stored.version);
-        headers.extend(
-            HeaderValue::try_from(name)
-                .ok()
-                .map(|name| (CONTENT_DISPOSITION, name)),
-        );
-        Ok(reply)
-    }))
+    Ok(HandlerOutput::blocking(
+        call.services,
+        move |services: &Services| {
+            let prompt = services.ai.resources.prompt(&key, &stored.version)?;
+            let mut reply = reply::text(prompt.template);
+            let headers = reply.headers_mut();
+            headers.insert(
+                CONTENT_TYPE,
+                HeaderValue::from_static("text/markdown;charset=UTF-8"),
+            );
+            let is_plain = key
+                .name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
+            let name = if is_plain { &*key.name } else { "prompt" };
+            let name = format!("attachment;filename={name}-{}.md", stored.version);
+            headers.extend(
+                HeaderValue::try_from(name)
+                    .ok()
+                    .map(|name| (CONTENT_DISPOSITION, name)),
+            );
+            Ok(reply)
+        },
+    ))
 }
 
 /// Parses a new version of a prompt or skill from the request. `version` is the name of the parameter with its number.
@@ -184,12 +187,17 @@ pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> 
 }
 
 /// The response for a version that is published immediately. Identical content adds no version.
-pub(super) fn published((stored, is_new): &(Stored, bool)) -> Value {
+pub(super) fn published((stored, is_new): &(StoredVersion, bool)) -> Value {
     json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
 }
 
 /// Creates a draft from `body`, or else from the content of `basedOnVersion`. Responds with its version.
-pub(super) fn add_version(call: &Call<'_>, key: Key, body: Option<Body>, new: NewVersion) -> Result<Answer> {
+pub(super) fn add_version(
+    call: &Call<'_>,
+    key: Key,
+    body: Option<Body>,
+    new: NewVersion,
+) -> Result<HandlerOutput> {
     let based_on = given(&call.params, "basedOnVersion")
         .unwrap_or_default()
         .trim()
@@ -233,7 +241,7 @@ fn body(call: &Call<'_>) -> Result<Body> {
 }
 
 /// Nacos 3.2.0 route: creates a version and publishes it.
-fn publish_at_once(call: Call<'_>) -> Result<Answer> {
+fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     required(&call.params, "version")?;
     let (body, mut new) = (body(&call)?, new_version(&call, "version")?);
@@ -251,7 +259,7 @@ fn publish_at_once(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn make_draft(call: Call<'_>) -> Result<Answer> {
+fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let has_body =
         given(&call.params, "template").is_some() || given(&call.params, "basedOnVersion").is_none();
@@ -259,7 +267,7 @@ fn make_draft(call: Call<'_>) -> Result<Answer> {
     add_version(&call, key, body, new_version(&call, "targetVersion")?)
 }
 
-fn change_draft(call: Call<'_>) -> Result<Answer> {
+fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, body) = (named(&call)?, body(&call)?);
     let message = call.params.get("commitMsg").unwrap_or_default().to_owned();
     change(&call, |services, caller| async move {
@@ -274,7 +282,7 @@ fn change_draft(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn describe(call: Call<'_>) -> Result<Answer> {
+fn describe(call: Call<'_>) -> Result<HandlerOutput> {
     let description = call.params.required("description")?.to_owned();
     check_text("description", &description)?;
     lifecycle::change(&call, move |resource| {

@@ -12,7 +12,7 @@ use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
 use super::request::{given, namespace};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -20,8 +20,8 @@ use crate::service::ai::skills::key;
 use crate::service::ai::{self, Audience};
 use crate::service::caller::Caller;
 use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
-use domain::access::Visible;
-use domain::ai::resource::{Kind, Resource, Stored};
+use domain::access::VisibilityFilter;
+use domain::ai::resource::{Kind, Resource, StoredVersion};
 use domain::ai::{Object, list, skill, text};
 use domain::config::Pattern;
 use domain::model::{NamespaceId, address, iso_ms};
@@ -70,20 +70,20 @@ impl Reader {
             .render()?;
         let found: Object =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
-        Ok(registered(&found))
+        Ok(registry_json(&found))
     }
 }
 
 /// Allows cross-origin reads from any web page, because such requests only see public data.
-fn with_origin(mut reply: Reply) -> Reply {
+fn with_cors_header(mut reply: Reply) -> Reply {
     reply
         .headers_mut()
         .insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     reply
 }
 
-fn answer(value: &Value) -> Result<Answer> {
-    Ok(Answer::Ready(with_origin(reply::json(JSON, value))))
+fn answer(value: &Value) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(with_cors_header(reply::json(JSON, value))))
 }
 
 /// Runs an expensive read that needs up to the given number of bytes.
@@ -91,9 +91,9 @@ fn answer_blocking(
     call: &Call<'_>,
     bytes: usize,
     read: impl FnOnce(&Reader) -> Result<Reply> + Send + 'static,
-) -> Result<Answer> {
+) -> Result<HandlerOutput> {
     let reader = Reader::of(call);
-    let answer = Answer::blocking(call.services, move |_| Ok(with_origin(read(&reader)?)));
+    let answer = HandlerOutput::blocking(call.services, move |_| Ok(with_cors_header(read(&reader)?)));
     call.expensive(bytes, answer)
 }
 
@@ -144,7 +144,7 @@ impl Cursor {
 }
 
 /// The filters of the list of servers.
-struct Wanted {
+struct ServerListFilter {
     /// Substring that names must contain, in lower case.
     search: String,
     /// `None` for the latest version.
@@ -153,8 +153,8 @@ struct Wanted {
     since_ms: Option<i64>,
 }
 
-impl Wanted {
-    fn of(call: &Call<'_>, cursor: &Cursor) -> Result<Wanted> {
+impl ServerListFilter {
+    fn of(call: &Call<'_>, cursor: &Cursor) -> Result<ServerListFilter> {
         // The `+` of a UTC offset becomes a space if the client does not escape it.
         let since = given(&call.params, "updated_since").map(|text| {
             iso_ms(&text.trim().replace(' ', "+")).ok_or_else(|| {
@@ -162,7 +162,7 @@ impl Wanted {
             })
         });
         let version = given(&call.params, "version").filter(|version| *version != "latest");
-        Ok(Wanted {
+        Ok(ServerListFilter {
             search: cursor.search.to_lowercase(),
             version: version.map(str::to_owned),
             since_ms: since.transpose()?,
@@ -186,10 +186,10 @@ impl Wanted {
 }
 
 /// One version of each server, by name.
-fn servers(call: Call<'_>) -> Result<Answer> {
+fn servers(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = namespace(&call)?;
     let (cursor, limit) = (Cursor::of(&call)?, limit(&call)?);
-    let (wanted, pattern) = (Wanted::of(&call, &cursor)?, Pattern::contains(""));
+    let (wanted, pattern) = (ServerListFilter::of(&call, &cursor)?, Pattern::contains(""));
     answer_blocking(&call, LIST_BYTES, move |reader| {
         let whole = domain::model::PageRequest {
             number: 1,
@@ -199,7 +199,7 @@ fn servers(call: Call<'_>) -> Result<Answer> {
             .services
             .ai
             .mcp
-            .list(&namespace, &pattern, &Visible::everything(), whole);
+            .list(&namespace, &pattern, &VisibilityFilter::everything(), whole);
         let mut rest = all.items.iter().filter(|server| {
             let name = text(server, "name").unwrap_or_default();
             name > cursor.last.as_str()
@@ -230,7 +230,7 @@ fn servers(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn versions(call: Call<'_>) -> Result<Answer> {
+fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = (namespace(&call)?, call.request.segment(1)?);
     let reader = Reader::of(&call);
     let summary = call
@@ -247,7 +247,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
     answer(&json!({"servers": versions, "metadata": {"count": versions.len()}}))
 }
 
-fn version(call: Call<'_>) -> Result<Answer> {
+fn version(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name, version) = (
         namespace(&call)?,
         call.request.segment(2)?,
@@ -258,7 +258,7 @@ fn version(call: Call<'_>) -> Result<Answer> {
 }
 
 /// A server as the MCP Registry describes it.
-fn registered(server: &Object) -> Value {
+fn registry_json(server: &Object) -> Value {
     let mut shown = Object::new();
     for name in [
         "$schema",
@@ -342,7 +342,10 @@ fn remotes(server: &Object) -> Vec<Value> {
 
 impl Reader {
     /// The skills that the client can install.
-    fn skills(&self, namespace: &NamespaceId) -> impl Iterator<Item = (Box<str>, Arc<Resource>, Stored)> {
+    fn skills(
+        &self,
+        namespace: &NamespaceId,
+    ) -> impl Iterator<Item = (Box<str>, Arc<Resource>, StoredVersion)> {
         let all = self
             .services
             .ai
@@ -351,18 +354,18 @@ impl Reader {
             .into_iter();
         all.filter_map(move |(name, resource)| {
             let latest = resource.select(Kind::Skill, None, None)?.clone();
-            let is_seen = self
-                .services
-                .ai
-                .store
-                .shows(&self.caller, namespace, &name, resource.is_public);
+            let is_seen =
+                self.services
+                    .ai
+                    .store
+                    .is_visible(&self.caller, namespace, &name, resource.is_public);
             is_seen.then_some((name, resource, latest))
         })
     }
 }
 
 /// The index of the skills that clients can install.
-fn skills(call: Call<'_>) -> Result<Answer> {
+fn skills(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = ai::namespace(Some(&call.request.segment(3)?))?;
     answer_blocking(&call, SKILL_BYTES, move |reader| {
         let mut shown = Vec::new();
@@ -393,7 +396,7 @@ fn skills(call: Call<'_>) -> Result<Answer> {
 
 /// Skills that have every word of `q` in their name, description or tags. With `SKILLS_API_URL` set to
 /// `http://HOST/registry/NAMESPACE`, `npx skills find` calls this route and installs from the `source` in the response.
-fn search_skills(call: Call<'_>) -> Result<Answer> {
+fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = ai::namespace(Some(&call.request.segment(2)?))?;
     let words = given(&call.params, "q").unwrap_or_default().to_lowercase();
     let limit = limit(&call)?;
@@ -413,7 +416,7 @@ fn search_skills(call: Call<'_>) -> Result<Answer> {
         namespace.as_public_str()
     );
     answer_blocking(&call, LIST_BYTES, move |reader| {
-        let has_words = |(name, resource, _): &(Box<str>, Arc<Resource>, Stored)| {
+        let has_words = |(name, resource, _): &(Box<str>, Arc<Resource>, StoredVersion)| {
             let text = format!("{name} {} {}", resource.description, resource.tags.join(" "));
             let text = text.to_lowercase();
             words.split_whitespace().all(|word| text.contains(word))
@@ -440,13 +443,13 @@ fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::
     let key = key(Kind::Skill, namespace, name).map_err(|_| missing())?;
     let resources = &reader.services.ai.resources;
     let latest = resources
-        .selected(&key, None, None, &reader.caller)
+        .resolve_version(&key, None, None, &reader.caller)
         .map_err(|_| missing())?;
     Ok(resources.skill_files(&key, &latest.version)?.files)
 }
 
 /// `NAME.zip`, with `SKILL.md` at its root.
-fn skill_archive(call: Call<'_>) -> Result<Answer> {
+fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file) = (
         ai::namespace(Some(&call.request.segment(3)?))?,
         call.request.segment(0)?,
@@ -464,7 +467,7 @@ fn skill_archive(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn skill_text(call: Call<'_>) -> Result<Answer> {
+fn skill_text(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = (
         ai::namespace(Some(&call.request.segment(4)?))?,
         call.request.segment(1)?,

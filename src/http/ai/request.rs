@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply;
 use crate::http::routes::Call;
 use crate::service::caller::Caller;
-use crate::service::release::Released;
+use crate::service::release::ReleaseResult;
 use crate::service::{Services, ai};
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::config::Pattern;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -59,7 +59,7 @@ pub(super) fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
 }
 
 /// The filter that restricts a list to the resources that the client may see.
-pub(super) fn visible(call: &Call<'_>, namespace: &NamespaceId) -> Result<Visible> {
+pub(super) fn visible(call: &Call<'_>, namespace: &NamespaceId) -> Result<VisibilityFilter> {
     call.visible(domain::access::Kind::Ai, Some(namespace))
 }
 
@@ -79,21 +79,24 @@ pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
 #[derive(Serialize)]
 struct WithRelease<T> {
     #[serde(flatten)]
-    released: Released,
+    released: ReleaseResult,
     /// The regular result of the change.
     result: T,
 }
 
 /// Applies a change with the release options of the request, and responds with its result.
-pub(super) fn change<T, F>(call: &Call<'_>, change: impl FnOnce(Arc<Services>, Caller) -> F) -> Result<Answer>
+pub(super) fn change<T, F>(
+    call: &Call<'_>,
+    change: impl FnOnce(Arc<Services>, Caller) -> F,
+) -> Result<HandlerOutput>
 where
     T: Serialize,
-    F: Future<Output = Result<(T, Released)>> + Send + 'static,
+    F: Future<Output = Result<(T, ReleaseResult)>> + Send + 'static,
 {
-    let (caller, dialect) = (call.routed_caller()?, call.route.dialect);
-    let is_plain = caller.routing.is_now() && !call.wants_release()?;
+    let (caller, dialect) = (call.caller_with_release_options()?, call.route.dialect);
+    let is_plain = caller.routing.is_immediate() && !call.wants_release()?;
     let changed = Box::pin(change(Arc::clone(call.services), caller));
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         let (result, released) = changed.await?;
         if !is_plain {
             return Ok(dialect.reply(WithRelease { released, result }));

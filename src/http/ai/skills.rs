@@ -10,13 +10,13 @@ use super::lifecycle::{is_public, named};
 use super::prompt::{self, add_version, any_version, published, version_json};
 use super::request::twins;
 use super::request::{OK, change, given, namespace, pattern, required, visible};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai;
 use crate::service::ai::skills::{Body, NewVersion, key};
 use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
-use crate::service::release::Released;
+use crate::service::release::ReleaseResult;
 use domain::access;
 use domain::ai::resource::{Kind, Resource};
 use domain::ai::skill::{self, Skill};
@@ -31,7 +31,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Get  "/skills/version/download" download;
     Post "/skills/upload"           upload;
     Post "/skills/upload/batch"     upload_all;
-    Post "/skills/draft"            make_draft;
+    Post "/skills/draft"            create_draft;
     Put  "/skills/draft"            change_draft;
 };
 
@@ -55,7 +55,7 @@ fn summary(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
     })
 }
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
     let (pattern, visible) = (pattern(&call.params, "skillName")?, visible(&call, &namespace)?);
     let text = |name| given(&call.params, name).map(str::to_owned);
@@ -72,14 +72,14 @@ fn list(call: Call<'_>) -> Result<Answer> {
                 && pattern.matches(name)
                 && visible.shows(&access::Resource::ai(&namespace, Some(name)))
         });
-        let found = page.part_of(found);
+        let found = page.paginate(found);
         list.reply(PageJson::lazy(&found, |(name, resource)| {
             summary(&namespace, name, resource)
         }))
     })
 }
 
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let mut shown = summary(&key.namespace, &key.name, &resource);
@@ -90,7 +90,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
     call.reply(shown)
 }
 
-fn version(call: Call<'_>) -> Result<Answer> {
+fn version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let stored = any_version(&call, &key)?;
     let answer = call.reply_blocking(move |services| {
@@ -102,10 +102,10 @@ fn version(call: Call<'_>) -> Result<Answer> {
     call.expensive(SKILL_BYTES, answer?)
 }
 
-fn download(call: Call<'_>) -> Result<Answer> {
+fn download(call: Call<'_>) -> Result<HandlerOutput> {
     let key = named(&call)?;
     let stored = any_version(&call, &key)?;
-    let answer = Answer::blocking(call.services, move |services| {
+    let answer = HandlerOutput::blocking(call.services, move |services| {
         client::zip(services, &key, &stored)
     });
     call.expensive(LIST_BYTES, answer)
@@ -125,14 +125,14 @@ fn new_version(call: &Call<'_>) -> Result<NewVersion> {
 
 /// Creates a draft from a zip file with one skill, and responds with its name. As in Nacos, `targetVersion` applies
 /// only if the files specify no version. `version` always applies.
-fn upload(call: Call<'_>) -> Result<Answer> {
+fn upload(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file, mut new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     let version = given(&call.params, "version").map(str::to_owned);
     change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
         let files = resources.unpack_skill(file).await?;
-        let outside = skill::outside(&files);
-        let mut skill = Skill::of_files(files).map_err(|error| Error::Invalid(error.to_string()))?;
+        let outside = skill::paths_outside_skills(&files);
+        let mut skill = Skill::from_files(files).map_err(|error| Error::Invalid(error.to_string()))?;
         if version.is_some() {
             (skill.version, new.version) = (Ok(None), version);
         }
@@ -144,7 +144,7 @@ fn upload(call: Call<'_>) -> Result<Answer> {
         if !outside.is_empty() {
             let sentence = format!(
                 "skipped files outside the skill directory: {}",
-                skill::listed(outside)
+                skill::format_paths(outside)
             );
             released.warnings.push(sentence);
         }
@@ -160,17 +160,17 @@ fn upload(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
-fn upload_all(call: Call<'_>) -> Result<Answer> {
+fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
-        let (skills, failed) = Skill::each_of(resources.unpack_skill(file).await?);
+        let (skills, failed) = Skill::all_from_files(resources.unpack_skill(file).await?);
         let failure = |name: &str, reason: String| json!({"name": name, "reason": reason});
         let mut failed: Vec<_> = failed
             .iter()
             .map(|(folder, why)| failure(folder, why.to_string()))
             .collect();
-        let (mut succeeded, mut all) = (Vec::new(), Released::default());
+        let (mut succeeded, mut all) = (Vec::new(), ReleaseResult::default());
         for skill in skills {
             let (key, body) = (
                 key(Kind::Skill, &namespace, &skill.name)?,
@@ -191,7 +191,7 @@ fn upload_all(call: Call<'_>) -> Result<Answer> {
 /// The skill in `skillCard`, whose name must match the one in the request.
 fn card(call: &Call<'_>) -> Result<Skill> {
     let card = ai::object("skillCard", required(&call.params, "skillCard")?)?;
-    let skill = Skill::of_card(&card).map_err(|error| Error::Invalid(error.to_string()))?;
+    let skill = Skill::from_card(&card).map_err(|error| Error::Invalid(error.to_string()))?;
     match given(&call.params, "skillName") {
         Some(name) if name != skill.name => Err(Error::Invalid(format!(
             "skillName {name} does not match the name {} in skillCard",
@@ -202,7 +202,7 @@ fn card(call: &Call<'_>) -> Result<Skill> {
 }
 
 /// Creates a draft from `skillCard`, or from the files of another version.
-fn make_draft(call: Call<'_>) -> Result<Answer> {
+fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let new = new_version(&call)?;
     if given(&call.params, "basedOnVersion").is_some() {
         return add_version(&call, named(&call)?, None, new);
@@ -212,7 +212,7 @@ fn make_draft(call: Call<'_>) -> Result<Answer> {
     add_version(&call, key, Some(Body::Skill(Arc::new(skill))), new)
 }
 
-fn change_draft(call: Call<'_>) -> Result<Answer> {
+fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, body) = (named(&call)?, Body::Skill(Arc::new(card(&call)?)));
     change(&call, |services, caller| async move {
         Ok((

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use http::header::USER_AGENT;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::coded;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::status::Probe;
@@ -16,17 +16,22 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Succeeds if the process responds.
-pub(super) fn liveness(call: Call<'_>) -> Result<Answer> {
+pub(super) fn liveness(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply("ok")
 }
 
 /// Succeeds if this node should receive new clients.
-pub(super) fn readiness(call: Call<'_>) -> Result<Answer> {
+pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
     match is_ready(&call) {
         Ok(()) => call.reply("ok"),
         Err(reason) => {
             let status = StatusCode::INTERNAL_SERVER_ERROR;
-            Ok(Answer::Ready(coded(status, 30_000, "server error", reason)))
+            Ok(HandlerOutput::Ready(coded(
+                status,
+                30_000,
+                "server error",
+                reason,
+            )))
         }
     }
 }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use crate::api_code::quoted;
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
 use crate::http::form;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -42,7 +42,7 @@ fn done(dialect: Dialect, text: &'static str) -> Reply {
 }
 
 /// GET `/current`: all clients of this node by connection ID.
-fn current(call: Call<'_>) -> Result<Answer> {
+fn current(call: Call<'_>) -> Result<HandlerOutput> {
     let mut clients = clients(call.services);
     if call.route.dialect == Dialect::V3 {
         for client in clients.values_mut() {
@@ -80,7 +80,7 @@ fn clients(services: &Services) -> Map<String, Value> {
 }
 
 /// GET `/cluster`: the number of clients of each node.
-fn cluster(call: Call<'_>) -> Result<Answer> {
+fn cluster(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, is_v3) = (Arc::clone(call.services), call.route.dialect == Dialect::V3);
     call.reply_later(async move {
         let mut shown = cluster_load(
@@ -148,7 +148,7 @@ fn threshold(shown: &Map<String, Value>) -> f64 {
 }
 
 /// `/reloadCurrent`: keeps `count` clients and asks the others to connect elsewhere.
-fn reload_current(call: Call<'_>) -> Result<Answer> {
+fn reload_current(call: Call<'_>) -> Result<HandlerOutput> {
     let count = call.params.get("count").ok_or(Error::Missing {
         name: "count",
         kind: "Integer",
@@ -157,11 +157,11 @@ fn reload_current(call: Call<'_>) -> Result<Answer> {
     call.services
         .clients
         .move_all_but(count, call.params.get("redirectAddress"))?;
-    Ok(Answer::Ready(done(call.route.dialect, "success")))
+    Ok(HandlerOutput::Ready(done(call.route.dialect, "success")))
 }
 
 /// `/reloadClient`: asks a client to connect elsewhere.
-fn reload_client(call: Call<'_>) -> Result<Answer> {
+fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.required("connectionId")?;
     // An unknown ID counts as success, as in the Java server.
     match call
@@ -169,13 +169,13 @@ fn reload_client(call: Call<'_>) -> Result<Answer> {
         .clients
         .move_one(id, call.params.get("redirectAddress"))
     {
-        Ok(()) | Err(Error::NotFound(_)) => Ok(Answer::Ready(done(call.route.dialect, "success"))),
+        Ok(()) | Err(Error::NotFound(_)) => Ok(HandlerOutput::Ready(done(call.route.dialect, "success"))),
         Err(error) => Err(error),
     }
 }
 
 /// `/smartReloadCluster`: moves clients from heavily loaded nodes to lightly loaded ones.
-fn balance(call: Call<'_>) -> Result<Answer> {
+fn balance(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     // The maintainer client of Nacos uses the second name.
     let factor = call.params.any(&["loaderFactor", "loaderFactorStr"]);
@@ -183,17 +183,17 @@ fn balance(call: Call<'_>) -> Result<Answer> {
         None | Some("") => FACTOR,
         Some(text) => match text.trim_end_matches(['f', 'F']).parse() {
             Ok(factor) if (0.0..=1.0).contains(&factor) => factor,
-            _ => return Err(no_factor(dialect, text)),
+            _ => return Err(invalid_factor_error(dialect, text)),
         },
     };
     let services = Arc::clone(call.services);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         let is_done = services.cluster.balance_clients(factor).await;
         Ok(done(dialect, if is_done { "Ok" } else { "Fail" }))
     }))
 }
 
-fn no_factor(dialect: Dialect, text: &str) -> Error {
+fn invalid_factor_error(dialect: Dialect, text: &str) -> Error {
     match dialect {
         Dialect::V3 => Error::Invalid(format!(
             "Param 'loaderFactor' is illegal, it must be a number from 0 to 1: {}",
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_answer_is_counted_as_a_member_alone() {
+    fn unresponsive_node_counts_only_as_member() {
         let counts = [(1, Some(10)), (2, None), (3, Some(5))];
         let nodes = counts.map(|(id, clients)| Node::with_clients(id, clients));
         let shown = cluster_load(&nodes, |node, load| json!([node.address, load.clients]));

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::health::{liveness, readiness};
 use crate::api_code::quoted;
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply, coded};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -17,9 +17,9 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v1/core/cluster/self"              Operator Nothing V1Core own;
-    Get "/v2/core/cluster/node/self"         Operator Nothing V2     own;
-    Get "/v3/admin/core/cluster/node/self"   Operator Nothing V3     own;
+    Get "/v1/core/cluster/self"              Operator Nothing V1Core local_node;
+    Get "/v2/core/cluster/node/self"         Operator Nothing V2     local_node;
+    Get "/v3/admin/core/cluster/node/self"   Operator Nothing V3     local_node;
     Get "/v1/core/cluster/nodes"             Operator Nothing V1Core nodes;
     Get "/v2/core/cluster/node/list"         Operator Nothing V2     nodes;
     Get "/v3/admin/core/cluster/node/list"   Operator Nothing V3     nodes;
@@ -77,7 +77,7 @@ async fn all_and_this(services: &Services) -> Result<(Vec<Node>, Node)> {
     Ok((nodes, own))
 }
 
-fn own(call: Call<'_>) -> Result<Answer> {
+fn local_node(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_later(async move {
         let (_, own) = all_and_this(&services).await?;
@@ -86,7 +86,7 @@ fn own(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Filter by address prefix (`address`; `keyword` in v1 and consoles) and by `state`.
-fn wanted(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool + Send + 'static, Box<Reply>> {
+fn node_filter(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool + Send + 'static, Box<Reply>> {
     const STATES: &[&str] = &["STARTING", "UP", "SUSPICIOUS", "DOWN", "ISOLATION"];
     let beginning = call
         .params
@@ -110,14 +110,14 @@ fn wanted(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool + Send
 }
 
 /// This server has no plugins.
-fn plugins(call: Call<'_>) -> Result<Answer> {
+fn plugins(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(Vec::<()>::new())
 }
 
-fn nodes(call: Call<'_>) -> Result<Answer> {
-    let wanted = match wanted(&call) {
+fn nodes(call: Call<'_>) -> Result<HandlerOutput> {
+    let wanted = match node_filter(&call) {
         Ok(wanted) => wanted,
-        Err(refusal) => return Ok(Answer::Ready(*refusal)),
+        Err(refusal) => return Ok(HandlerOutput::Ready(*refusal)),
     };
     let services = Arc::clone(call.services);
     call.reply_later(async move {
@@ -126,7 +126,7 @@ fn nodes(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn addresses(call: Call<'_>) -> Result<Answer> {
+fn addresses(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_later(async move {
         let (nodes, _) = all_and_this(&services).await?;
@@ -134,7 +134,7 @@ fn addresses(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn health(call: Call<'_>) -> Result<Answer> {
+fn health(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply("UP")
 }
 
@@ -147,26 +147,26 @@ fn newest_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
         .into()
 }
 
-fn ids(call: Call<'_>) -> Result<Answer> {
+fn ids(call: Call<'_>) -> Result<HandlerOutput> {
     let all = newest_ids(&call).into_iter();
     let all = all.map(|(name, info)| json!({"resource": name, "info": info}));
     call.reply(all.collect::<Vec<_>>())
 }
 
-fn ids_by_name(call: Call<'_>) -> Result<Answer> {
+fn ids_by_name(call: Call<'_>) -> Result<HandlerOutput> {
     let all = newest_ids(&call).into_iter();
     let all = all.map(|(name, info)| (name.to_owned(), info));
     call.reply(all.collect::<serde_json::Map<_, _>>())
 }
 
-fn state(call: Call<'_>) -> Result<Answer> {
+fn state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.server_state())
 }
 
 /// Without the usual envelope, as recorded from Nacos.
-fn state_of_console(call: Call<'_>) -> Result<Answer> {
+fn state_of_console(call: Call<'_>) -> Result<HandlerOutput> {
     let mut state = call.services.server_state();
     // Nacos 3.2 consoles expect this value.
     state.insert("ai_hub_enabled".to_owned(), "false".into());
-    Ok(Answer::Ready(reply::json(JSON, &state)))
+    Ok(HandlerOutput::Ready(reply::json(JSON, &state)))
 }

@@ -4,8 +4,8 @@ use http::StatusCode;
 use http::header::HeaderValue;
 
 use crate::api_code::quoted;
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply, TEXT, coded};
 use crate::http::routes::{Access, Call, Route, rows};
 use engine::error::{Error, Result};
@@ -35,8 +35,8 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// `/health`: `success`, or 503 with the reason, as in r-nacos.
-fn health(Call { services, .. }: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(match services.cluster.health() {
+fn health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(match services.cluster.health() {
         Ok(()) => reply::text("success"),
         Err(reason) => unhealthy(&reason),
     }))
@@ -51,37 +51,37 @@ fn unhealthy(reason: &str) -> Reply {
 }
 
 /// `/v1/console/health/liveness`: succeeds if the process responds.
-fn liveness(_call: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(reply::text("OK")))
+fn liveness(_call: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(reply::text("OK")))
 }
 
 /// `/v1/console/health/readiness`: succeeds if this node should receive new clients.
-fn readiness(call: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(match is_ready(&call) {
+fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(match is_ready(&call) {
         Ok(()) => reply::text("OK"),
         Err(reason) => reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), reason),
     }))
 }
 
 /// `/v1/cs/health`: `UP`, or `DOWN:` with the reason.
-fn config_health(Call { services, .. }: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(match services.cluster.health() {
+fn config_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(match services.cluster.health() {
         Ok(()) => reply::text("UP"),
         Err(reason) => reply::text(format!("DOWN:{reason}")),
     }))
 }
 
 /// `/actuator/health`: for probes that expect a Spring application.
-fn actuator_health(Call { services, .. }: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(actuator(services.cluster.health().is_ok())))
+fn actuator_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(actuator(services.cluster.health().is_ok())))
 }
 
-fn actuator_liveness(_call: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(actuator(true)))
+fn actuator_liveness(_call: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(actuator(true)))
 }
 
-fn actuator_readiness(call: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(actuator(is_ready(&call).is_ok())))
+fn actuator_readiness(call: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(actuator(is_ready(&call).is_ok())))
 }
 
 fn actuator(is_up: bool) -> Reply {
@@ -114,23 +114,27 @@ pub(in crate::http) fn probe_while_starting(route: &Route, reason: &str) -> Opti
 }
 
 /// `/openapi.json`: a description of every route, for tools that generate clients and forms.
-fn openapi(_call: Call<'_>) -> Result<Answer> {
+fn openapi(_call: Call<'_>) -> Result<HandlerOutput> {
     const API: &str = include_str!("../../../docs/openapi.json");
-    Ok(Answer::Ready(reply::reply(StatusCode::OK, Some(JSON), API)))
+    Ok(HandlerOutput::Ready(reply::reply(
+        StatusCode::OK,
+        Some(JSON),
+        API,
+    )))
 }
 
 /// `/v1/console/server/state`.
-fn server_state(call: Call<'_>) -> Result<Answer> {
+fn server_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.server_state())
 }
 
 /// `/v1/raft/metrics`, in the form of r-nacos.
-fn raft_metrics(call: Call<'_>) -> Result<Answer> {
+fn raft_metrics(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.cluster.raft_metrics())
 }
 
 /// The announcement that consoles of Nacos show at the top of each page; there is none.
-fn announcement(call: Call<'_>) -> Result<Answer> {
+fn announcement(call: Call<'_>) -> Result<HandlerOutput> {
     // The Java server uses this value in a file name and rejects other characters.
     let language = call.params.get("language").unwrap_or_default();
     if !language
@@ -146,25 +150,25 @@ fn announcement(call: Call<'_>) -> Result<Answer> {
 const LANGUAGES: [&str; 2] = ["zh-CN", "en-US"];
 
 /// Like [`announcement`], but an unknown language returns an error with status 200.
-fn announcement_v3(call: Call<'_>) -> Result<Answer> {
+fn announcement_v3(call: Call<'_>) -> Result<HandlerOutput> {
     let language = call.params.get("language").filter(|text| !text.is_empty());
     let Some(unknown) = language.filter(|language| !LANGUAGES.contains(language)) else {
         return announcement(call);
     };
     let message = format!("Unsupported language: {}", quoted(unknown));
-    Ok(Answer::Ready(coded(StatusCode::OK, 30_000, &message, ())))
+    Ok(HandlerOutput::Ready(coded(StatusCode::OK, 30_000, &message, ())))
 }
 
 /// The message that Nacos consoles show when they are disabled. It points to the console of this server.
-fn guide(call: Call<'_>) -> Result<Answer> {
+fn guide(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply("The web console is served at / on this server.")
 }
 
 /// `/metrics`, in the text format of Prometheus.
-fn metrics(Call { services, .. }: Call<'_>) -> Result<Answer> {
+fn metrics(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
     const EXPOSITION: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
     // Reads /proc, which may block.
-    Ok(Answer::blocking(services, |services| {
+    Ok(HandlerOutput::blocking(services, |services| {
         match services.metrics_page() {
             Some(page) => Ok(reply::reply(StatusCode::OK, Some(EXPOSITION), page)),
             None => Err(Error::NotFound(

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, TEXT};
 use crate::http::routes::{Call, Route, rows};
 use engine::error::Result;
@@ -13,13 +13,15 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// One `host:port` per line. SDKs send no credentials to this route.
-fn list(call: Call<'_>) -> Result<Answer> {
-    Ok(Answer::Ready(match call.services.cluster.server_list()? {
-        Some(addresses) => reply::text(addresses.join("\n") + "\n"),
-        None => {
-            let advice =
-                "the server list is not available on this node: set RNACOS_CLIENT_ADDR on each node\n";
-            reply::reply(StatusCode::NOT_FOUND, Some(TEXT), advice)
-        }
-    }))
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(
+        match call.services.cluster.server_list()? {
+            Some(addresses) => reply::text(addresses.join("\n") + "\n"),
+            None => {
+                let advice =
+                    "the server list is not available on this node: set RNACOS_CLIENT_ADDR on each node\n";
+                reply::reply(StatusCode::NOT_FOUND, Some(TEXT), advice)
+            }
+        },
+    ))
 }

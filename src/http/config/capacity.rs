@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, coded};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::quota::{Quota, QuotaChange, Scope};
@@ -55,15 +55,15 @@ fn quota_json(scope: &Scope, quota: Quota, usage: usize, names: [&str; 2]) -> Va
     shown
 }
 
-fn get_v1(call: Call<'_>) -> Result<Answer> {
+fn get_v1(call: Call<'_>) -> Result<HandlerOutput> {
     let Some(scope) = scope(&call) else {
         let message = match call.params.get("tenant") {
             Some(_) => "tenant cannot be an empty string",
             None => "The parameter group and tenant cannot be empty at the same time",
         };
-        return Ok(Answer::Ready(coded_v1(400, Some(message), Value::Null)));
+        return Ok(HandlerOutput::Ready(coded_v1(400, Some(message), Value::Null)));
     };
-    Ok(Answer::blocking(call.services, move |services| {
+    Ok(HandlerOutput::blocking(call.services, move |services| {
         let (quota, usage) = services.configs.quotas.get(&scope)?;
         Ok(coded_v1(
             200,
@@ -73,9 +73,9 @@ fn get_v1(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-fn get_v3(call: Call<'_>) -> Result<Answer> {
+fn get_v3(call: Call<'_>) -> Result<HandlerOutput> {
     let Some(scope) = scope(&call) else {
-        return Ok(Answer::Ready(missing_v3(NO_SCOPE)));
+        return Ok(HandlerOutput::Ready(missing_v3(NO_SCOPE)));
     };
     call.reply_blocking(move |services| {
         let (quota, usage) = services.configs.quotas.get(&scope)?;
@@ -91,7 +91,7 @@ fn missing_v3(text: &str) -> Reply {
     coded(StatusCode::BAD_REQUEST, 10_000, "parameter missing", text)
 }
 
-fn wanted(call: &Call<'_>) -> Result<QuotaChange> {
+fn quota_change(call: &Call<'_>) -> Result<QuotaChange> {
     let number = |name| call.params.number(name, "java.lang.Integer");
     Ok(QuotaChange {
         quota: number("quota")?,
@@ -101,9 +101,9 @@ fn wanted(call: &Call<'_>) -> Result<QuotaChange> {
     })
 }
 
-fn set_v1(call: Call<'_>) -> Result<Answer> {
-    let refused = |message| Ok(Answer::Ready(coded_v1(400, Some(message), json!(false))));
-    let wanted = wanted(&call)?;
+fn set_v1(call: Call<'_>) -> Result<HandlerOutput> {
+    let refused = |message| Ok(HandlerOutput::Ready(coded_v1(400, Some(message), json!(false))));
+    let wanted = quota_change(&call)?;
     if call
         .params
         .get("tenant")
@@ -118,7 +118,7 @@ fn set_v1(call: Call<'_>) -> Result<Answer> {
         return refused(NO_VALUE);
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         services.configs.quotas.set(&caller, &scope, wanted).await?;
         let (kind, name) = match &scope {
             Scope::Group(name) => ("group", name.as_str()),
@@ -129,13 +129,13 @@ fn set_v1(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-fn set_v3(call: Call<'_>) -> Result<Answer> {
-    let wanted = wanted(&call)?;
+fn set_v3(call: Call<'_>) -> Result<HandlerOutput> {
+    let wanted = quota_change(&call)?;
     let Some(scope) = scope(&call) else {
-        return Ok(Answer::Ready(missing_v3(NO_SCOPE)));
+        return Ok(HandlerOutput::Ready(missing_v3(NO_SCOPE)));
     };
     if wanted == QuotaChange::default() {
-        return Ok(Answer::Ready(missing_v3(NO_VALUE)));
+        return Ok(HandlerOutput::Ready(missing_v3(NO_VALUE)));
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let set = async move { services.configs.quotas.set(&caller, &scope, wanted).await };

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::clients::Metered;
+use crate::service::clients::ClientMetricsRequest;
 use domain::access::{Action, Resource};
 use engine::error::{Error, Result};
 
@@ -24,22 +24,22 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Reports of the clients of this node.
-fn of_node(call: Call<'_>) -> Result<Answer> {
+fn of_node(call: Call<'_>) -> Result<HandlerOutput> {
     let (metered, dialect) = (allowed(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         Ok(reports_reply(
             dialect,
-            services.clients.metrics_here(&metered).await,
+            services.clients.local_metrics(&metered).await,
         ))
     }))
 }
 
 /// Reports of the clients of all nodes. In API v3, `complete` is true if all nodes have responded.
-fn of_cluster(call: Call<'_>) -> Result<Answer> {
+fn of_cluster(call: Call<'_>) -> Result<HandlerOutput> {
     let (metered, dialect) = (allowed(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         let (mut reports, is_complete) = services.clients.metrics(metered).await;
         if dialect == Dialect::V3 {
             reports.insert("complete".to_owned(), is_complete.into());
@@ -72,13 +72,13 @@ fn check_names(params: &Params<'_>) -> Result<()> {
 
 /// Parses the request and checks that the caller may read the config. Without a config, clients report about all
 /// namespaces, which requires an administrator.
-fn allowed(call: &Call<'_>) -> Result<Metered> {
+fn allowed(call: &Call<'_>) -> Result<ClientMetricsRequest> {
     if call.route.dialect == Dialect::V3 {
         check_names(&call.params)?;
     }
     let metered = metered(&call.params)?;
     if metered.keys.is_empty() {
-        call.rights().administer()?;
+        call.rights().require_administrator()?;
     } else {
         call.permit(
             &Resource::config(&names::config(&call.params).key()?),
@@ -89,7 +89,7 @@ fn allowed(call: &Call<'_>) -> Result<Metered> {
 }
 
 /// Parses the request. Without a config, clients only report about themselves.
-fn metered(params: &Params<'_>) -> Result<Metered> {
+fn metered(params: &Params<'_>) -> Result<ClientMetricsRequest> {
     let ip = params.get("ip").ok_or(Error::missing("ip"))?.trim().to_owned();
     domain::model::validate::ip(&ip).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     let is_named = params.get("dataId").is_some_and(|name| !name.trim().is_empty());
@@ -104,19 +104,19 @@ fn metered(params: &Params<'_>) -> Result<Metered> {
     } else {
         Vec::new()
     };
-    Ok(Metered { ip, keys })
+    Ok(ClientMetricsRequest { ip, keys })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read(query: &str) -> Result<Metered> {
+    fn read(query: &str) -> Result<ClientMetricsRequest> {
         metered(&Params::parse(query.as_bytes(), b"").expect("parameters"))
     }
 
     #[test]
-    fn a_config_is_asked_for_in_every_spelling_of_its_namespace() {
+    fn config_is_queried_with_every_namespace_spelling() {
         let keys = |query| read(query).map(|metered| metered.keys);
         assert_eq!(keys("ip=10.0.0.1"), Ok(vec![]));
         let default = Ok(vec!["d+g".to_owned(), "d+g+public".to_owned()]);

@@ -3,11 +3,11 @@
 
 use super::publishing;
 use super::removal::remove_variant;
-use super::v3::{self, variant};
-use crate::http::answer::Answer;
+use super::v3::{self, gray_version_json};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use domain::config::Variant;
-use domain::model::new_names;
+use domain::config::VersionSelector;
+use domain::model::reserved_names;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -21,26 +21,26 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// The gray version named by `grayName`, or all of them in matching order.
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
-    let variants = call.services.configs.variants(&key);
+    let variants = call.services.configs.gray_versions(&key);
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     if let Some(name) = name {
         let Some(gray) = variants.by_name(name.trim()) else {
-            new_names::check_gray(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+            reserved_names::check_gray(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
             return Err(Error::NotFound("Config gray version not found".to_owned()));
         };
-        return call.reply(variant(gray, Some(gray.attributes.kind)));
+        return call.reply(gray_version_json(gray, Some(gray.attributes.kind)));
     }
     let shown: Vec<_> = variants
         .as_slice()
         .iter()
-        .map(|gray| variant(gray, Some(gray.attributes.kind)))
+        .map(|gray| gray_version_json(gray, Some(gray.attributes.kind)))
         .collect();
     call.reply(shown)
 }
 
-fn publish(call: Call<'_>) -> Result<Answer> {
+fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     for names in [&["grayName"][..], &["grayRuleExp", "grayMatchRuleExp"]] {
         let is_blank = |name: &&str| call.params.get(name).is_none_or(|text| text.trim().is_empty());
         if names.iter().all(is_blank) {
@@ -55,7 +55,7 @@ fn publish(call: Call<'_>) -> Result<Answer> {
     v3::publish(call)
 }
 
-fn remove(call: Call<'_>) -> Result<Answer> {
+fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     call.config()?;
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     let name = name.ok_or(Error::Missing {
@@ -63,12 +63,12 @@ fn remove(call: Call<'_>) -> Result<Answer> {
         kind: "",
     })?;
     // Only the name is needed to remove a gray version.
-    let variant = match Variant::tag("") {
-        Variant::Gray { rule, .. } => Variant::Gray {
+    let variant = match VersionSelector::tag("") {
+        VersionSelector::Gray { rule, .. } => VersionSelector::Gray {
             name: name.into(),
             rule,
         },
-        formal @ Variant::Formal => formal,
+        formal @ VersionSelector::Formal => formal,
     };
     remove_variant(&call, variant)
 }

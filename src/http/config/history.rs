@@ -7,15 +7,15 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::attributes::ext_info;
-use crate::http::answer::{Answer, List};
 use crate::http::dialect::Dialect;
 use crate::http::form::{self, NamespaceSpelling, Params};
+use crate::http::handler_output::{HandlerOutput, List};
 use crate::http::pages::{PageJson, page};
 use crate::http::reply::{self, JSON_UTF8, Lazy, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::Name;
 use domain::access::Kind;
-use domain::config::{ConfigId, Entry, History, HistoryId, Pattern, Query, Variant};
+use domain::config::{ConfigId, Entry, History, HistoryId, Pattern, Query, VersionSelector};
 use domain::model::iso_time;
 use domain::model::{NamespaceId, PageRequest};
 use engine::error::{Error, Result};
@@ -39,7 +39,7 @@ pub(super) const CREATED_MS: i64 = 1_273_017_600_000;
 pub(super) const PAGE_SIZE_MAX: usize = 500;
 
 /// GET `/v1/cs/history`: with `search=accurate` a page of rows, otherwise one row.
-fn list_or_one(call: Call<'_>) -> Result<Answer> {
+fn list_or_one(call: Call<'_>) -> Result<HandlerOutput> {
     match call.params.get("search") {
         Some("accurate") => list(call),
         _ => one(call),
@@ -47,7 +47,7 @@ fn list_or_one(call: Call<'_>) -> Result<Answer> {
 }
 
 /// A page of the rows of a config, newest first, without contents.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let page = page(&call.params, Some(DEFAULT_PAGE))?.at_most(PAGE_SIZE_MAX);
     let spelling = call.params.spelling();
@@ -58,20 +58,24 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 /// The row with the ID `nid`.
-fn one(call: Call<'_>) -> Result<Answer> {
+fn one(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
     let (dialect, spelling) = (call.route.dialect, call.params.spelling());
-    Ok(Answer::blocking(call.services, move |services| {
-        Ok(whole(dialect, spelling, services.configs.history.row(&key, id)?))
+    Ok(HandlerOutput::blocking(call.services, move |services| {
+        Ok(row_with_content_reply(
+            dialect,
+            spelling,
+            services.configs.history.row(&key, id)?,
+        ))
     }))
 }
 
 /// GET `/previous`: the newest row of a config.
-fn previous(call: Call<'_>) -> Result<Answer> {
+fn previous(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
     let (dialect, spelling) = (call.route.dialect, call.params.spelling());
-    Ok(Answer::blocking(call.services, move |services| {
-        Ok(whole(
+    Ok(HandlerOutput::blocking(call.services, move |services| {
+        Ok(row_with_content_reply(
             dialect,
             spelling,
             services.configs.history.newest(&key, id)?,
@@ -80,7 +84,7 @@ fn previous(call: Call<'_>) -> Result<Answer> {
 }
 
 /// A row with its content and MD5. If there is no row, the v1 response has no body.
-fn whole(dialect: Dialect, spelling: NamespaceSpelling, row: Option<History>) -> Reply {
+fn row_with_content_reply(dialect: Dialect, spelling: NamespaceSpelling, row: Option<History>) -> Reply {
     let row = row.map(|row| RowJson::of(&row, true, spelling));
     match dialect {
         Dialect::V1Config if row.is_none() => reply::reply(StatusCode::OK, Some(JSON_UTF8), ""),
@@ -95,7 +99,7 @@ pub(super) fn number(params: &Params<'_>, name: &'static str) -> Result<u64> {
 }
 
 /// GET `/configs`: the configs of a namespace, without their contents.
-fn configs(call: Call<'_>) -> Result<Answer> {
+fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     let spelling = call.params.spelling();
     each_config(&call, move |entries, list| {
         list.reply(Lazy(entries.iter().map(|entry| ConfigJson::of(entry, spelling))))
@@ -106,7 +110,7 @@ fn configs(call: Call<'_>) -> Result<Answer> {
 pub(super) fn each_config(
     call: &Call<'_>,
     write: impl FnOnce(&[Arc<Entry>], &mut List) -> Result<()> + Send + 'static,
-) -> Result<Answer> {
+) -> Result<HandlerOutput> {
     let name = match call.route.dialect {
         Dialect::V1Config => "tenant",
         _ => "namespaceId",
@@ -159,7 +163,7 @@ impl RowJson {
     /// Lists have no content and no MD5, as recorded from Nacos.
     fn of(row: &History, whole: bool, spelling: NamespaceSpelling) -> RowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let publish_type = if row.variant == Variant::Formal {
+        let publish_type = if row.variant == VersionSelector::Formal {
             "formal"
         } else {
             "gray"

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use super::attributes::{ext_info, of_row};
 use super::history::{self, number};
 use super::v3::rule;
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{page_of, page_v3};
 use crate::http::reply::{Lazy, Reply, coded, or_null};
 use crate::http::routes::{Call, Route, rows};
-use domain::config::{ConfigId, History, HistoryId, Variant};
+use domain::config::{ConfigId, History, HistoryId, VersionSelector};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -28,12 +28,12 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// All row IDs are multiples of this value, except those of configs that were deleted together. A row ID does not
 /// identify its config, so other IDs are treated as unknown.
-const ROW_IDS: u64 = 1 << 12;
+const ROW_ID_STEP: u64 = 1 << 12;
 
 /// GET `/list`: the rows of a config, newest first, without contents. With `withMd5=true`, which the console sends,
 /// each row includes the MD5 of its content (Nacos leaves it empty), and rows of gray versions include their name and
 /// rule.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let page = page_v3(&call.params)?.at_most(history::PAGE_SIZE_MAX);
     let with_md5 = call.params.flag("withMd5")?.unwrap_or(false);
@@ -43,7 +43,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
             let mut shown = basic(row);
             if let Some(shown) = shown.as_object_mut().filter(|_| with_md5) {
                 shown.insert("md5".to_owned(), json!(row.md5.hex().as_str()));
-                if let Variant::Gray { name, rule: selected } = &row.variant {
+                if let VersionSelector::Gray { name, rule: selected } = &row.variant {
                     shown.insert("grayName".to_owned(), json!(name));
                     shown.insert("grayRule".to_owned(), rule(selected).into());
                 }
@@ -56,34 +56,35 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET: the row with the ID `nid`.
-fn one(call: Call<'_>) -> Result<Answer> {
+fn one(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
-    Ok(Answer::blocking(call.services, move |services| {
-        match services.configs.history.row(&key, id)? {
-            Some(row) => Ok(whole(&row)),
-            None => missing(id.0.is_multiple_of(ROW_IDS)),
-        }
-    }))
+    Ok(HandlerOutput::blocking(
+        call.services,
+        move |services| match services.configs.history.row(&key, id)? {
+            Some(row) => Ok(row_with_content_reply(&row)),
+            None => missing(id.0.is_multiple_of(ROW_ID_STEP)),
+        },
+    ))
 }
 
 /// GET `/previous`: the newest row of the config with this ID. Tools also send the ID of a history row, in which case
 /// the preceding row is returned.
-fn previous(call: Call<'_>) -> Result<Answer> {
+fn previous(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
-    Ok(Answer::blocking(call.services, move |services| {
+    Ok(HandlerOutput::blocking(call.services, move |services| {
         let newest = match services.configs.history.newest(&key, id)? {
             None => services.configs.history.before(&key, HistoryId(id.0))?,
             newest => newest,
         };
         match newest {
-            Some(row) => Ok(whole(&row)),
-            None => missing(!services.configs.named_by(&[id]).is_empty()),
+            Some(row) => Ok(row_with_content_reply(&row)),
+            None => missing(!services.configs.keys_by_id(&[id]).is_empty()),
         }
     }))
 }
 
 /// GET `/configs`: the configs of a namespace.
-fn configs(call: Call<'_>) -> Result<Answer> {
+fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     history::each_config(&call, |entries, list| {
         let shown = entries.iter().map(|entry| {
             json!({
@@ -111,7 +112,7 @@ fn missing(is_elsewhere: bool) -> Result<Reply> {
     Ok(coded(StatusCode::FORBIDDEN, 10_001, "access denied", text))
 }
 
-fn whole(row: &History) -> Reply {
+fn row_with_content_reply(row: &History) -> Reply {
     let mut shown = basic(row);
     if let Some(shown) = shown.as_object_mut() {
         let more = [
@@ -123,7 +124,7 @@ fn whole(row: &History) -> Reply {
             ("schema", json!(row.attributes.schema)),
             ("attributes", of_row(row)),
         ];
-        if let Variant::Gray { rule: selected, .. } = &row.variant {
+        if let VersionSelector::Gray { rule: selected, .. } = &row.variant {
             shown.insert("grayRule".to_owned(), rule(selected).into());
         }
         shown.extend(more.map(|(name, value)| (name.to_owned(), value)));
@@ -132,7 +133,7 @@ fn whole(row: &History) -> Reply {
 }
 
 fn basic(row: &History) -> Value {
-    let is_formal = row.variant == Variant::Formal;
+    let is_formal = row.variant == VersionSelector::Formal;
     let mut shown = json!({
         "id": row.id.0.to_string(),
         "namespaceId": row.key.public_namespace(),

@@ -9,17 +9,17 @@ use http::header::{HeaderName, HeaderValue};
 use serde::Serialize;
 use serde_json::json;
 
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
 use crate::http::form::{self, Params};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, JSON_UTF8, Reply, no_cache};
 use crate::http::request::Request;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::Name;
-use crate::service::config::listen::{LISTENED_MAX, Listen, Listened};
+use crate::service::config::listen::{LISTENED_MAX, ListenRequest, ListenedConfig};
 use domain::access::{Action, Resource};
-use domain::config::HeldVersion;
+use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
@@ -54,7 +54,7 @@ const PROBE: HeaderName = HeaderName::from_static("probe-modify-response");
 const PROBE_NEW: HeaderName = HeaderName::from_static("probe-modify-response-new");
 
 /// POST: returns the configs that differ from what the client has, or waits until one does.
-fn poll(mut call: Call<'_>) -> Result<Answer> {
+fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
     let (rights, request) = (call.rights(), call.request);
     let text = call.params.take("Listening-Configs").unwrap_or_default();
     if text.trim().is_empty() {
@@ -67,7 +67,7 @@ fn poll(mut call: Call<'_>) -> Result<Answer> {
         // This error comes from a filter of the Java server, as recorded.
         let path = request.uri.path();
         let status = StatusCode::INTERNAL_SERVER_ERROR;
-        return Ok(Answer::Ready(reply::spring_error(
+        return Ok(HandlerOutput::Ready(reply::spring_error(
             status,
             JSON_UTF8,
             "invalid probeModify",
@@ -82,13 +82,13 @@ fn poll(mut call: Call<'_>) -> Result<Answer> {
         Some(timeout) if !no_hangup(request) => Some(hold(timeout)?),
         _ => None,
     };
-    let listen = Listen {
+    let listen = ListenRequest {
         entries,
         ip: request.client_ip(),
         tag: request.header("vipserver-tag").map(str::to_owned),
     };
     let services = Arc::clone(call.services);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         // Rechecked for each change: the client may have gained or lost permissions in the meantime.
         let may_read = |key: &ConfigKey| rights.permit(&Resource::config(key), Action::Read).is_ok();
         let changed = tokio::select! {
@@ -106,7 +106,7 @@ fn invalid_probe() -> Error {
 
 /// Parses `dataId FIELD_END group FIELD_END md5 [FIELD_END tenant] ENTRY_END …`; `None` if an entry has another format. The last entry need
 /// not end with `ENTRY_END`.
-fn entries(text: &str) -> Result<Option<Vec<Listened>>> {
+fn entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
     let mut entries = Vec::new();
     for line in text.split(ENTRY_END).filter(|line| !line.is_empty()) {
         if entries.len() == LISTENED_MAX {
@@ -127,7 +127,7 @@ fn entries(text: &str) -> Result<Option<Vec<Listened>>> {
             group: Some(group),
             data_id: Some(data_id),
         };
-        entries.push(Listened::new(&name, HeldVersion::parse(md5))?);
+        entries.push(ListenedConfig::new(&name, ClientConfigVersion::parse(md5))?);
     }
     // The entries stay in memory as long as the poll waits.
     entries.shrink_to_fit();
@@ -153,7 +153,7 @@ fn hold(timeout_ms: &str) -> Result<Duration> {
 }
 
 /// The changed configs in the client's spelling. An empty response has no cache headers, as recorded from Nacos.
-fn result(changed: &[Listened], is_short: bool) -> Reply {
+fn result(changed: &[ListenedConfig], is_short: bool) -> Reply {
     if changed.is_empty() {
         return reply::reply(StatusCode::OK, Some(JSON_UTF8), "");
     }
@@ -183,7 +183,7 @@ fn result(changed: &[Listened], is_short: bool) -> Reply {
 
 /// Headers for clients before 2.0.4: the names without namespaces, and the result itself. Both are valid header values,
 /// because valid names are ASCII.
-fn probe_headers(changed: &[Listened], result: &str) -> [(HeaderName, String); 2] {
+fn probe_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, String); 2] {
     let names = changed
         .iter()
         .map(|entry| format!("{}:{};", entry.key.data_id(), entry.key.group()));
@@ -229,20 +229,20 @@ fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String,
 }
 
 /// Addresses that listen to a config, with the MD5s that they have. Covers all nodes unless `aggregation=false`.
-fn of_config(call: Call<'_>) -> Result<Answer> {
+fn of_config(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect) = (call.config()?, call.route.dialect);
-    let (services, here) = (Arc::clone(call.services), is_about_this_node(&call.params));
-    Ok(Answer::later(async move {
+    let (services, here) = (Arc::clone(call.services), is_local_only(&call.params));
+    Ok(HandlerOutput::later(async move {
         let found = match here {
             true => services.configs.listeners.listeners_of(&key),
-            false => services.configs.listeners.listeners_everywhere(&key).await,
+            false => services.configs.listeners.cluster_listeners(&key).await,
         };
         Ok(listeners_reply(dialect, "config", addresses(found)))
     }))
 }
 
 /// GET `/v1/cs/communication/configWatchers`: addresses that listen to a config on this node only.
-fn watchers(call: Call<'_>) -> Result<Answer> {
+fn watchers(call: Call<'_>) -> Result<HandlerOutput> {
     let found = call.services.configs.listeners.listeners_of(&call.config()?);
     call.reply(ListenersJson {
         collect_status: None,
@@ -250,29 +250,29 @@ fn watchers(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn addresses(found: BTreeMap<String, HeldVersion>) -> BTreeMap<String, String> {
+fn addresses(found: BTreeMap<String, ClientConfigVersion>) -> BTreeMap<String, String> {
     found
         .into_iter()
         .map(|(ip, seen)| (ip, seen.md5_text()))
         .collect()
 }
 
-fn is_about_this_node(params: &Params<'_>) -> bool {
+fn is_local_only(params: &Params<'_>) -> bool {
     params.get("aggregation") == Some("false")
 }
 
 /// Configs that an address listens to, on all nodes unless `aggregation=false`. Without a namespace, only the default one
 /// is included, unless `all=true`.
-fn of_address(call: Call<'_>) -> Result<Answer> {
+fn of_address(call: Call<'_>) -> Result<HandlerOutput> {
     let (rights, params, dialect) = (call.rights(), &call.params, call.route.dialect);
     let namespace = NamespaceId::from(params.namespace());
     let all = namespace.is_default() && params.get("all") == Some("true");
     let ip = address(params)?.to_owned();
-    let (services, here) = (Arc::clone(call.services), is_about_this_node(params));
-    Ok(Answer::later(async move {
+    let (services, here) = (Arc::clone(call.services), is_local_only(params));
+    Ok(HandlerOutput::later(async move {
         let found = match here {
             true => services.configs.listeners.listened_from(&ip),
-            false => services.configs.listeners.listened_everywhere(&ip).await,
+            false => services.configs.listeners.cluster_listened_configs(&ip).await,
         };
         let found = found
             .into_iter()
@@ -283,15 +283,16 @@ fn of_address(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/v1/cs/communication/watcherConfigs`: configs that an address listens to on this node.
-fn watched(call: Call<'_>) -> Result<Answer> {
+fn watched(call: Call<'_>) -> Result<HandlerOutput> {
     let rights = call.rights();
     let found = call
         .services
         .configs
         .listeners
         .listened_from(address(&call.params)?);
-    let may_read =
-        |(key, _): &(ConfigKey, HeldVersion)| rights.permit(&Resource::config(key), Action::Read).is_ok();
+    let may_read = |(key, _): &(ConfigKey, ClientConfigVersion)| {
+        rights.permit(&Resource::config(key), Action::Read).is_ok()
+    };
     call.reply(ListenersJson {
         collect_status: None,
         listeners: group_keys(found.into_iter().filter(may_read)),
@@ -304,7 +305,7 @@ fn address<'a>(params: &'a Params<'_>) -> Result<&'a str> {
 }
 
 /// `dataId+group[+tenant]`
-fn group_keys(found: impl Iterator<Item = (ConfigKey, HeldVersion)>) -> BTreeMap<String, String> {
+fn group_keys(found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>) -> BTreeMap<String, String> {
     found
         .map(|(key, seen)| {
             let mut text = format!("{}+{}", key.data_id(), key.group());
@@ -324,7 +325,7 @@ mod tests {
 
     const MD5: &str = "0123456789abcdef0123456789abcdef";
 
-    fn read(text: &str) -> Vec<Listened> {
+    fn read(text: &str) -> Vec<ListenedConfig> {
         entries(text).expect("valid names").expect("the form")
     }
 
@@ -343,19 +344,19 @@ mod tests {
                 )
             })
             .collect();
-        let md5 = HeldVersion::Md5(Md5::from_hex(MD5).unwrap());
+        let md5 = ClientConfigVersion::Md5(Md5::from_hex(MD5).unwrap());
         assert_eq!(
             parts,
             [
                 ("a", "", md5, None),
-                ("b", "dev", HeldVersion::Nothing, Some("dev")),
-                ("c", "", HeldVersion::Other, Some("public")),
+                ("b", "dev", ClientConfigVersion::Nothing, Some("dev")),
+                ("c", "", ClientConfigVersion::Other, Some("public")),
             ]
         );
     }
 
     #[test]
-    fn another_form_is_refused_and_never_a_panic() {
+    fn malformed_entries_are_rejected_without_panic() {
         for other in [
             "abc",
             "\u{1}",
@@ -381,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_thousand_entries_and_not_one_more() {
+    fn entries_are_limited_to_ten_thousand() {
         let mut text = "a\u{2}g\u{2}\u{1}".repeat(LISTENED_MAX);
         assert_eq!(read(&text).len(), LISTENED_MAX);
         text.push_str("a\u{2}g\u{2}\u{1}");
@@ -390,7 +391,7 @@ mod tests {
 
     /// Any mix of separators and strings is parsed or rejected without a panic, and the order of entries is preserved.
     #[test]
-    fn mixtures_of_separators_are_read_or_refused() {
+    fn random_separators_are_parsed_or_rejected() {
         let pieces = ["\u{1}", "\u{2}", "a", "g", MD5, "%", " ", "public", "\u{0}", "é"];
         for seed in 0..5_000_u64 {
             let mut random = seed;
@@ -415,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn polls_are_held_half_a_second_less_than_the_client_waits() {
+    fn poll_returns_half_second_before_client_timeout() {
         let ms = |text: &str| hold(text).map(|hold| hold.as_millis());
         assert_eq!(ms("30000"), Ok(29_500));
         assert_eq!(ms(" 10000 "), Ok(10_000));
@@ -428,7 +429,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_repeat_the_spelling_of_the_client() {
+    fn responses_echo_client_spelling() {
         let text = format!("a:b\u{2}g\u{2}{MD5}\u{1}a\u{2}g\u{2}\u{2}\u{1}a\u{2}g\u{2}\u{2}PUBLIC\u{1}");
         let reply = result(&read(&text), true);
         assert_eq!(reply.headers().get(PROBE).unwrap(), "a:b:g;a:g;a:g;");

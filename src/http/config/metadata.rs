@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
 
@@ -13,7 +13,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Changes `desc` and `configTags`. A missing parameter keeps the stored value.
-fn describe(call: Call<'_>) -> Result<Answer> {
+fn describe(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, caller) = (call.config()?, call.immediate_caller()?);
     let description = call.params.get("desc").map(str::to_owned);
     let tags = call.params.list(&["configTags", "config_tags"]);

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::releases::{PlacedJson, steps};
-use crate::http::answer::Answer;
+use super::releases::{NamespacedChangeJson, steps};
 use crate::http::form;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::routing::{Proposing, Revision};
+use crate::service::routing::{ProposalOptions, Revision};
 use domain::model::NamespaceId;
-use domain::proposal::{Edit, ProposedRules, Time};
+use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -20,7 +20,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
     Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save;
     Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 decide;
-    Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 texts;
+    Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 proposal_contents;
     Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 rules;
     Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_rules;
 };
@@ -35,7 +35,7 @@ struct SaveJson {
     #[serde(default)]
     reason: String,
     #[serde(default)]
-    changes: Vec<PlacedJson>,
+    changes: Vec<NamespacedChangeJson>,
     rules: Option<ProposedRules>,
     /// Scheduled publish time, as Unix time in milliseconds; `None` if it is published manually.
     at_ms: Option<i64>,
@@ -44,7 +44,7 @@ struct SaveJson {
 }
 
 /// The proposals that the client may read, or only the one with the number `id`.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.get("id").filter(|text| !text.is_empty());
     let id = id.map(|text| form::number(text, "long")).transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -52,22 +52,22 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 /// The contents of a proposal, together with the currently published contents.
-fn texts(call: Call<'_>) -> Result<Answer> {
+fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
     let id = form::number(call.params.required("id")?, "long")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move { services.proposals.texts(&caller, id).await })
 }
 
 /// The scheduled publish time of a proposal. The service decides whether permissions are checked at that time.
-fn time(at_ms: i64) -> Time {
-    Time {
+fn time(at_ms: i64) -> ScheduledTime {
+    ScheduledTime {
         at_ms,
-        ..Time::default()
+        ..ScheduledTime::default()
     }
 }
 
 /// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveJson`]).
-fn save(call: Call<'_>) -> Result<Answer> {
+fn save(call: Call<'_>) -> Result<HandlerOutput> {
     let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with changes: {error}"
@@ -104,7 +104,7 @@ fn save(call: Call<'_>) -> Result<Answer> {
     }
     let revision = body.revision;
     caller.routing.reason = body.reason;
-    caller.routing.proposal = Some(Proposing {
+    caller.routing.proposal = Some(ProposalOptions {
         at_ms: body.at_ms,
         replaces: body.id.map(|id| Revision { id, revision }),
     });
@@ -117,11 +117,11 @@ fn save(call: Call<'_>) -> Result<Answer> {
 
 /// `action`: `approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`, with `id`, `revision`, and for some `text` or
 /// `atMs`.
-fn decide(call: Call<'_>) -> Result<Answer> {
-    carry_out(&call, decision(&call)?)
+fn decide(call: Call<'_>) -> Result<HandlerOutput> {
+    apply_proposal_edit(&call, decision(&call)?)
 }
 
-fn carry_out(call: &Call<'_>, edit: Edit) -> Result<Answer> {
+fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
         async move { services.proposals.edit(&caller, edit.into()).await.map(drop) },
@@ -175,20 +175,24 @@ fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
 
 /// The approval rules of a namespace. Administrators also see who could approve, which groups no rule covers, and which
 /// applications would fail. With `rules`, they see this for the given rules instead.
-fn rules(call: Call<'_>) -> Result<Answer> {
+fn rules(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = namespace(&call)?;
-    let wanted = call.params.get("rules").map(|_| wanted(&call)).transpose()?;
+    let wanted = call
+        .params
+        .get("rules")
+        .map(|_| requested_rules(&call))
+        .transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move { services.proposals.rules(&caller, namespace, wanted).await })
 }
 
 /// Sets `rules`, a JSON list such as `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an
 /// approved proposal.
-fn set_rules(call: Call<'_>) -> Result<Answer> {
-    carry_out(&call, Edit::SetRules(wanted(&call)?))
+fn set_rules(call: Call<'_>) -> Result<HandlerOutput> {
+    apply_proposal_edit(&call, Edit::SetRules(requested_rules(&call)?))
 }
 
-fn wanted(call: &Call<'_>) -> Result<ProposedRules> {
+fn requested_rules(call: &Call<'_>) -> Result<ProposedRules> {
     Ok(ProposedRules {
         namespace_id: namespace(call)?.as_public_str().to_owned(),
         rules: serde_json::from_str(call.params.required("rules")?)

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::http::answer::Answer;
 use crate::http::form::{self, Params};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply;
 use crate::http::routes::Call;
@@ -12,7 +12,7 @@ use domain::config::{LABEL_PRIORITY, label_terms};
 use engine::error::Result;
 
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
-pub(super) fn publish(mut call: Call<'_>) -> Result<Answer> {
+pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let content = call.params.take("content");
     let (caller, request, params) = (call.immediate_caller()?, call.request, &call.params);
     // Nacos reads these two from headers. They are also accepted as parameters, which are easier to send and used by
@@ -46,7 +46,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<Answer> {
     };
     let publication = call.services.configs.prepare(new, &caller)?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         let warning = services.configs.publish(publication, &caller).await?;
         let mut reply = dialect.done(true);
         if let Some(warning) = warning {

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use http::HeaderMap;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue, LAST_MODIFIED};
 
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{Reply, TEXT, no_cache};
 use crate::http::request::Request;
 use crate::http::routes::Call;
 use crate::service::Services;
-use crate::service::config::Reading;
-use domain::config::{Client, Detail, Gray, RuleKind};
+use crate::service::config::ServedVersion;
+use domain::config::{Client, EntryWithAuthor, Gray, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
 use engine::settings::Consistency;
@@ -27,31 +27,31 @@ const TAG: HeaderName = HeaderName::from_static("tag");
 
 /// How an API version renders a config or its absence.
 #[derive(Clone, Copy)]
-pub(super) enum Show {
+pub(super) enum ConfigRenderer {
     /// The content is the body.
-    Plain(fn(Option<Reading>) -> Result<Reply>),
+    Plain(fn(Option<ServedVersion>) -> Result<Reply>),
     /// The content is a JSON string. Large content is passed pre-encoded, so it is encoded once for all clients.
-    InJson(fn(Option<Reading>, Option<SharedJson>) -> Result<Reply>),
+    InJson(fn(Option<ServedVersion>, Option<SharedJson>) -> Result<Reply>),
 }
 
-impl Show {
-    fn answer(self, services: &Arc<Services>, reading: Option<Reading>) -> Result<Answer> {
+impl ConfigRenderer {
+    fn answer(self, services: &Arc<Services>, reading: Option<ServedVersion>) -> Result<HandlerOutput> {
         match (self, reading) {
-            (Show::Plain(show), reading) => show(reading).map(Answer::Ready),
-            (Show::InJson(show), Some(reading)) if reading.content().len() >= LARGE_BYTES => {
+            (ConfigRenderer::Plain(show), reading) => show(reading).map(HandlerOutput::Ready),
+            (ConfigRenderer::InJson(show), Some(reading)) if reading.content().len() >= LARGE_BYTES => {
                 let clients = Arc::clone(&services.clients);
-                Ok(Answer::later(async move {
+                Ok(HandlerOutput::later(async move {
                     let json = clients.large_texts.json(reading.content()).await;
                     show(Some(reading), json)
                 }))
             }
-            (Show::InJson(show), reading) => show(reading, None).map(Answer::Ready),
+            (ConfigRenderer::InJson(show), reading) => show(reading, None).map(HandlerOutput::Ready),
         }
     }
 }
 
 /// Reads the version of a config that the client sees, and renders it.
-pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: Show) -> Result<Answer> {
+pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Result<HandlerOutput> {
     let tag = call.params.get("tag");
     check_tag(tag)?;
     let client = request_client(call.request);
@@ -60,11 +60,11 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: Show) -> Result<Answer
     }
     let services = Arc::clone(call.services);
     let tag = tag.map(str::to_owned);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         services.configs.catch_up().await?;
         match show.answer(&services, reading(&services, client, &key, tag.as_deref())?)? {
-            Answer::Ready(reply) => Ok(reply),
-            Answer::Later(reply) => reply.await,
+            HandlerOutput::Ready(reply) => Ok(reply),
+            HandlerOutput::Later(reply) => reply.await,
         }
     }))
 }
@@ -102,22 +102,22 @@ fn reading(
     client: RequestClient,
     key: &ConfigKey,
     tag: Option<&str>,
-) -> Result<Option<Reading>> {
+) -> Result<Option<ServedVersion>> {
     let client = Client {
         ip: &client.ip,
         tag: client.tag.as_deref(),
         labels: None,
     };
-    unless_uncertain(services, services.configs.read(key, tag, &client))
+    reject_uncertain_not_found(services, services.configs.read(key, tag, &client))
 }
 
 /// All details of a config. Must be called where blocking is allowed.
-pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<Detail>> {
-    unless_uncertain(services, services.configs.detail(key)?)
+pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
+    reject_uncertain_not_found(services, services.configs.detail(key)?)
 }
 
 /// A client that receives "not found" deletes its local copy of the config, so that response must be certain.
-fn unless_uncertain<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
+fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
             "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
@@ -129,20 +129,20 @@ fn unless_uncertain<T>(services: &Services, found: Option<T>) -> Result<Option<T
 }
 
 /// Headers and content of a config for HTTP clients.
-pub(super) fn headers_and_content(reading: &Reading) -> (HeaderMap, Bytes) {
+pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes) {
     match reading {
-        Reading::Formal(entry) => {
+        ServedVersion::Formal(entry) => {
             let headers = headers(&entry.attributes, entry.md5_hex, entry.last_modified);
             (headers, entry.content.clone())
         }
-        Reading::Matched(gray) => {
+        ServedVersion::Matched(gray) => {
             let mut headers = gray_headers(gray);
             if gray.rule.kind == RuleKind::Beta {
                 headers.insert(IS_BETA, HeaderValue::from_static("true"));
             }
             (headers, gray.content.clone())
         }
-        Reading::Tag(gray, tag) => {
+        ServedVersion::Tag(gray, tag) => {
             let mut headers = gray_headers(gray);
             if let Ok(tag) = HeaderValue::try_from(tag) {
                 headers.insert(TAG, tag);
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_encrypted_data_key_that_is_no_header_is_left_out() {
+    fn data_key_invalid_as_header_is_omitted() {
         let md5 = domain::model::Md5::of(b"").hex();
         let shown = |key: &str| {
             let attributes = Attributes {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
-use super::together::ChangeJson;
-use crate::http::answer::Answer;
+use super::atomic_changes::ChangeJson;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
 use crate::service::release::Release;
-use crate::service::routing::{Proposing, Revision, Series};
+use crate::service::routing::{ProposalOptions, ReleaseSeries, Revision};
 use crate::service::undo::Target;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -26,7 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct ReleaseJson {
-    changes: Vec<PlacedJson>,
+    changes: Vec<NamespacedChangeJson>,
     undo: Option<UndoJson>,
     reason: String,
     dry_run: bool,
@@ -43,7 +43,7 @@ struct ReleaseJson {
 
 /// A change with its namespace.
 #[derive(Debug, Deserialize)]
-pub(super) struct PlacedJson {
+pub(super) struct NamespacedChangeJson {
     #[serde(rename = "namespaceId", default)]
     namespace: String,
     #[serde(flatten)]
@@ -61,9 +61,9 @@ struct UndoJson {
 }
 
 /// The steps for the changes in a request.
-pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) -> Result<Release> {
+pub(super) fn steps(call: &Call<'_>, changes: &[NamespacedChangeJson], caller: &Caller) -> Result<Release> {
     let mut release = Release::default();
-    for PlacedJson {
+    for NamespacedChangeJson {
         namespace, change, ..
     } in changes
     {
@@ -74,7 +74,7 @@ pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) ->
 
 /// The caller with its release options, which may be in the body or in parameters.
 fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
-    let mut caller = call.routed_caller()?;
+    let mut caller = call.caller_with_release_options()?;
     let routing = &mut caller.routing;
     for (given, text) in [
         (&body.reason, &mut routing.reason),
@@ -86,19 +86,19 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     }
     if body.propose || body.at_ms.is_some() || body.proposal.is_some() {
         let revision = body.revision;
-        routing.proposal = Some(Proposing {
+        routing.proposal = Some(ProposalOptions {
             at_ms: body.at_ms.or(routing.proposal.and_then(|given| given.at_ms)),
             replaces: body.proposal.map(|id| Revision { id, revision }),
         });
     }
     routing.is_dry_run |= body.dry_run;
     if body.part_of.is_some() {
-        routing.series = Some(Series::of(body.part_of));
+        routing.series = Some(ReleaseSeries::of(body.part_of));
     }
     Ok(caller)
 }
 
-fn release(call: Call<'_>) -> Result<Answer> {
+fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with changes: {error}"

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::chosen::{chosen, ids};
 use super::reading::check_tag;
-use crate::http::answer::Answer;
+use super::selection::{ids, selected_ids};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::RestResult;
 use crate::http::routes::{Call, Route, rows};
 use domain::access::Action;
-use domain::config::Variant;
+use domain::config::VersionSelector;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -26,7 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// DELETE: removes a config, one of its gray versions, or several configs by ID.
-fn remove_v1(call: Call<'_>) -> Result<Answer> {
+fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     if params.get("delType") == Some("ids") {
         return remove_by_ids(&call, RestResult::ok(true));
@@ -43,23 +43,28 @@ fn remove_v1(call: Call<'_>) -> Result<Answer> {
         message: Some("stop beta ok"),
         data: true,
     };
-    let removed = async move { services.configs.remove(key, Variant::beta(""), &caller).await };
+    let removed = async move {
+        services
+            .configs
+            .remove(key, VersionSelector::beta(""), &caller)
+            .await
+    };
     call.done_after(removed, stopped)
 }
 
 /// DELETE: removes a config, or with `tag` only that gray version.
-fn remove(call: Call<'_>) -> Result<Answer> {
+fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let tag = call.params.get("tag").filter(|tag| !tag.trim().is_empty());
-    let variant = tag.map_or(Variant::Formal, Variant::tag);
+    let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
     remove_variant(&call, variant)
 }
 
 /// DELETE `/beta`: removes the beta version, so that all clients see the stable version again.
-fn stop_beta(call: Call<'_>) -> Result<Answer> {
-    remove_variant(&call, Variant::beta(""))
+fn stop_beta(call: Call<'_>) -> Result<HandlerOutput> {
+    remove_variant(&call, VersionSelector::beta(""))
 }
 
-pub(super) fn remove_variant(call: &Call<'_>, variant: Variant) -> Result<Answer> {
+pub(super) fn remove_variant(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
     let (key, caller) = (call.config()?, call.immediate_caller()?);
     let services = Arc::clone(call.services);
     call.done_after(
@@ -69,17 +74,17 @@ pub(super) fn remove_variant(call: &Call<'_>, variant: Variant) -> Result<Answer
 }
 
 /// DELETE `/batch`: removes several configs by ID.
-fn remove_all(call: Call<'_>) -> Result<Answer> {
+fn remove_all(call: Call<'_>) -> Result<HandlerOutput> {
     remove_by_ids(&call, true)
 }
 
 /// Removes the configs listed in `ids` and responds with `done`.
-fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Result<Answer> {
+fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Result<HandlerOutput> {
     let ids = ids(&call.params.list(&["ids"]).ok_or(Error::Missing {
         name: "ids",
         kind: "List",
     })?)?;
-    let ids = chosen(call, &ids, Action::Write)?;
+    let ids = selected_ids(call, &ids, Action::Write)?;
     let (caller, services) = (call.immediate_caller()?, Arc::clone(call.services));
     call.done_after(
         async move { services.configs.remove_by_ids(&ids, &caller).await },

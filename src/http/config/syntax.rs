@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use domain::model::NamespaceId;
@@ -21,14 +21,14 @@ fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
     Ok(NamespaceId::from(name.namespace))
 }
 
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let rules = call.services.configs.releases.syntax.rules(&namespace(&call)?)?;
     call.reply(rules)
 }
 
 /// Sets `mode`, which is `off`, `warn` or `refuse`. `patterns` is a JSON list of exceptions such as
 /// `[{"dataId":"*.xml","mode":"off"}]`.
-fn set(call: Call<'_>) -> Result<Answer> {
+fn set(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = namespace(&call)?;
     let mode = call.params.required("mode")?;
     let patterns = call.params.get("patterns").filter(|text| !text.trim().is_empty());

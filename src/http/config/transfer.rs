@@ -9,17 +9,17 @@ use http::{Response, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::chosen::{self, ids};
-use crate::http::answer::Answer;
+use super::selection::{self, ids};
 use crate::http::content::{Content, PartWriter};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, CodedJson, Reply};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::transfer::{Policy, Target, Transferred};
-use domain::access::{Action, Kind, Resource, Visible};
-use domain::archive::{Archive, Form, Source, Unreadable};
+use crate::service::config::transfer::{Policy, Target, TransferResult};
+use domain::access::{Action, Kind, Resource, VisibilityFilter};
+use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
 use domain::model::{NamespaceId, date_time};
 use engine::clock;
@@ -31,38 +31,38 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/admin/cs/config/import"    Checked Leader  V3 import;
     Post "/v3/admin/cs/config/clone"     Checked Leader  V3 clone;
     Get  "/v3/console/cs/config/export2" Checked Log     V3 export;
-    Post "/v3/console/cs/config/export2" Checked Log     V3 export_chosen;
+    Post "/v3/console/cs/config/export2" Checked Log     V3 export_selected;
     Post "/v3/console/cs/config/import"  Checked Leader  V3 import;
     Post "/v3/console/cs/config/clone"   Checked Leader  V3 clone;
 };
 
-fn export(call: Call<'_>) -> Result<Answer> {
-    archive(&call, Form::V2)
+fn export(call: Call<'_>) -> Result<HandlerOutput> {
+    archive(&call, ManifestFormat::V2)
 }
 
 /// Like [`export`], with the IDs in a form. Thousands of IDs are too long for a GET request.
-fn export_chosen(call: Call<'_>) -> Result<Answer> {
+fn export_selected(call: Call<'_>) -> Result<HandlerOutput> {
     let ids = call.params.list(&["ids"]);
     if ids.is_none_or(|ids| ids.trim().is_empty()) {
         return Err(Error::missing("ids"));
     }
-    archive(&call, Form::V2)
+    archive(&call, ManifestFormat::V2)
 }
 
 /// Exports the configs whose IDs are in `ids`, or else those that match the query.
-pub(super) fn archive(call: &Call<'_>, form: Form) -> Result<Answer> {
+pub(super) fn archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOutput> {
     let params = &call.params;
     let text = |names: &[&str]| params.any(names).unwrap_or_default();
     let chosen = params.list(&["ids"]).filter(|ids| !ids.trim().is_empty());
     let chosen = chosen.map(|list| ids(&list)).transpose()?;
     let namespace = namespace(call)?;
-    let chosen = chosen.map(|ids| chosen::chosen(call, &ids, Action::Read));
+    let chosen = chosen.map(|ids| selection::selected_ids(call, &ids, Action::Read));
     let chosen = chosen.transpose()?;
     if let Some(ids) = &chosen {
-        call.services.configs.check_exported(ids)?;
+        call.services.configs.check_exportable(ids)?;
     }
     let visible = match &chosen {
-        Some(_) => Visible::everything(),
+        Some(_) => VisibilityFilter::everything(),
         None => call.visible(Kind::Config, Some(&namespace))?,
     };
     let query = Query {
@@ -102,7 +102,7 @@ fn valid(namespace: Option<&str>) -> Result<NamespaceId> {
 
 /// Parses the options of an import and checks that the caller has permission for the whole namespace.
 fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
-    let caller = call.routed_caller()?;
+    let caller = call.caller_with_release_options()?;
     let everything = Resource::all(Kind::Config, namespace.as_str());
     call.services
         .configs
@@ -130,7 +130,7 @@ fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
 
 /// Reason why nothing could be imported. All API versions respond with status 200 and a code.
 #[derive(Clone, Copy)]
-enum Nothing {
+enum EmptyImportReason {
     NoNamespace,
     Manifest,
     Unreadable,
@@ -139,24 +139,24 @@ enum Nothing {
 }
 
 /// The response if nothing could be imported or copied.
-fn nothing(dialect: Dialect, why: Nothing, data: Value) -> Reply {
+fn empty_import_reply(dialect: Dialect, why: EmptyImportReason, data: Value) -> Reply {
     let (code, message) = match (dialect, why) {
-        (Dialect::V3, Nothing::NoNamespace) => (22_001, "namespace not exist"),
-        (Dialect::V3, Nothing::Manifest) => (100_002, "Imported metadata is invalid"),
-        (Dialect::V3, Nothing::Unreadable) => (100_004, "Failed to parse data"),
-        (Dialect::V3, Nothing::Empty) => (100_005, "Imported file data is empty"),
-        (Dialect::V3, Nothing::NotChosen) => (100_006, "No configuration selected"),
-        (_, Nothing::NoNamespace) => (100_001, "目标 namespace 不存在"),
-        (_, Nothing::Manifest) => (100_002, "导入的元数据非法"),
-        (_, Nothing::Unreadable) => (100_004, "解析数据失败"),
-        (_, Nothing::Empty) => (100_005, "导入的文件数据为空"),
-        (_, Nothing::NotChosen) => (100_006, "没有选择任何配置"),
+        (Dialect::V3, EmptyImportReason::NoNamespace) => (22_001, "namespace not exist"),
+        (Dialect::V3, EmptyImportReason::Manifest) => (100_002, "Imported metadata is invalid"),
+        (Dialect::V3, EmptyImportReason::Unreadable) => (100_004, "Failed to parse data"),
+        (Dialect::V3, EmptyImportReason::Empty) => (100_005, "Imported file data is empty"),
+        (Dialect::V3, EmptyImportReason::NotChosen) => (100_006, "No configuration selected"),
+        (_, EmptyImportReason::NoNamespace) => (100_001, "目标 namespace 不存在"),
+        (_, EmptyImportReason::Manifest) => (100_002, "导入的元数据非法"),
+        (_, EmptyImportReason::Unreadable) => (100_004, "解析数据失败"),
+        (_, EmptyImportReason::Empty) => (100_005, "导入的文件数据为空"),
+        (_, EmptyImportReason::NotChosen) => (100_006, "没有选择任何配置"),
     };
     coded(dialect, code, message, data)
 }
 
 /// The response to a completed import or copy. `message` is shown in v1.
-fn done(dialect: Dialect, message: &'static str, done: &Transferred, release: Option<u64>) -> Reply {
+fn done(dialect: Dialect, message: &'static str, done: &TransferResult, release: Option<u64>) -> Reply {
     let mut data = data(done);
     if let Some(id) = release {
         data["release"] = id.into();
@@ -173,7 +173,7 @@ fn coded(dialect: Dialect, code: i32, message: &'static str, data: Value) -> Rep
 }
 
 /// The `data` field of the response. Empty lists are omitted.
-fn data(done: &Transferred) -> Value {
+fn data(done: &TransferResult) -> Value {
     let mut data = json!({"succCount": done.written, "skipCount": done.skipped.len()});
     let lists = [
         ("failData", json!(done.failed)),
@@ -205,27 +205,41 @@ fn add_unrecognized(data: &mut Value, names: &[String]) {
 }
 
 /// Imports the configs of a file. With `dryRun=true`, only reports what would happen.
-pub(super) fn import(call: Call<'_>) -> Result<Answer> {
+pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
     let (target, dialect) = (target(&call, namespace(&call)?)?, call.route.dialect);
     let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
     let source: Box<dyn Source> = match (large, call.request.file()?) {
         (Some(upload), _) => Box::new(upload),
         (None, Some(file)) if !file.is_empty() => Box::new(Cursor::new(file)),
-        _ => return Ok(Answer::Ready(nothing(dialect, Nothing::Empty, json!({})))),
+        _ => {
+            return Ok(HandlerOutput::Ready(empty_import_reply(
+                dialect,
+                EmptyImportReason::Empty,
+                json!({}),
+            )));
+        }
     };
     let (services, with_release) = (Arc::clone(call.services), call.wants_release()?);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         let opened = tokio::task::spawn_blocking(move || Archive::open(source)).await;
-        let none = |why, reason: String| Ok(nothing(dialect, why, json!({"succCount": 0, "reason": reason})));
+        let none = |why, reason: String| {
+            Ok(empty_import_reply(
+                dialect,
+                why,
+                json!({"succCount": 0, "reason": reason}),
+            ))
+        };
         let archive = match opened.map_err(|error| Error::Internal(error.to_string()))? {
             Ok(archive) => archive,
-            Err(Unreadable::Empty { unrecognized }) => {
+            Err(ArchiveError::Empty { unrecognized }) => {
                 let mut data = json!({"succCount": 0});
                 add_unrecognized(&mut data, &unrecognized);
-                return Ok(nothing(dialect, Nothing::Empty, data));
+                return Ok(empty_import_reply(dialect, EmptyImportReason::Empty, data));
             }
-            Err(error @ Unreadable::NoZip(_)) => return none(Nothing::Unreadable, error.to_string()),
-            Err(Unreadable::Manifest(reason)) => return none(Nothing::Manifest, reason),
+            Err(error @ ArchiveError::NoZip(_)) => {
+                return none(EmptyImportReason::Unreadable, error.to_string());
+            }
+            Err(ArchiveError::Manifest(reason)) => return none(EmptyImportReason::Manifest, reason),
         };
         match services.configs.import(archive, &target).await {
             Ok(transferred) => Ok(done(
@@ -234,9 +248,11 @@ pub(super) fn import(call: Call<'_>) -> Result<Answer> {
                 &transferred,
                 target.release().await.filter(|_| with_release),
             )),
-            Err(Error::NoNamespace { .. }) => {
-                Ok(nothing(dialect, Nothing::NoNamespace, json!({"succCount": 0})))
-            }
+            Err(Error::NoNamespace { .. }) => Ok(empty_import_reply(
+                dialect,
+                EmptyImportReason::NoNamespace,
+                json!({"succCount": 0}),
+            )),
             Err(error) => Err(error),
         }
     }))
@@ -278,7 +294,7 @@ impl CopyJson {
 
 /// Target and source of copies. In API v3, `namespaceId` is the source if there is a `targetNamespaceId`, as in web consoles,
 /// and otherwise the target, as in tools. Without a source, configs of all namespaces are copied.
-fn from_and_to<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>, Option<&'a str>) {
+fn clone_namespaces<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>, Option<&'a str>) {
     let (named, target) = (params.namespace(), params.get("targetNamespaceId"));
     match (dialect, target) {
         (Dialect::V3, Some(_)) => (params.get("sourceNamespaceId").or(named), target),
@@ -288,13 +304,13 @@ fn from_and_to<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>
 }
 
 /// Copies configs to a namespace.
-pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
+pub(super) fn clone(call: Call<'_>) -> Result<HandlerOutput> {
     let name = match call.route.path {
         path if path.starts_with("/v3/console/") => "targetNamespaceId",
         path if path.starts_with("/v3/") => "namespaceId",
         _ => "tenant",
     };
-    let (source, into) = from_and_to(&call.params, call.route.dialect);
+    let (source, into) = clone_namespaces(&call.params, call.route.dialect);
     let into = valid(Some(into.ok_or(Error::missing(name))?))?;
     let (target, dialect) = (target(&call, into)?, call.route.dialect);
     let chosen: Vec<CopyJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
@@ -302,9 +318,9 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
             "the request body must be a JSON array of configs to clone: {error}"
         ))
     })?;
-    let none = |why| nothing(dialect, why, json!({"succCount": 0}));
+    let none = |why| empty_import_reply(dialect, why, json!({"succCount": 0}));
     if chosen.is_empty() {
-        return Ok(Answer::Ready(none(Nothing::NotChosen)));
+        return Ok(HandlerOutput::Ready(none(EmptyImportReason::NotChosen)));
     }
     let chosen = chosen.into_iter().map(|one| {
         let group = one.target_group_name.clone().or(one.group.clone());
@@ -315,15 +331,15 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
     let ids = call
         .services
         .configs
-        .chosen(&call.rights(), &ids, source, Action::Read)?;
-    let known = call.services.configs.named_by(&ids);
+        .select_by_ids(&call.rights(), &ids, source, Action::Read)?;
+    let known = call.services.configs.keys_by_id(&ids);
     let ids: BTreeSet<_> = ids.into_iter().collect();
     chosen.retain(|(id, ..)| ids.contains(id));
     if known.is_empty() && call.services.namespaces.has(target.namespace.as_public_str()) {
-        return Ok(Answer::Ready(none(Nothing::Empty)));
+        return Ok(HandlerOutput::Ready(none(EmptyImportReason::Empty)));
     }
     let (services, with_release) = (Arc::clone(call.services), call.wants_release()?);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         match services.configs.clone_configs(&chosen, &target).await {
             Ok(transferred) => Ok(done(
                 dialect,
@@ -331,9 +347,11 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
                 &transferred,
                 target.release().await.filter(|_| with_release),
             )),
-            Err(Error::NoNamespace { .. }) => {
-                Ok(nothing(dialect, Nothing::NoNamespace, json!({"succCount": 0})))
-            }
+            Err(Error::NoNamespace { .. }) => Ok(empty_import_reply(
+                dialect,
+                EmptyImportReason::NoNamespace,
+                json!({"succCount": 0}),
+            )),
             Err(error) => Err(error),
         }
     }))
@@ -344,7 +362,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_config_to_copy_needs_an_id() {
+    fn cloned_config_requires_id() {
         let id = |json: &str| serde_json::from_str::<CopyJson>(json).expect("JSON").id();
         assert_eq!(id(r#"{"cfgId":7}"#).expect("an id"), ConfigId(7));
         assert_eq!(id(r#"{"configId":" 7 "}"#).expect("an id"), ConfigId(7));

@@ -5,20 +5,20 @@ use http::StatusCode;
 use serde::Serialize;
 
 use super::attributes::AttributesJson;
-use super::reading::{Show, headers_and_content, read};
+use super::reading::{ConfigRenderer, headers_and_content, read};
 use super::{publishing, transfer};
-use crate::http::answer::{Answer, List};
 use crate::http::dialect::Dialect;
 use crate::http::form::NamespaceSpelling;
+use crate::http::handler_output::{HandlerOutput, List};
 use crate::http::names;
 use crate::http::pages::{PageJson, page};
 use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, or_null};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::clients::expensive::LIST_BYTES;
-use crate::service::config::{Name, Reading};
+use crate::service::config::{Name, ServedVersion};
 use domain::access::Kind;
-use domain::config::{Detail, Entry, Gray, Pattern, Query};
+use domain::config::{Entry, EntryWithAuthor, Gray, Pattern, Query};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -31,7 +31,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET: reads a config, unless a marker requests a list, the details, or the beta version.
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     if let Some(form) = names::export(&call.params) {
         return transfer::archive(&call, form);
     }
@@ -50,10 +50,14 @@ fn get(call: Call<'_>) -> Result<Answer> {
             data: beta.map(|gray| GrayJson::of(&gray, call.params.spelling()).to_value()),
         });
     }
-    read(&call, key, Show::Plain(|reading| Ok(config_reply(reading))))
+    read(
+        &call,
+        key,
+        ConfigRenderer::Plain(|reading| Ok(config_reply(reading))),
+    )
 }
 
-fn config_reply(reading: Option<Reading>) -> Reply {
+fn config_reply(reading: Option<ServedVersion>) -> Reply {
     match reading {
         None => reply::reply(StatusCode::NOT_FOUND, Some(JSON_UTF8), "config data not exist\n"),
         Some(reading) => {
@@ -64,7 +68,7 @@ fn config_reply(reading: Option<Reading>) -> Reply {
 }
 
 /// POST: publishes a config, unless a marker requests an import or copies.
-fn publish(call: Call<'_>) -> Result<Answer> {
+fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     if call.params.get("import") == Some("true") {
         return transfer::import(call);
     }
@@ -75,11 +79,11 @@ fn publish(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/v2/cs/config/searchDetail`: a search whose mode is optional. The response has the v1 format.
-fn search_by_content(call: Call<'_>) -> Result<Answer> {
+fn search_by_content(call: Call<'_>) -> Result<HandlerOutput> {
     search(&call, call.params.get("search").unwrap_or("blur"))
 }
 
-fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
+fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
     let params = &call.params;
     let pattern = match mode {
         "accurate" => Pattern::accurate,
@@ -126,13 +130,13 @@ fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
     };
     call.expensive(
         LIST_BYTES,
-        Answer::listing(call.services, Dialect::V1Config, write),
+        HandlerOutput::listing(call.services, Dialect::V1Config, write),
     )
 }
 
-fn show_all(call: &Call<'_>) -> Result<Answer> {
+fn show_all(call: &Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect, spelling) = (call.config()?, call.route.dialect, call.params.spelling());
-    Ok(Answer::blocking(call.services, move |services| {
+    Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(match super::reading::detail(services, &key)? {
             None => reply::reply(StatusCode::OK, None, ""),
             Some(detail) => dialect.reply(DetailJson::of(&detail, spelling)),
@@ -141,9 +145,9 @@ fn show_all(call: &Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/catalog`: all details of a config except its content.
-fn catalog(call: Call<'_>) -> Result<Answer> {
+fn catalog(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect) = (call.config()?, call.route.dialect);
-    Ok(Answer::blocking(call.services, move |services| {
+    Ok(HandlerOutput::blocking(call.services, move |services| {
         let detail = super::reading::detail(services, &key)?;
         let data = detail.as_ref().map(AdvanceJson::from);
         Ok(dialect.reply(RestResult::ok(data)))
@@ -209,7 +213,7 @@ struct DetailJson<'a> {
 }
 
 impl<'a> DetailJson<'a> {
-    fn of(detail: &'a Detail, spelling: NamespaceSpelling) -> DetailJson<'a> {
+    fn of(detail: &'a EntryWithAuthor, spelling: NamespaceSpelling) -> DetailJson<'a> {
         let entry = &detail.entry;
         DetailJson {
             id: entry.id.0.to_string(),
@@ -241,8 +245,8 @@ struct AdvanceJson<'a> {
     config_tags: Option<String>,
 }
 
-impl<'a> From<&'a Detail> for AdvanceJson<'a> {
-    fn from(detail: &'a Detail) -> AdvanceJson<'a> {
+impl<'a> From<&'a EntryWithAuthor> for AdvanceJson<'a> {
+    fn from(detail: &'a EntryWithAuthor) -> AdvanceJson<'a> {
         let AttributesJson {
             r#type,
             config_tags,

@@ -1,13 +1,13 @@
 //! `/v2/cs/config`: reads and publishes configs in API v2.
 
 use super::publishing;
-use super::reading::{Show, headers_and_content, read};
-use crate::http::answer::Answer;
+use super::reading::{ConfigRenderer, headers_and_content, read};
 use crate::http::dialect::Dialect;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::Reply;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::Reading;
+use crate::service::config::ServedVersion;
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
 
@@ -18,11 +18,11 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET: the content of the version that the client sees.
-fn get(call: Call<'_>) -> Result<Answer> {
-    read(&call, call.config()?, Show::InJson(show))
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
+    read(&call, call.config()?, ConfigRenderer::InJson(show))
 }
 
-fn show(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
+fn show(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
         return Err(Error::NotFound("config data not exist".to_owned()));
     };
@@ -37,7 +37,7 @@ fn show(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
 }
 
 /// POST: publishes a config. Missing and blank parameters cause the same error.
-fn publish(call: Call<'_>) -> Result<Answer> {
+fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let given = [
         ("dataId", params.get("dataId")),

@@ -10,18 +10,18 @@ use serde_json::{Value, json};
 use super::attributes::AttributesJson;
 use super::{publishing, reading};
 use crate::api_code;
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::reply::Reply;
 use crate::http::reply::{self, TEXT, coded, or_null};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::{Name, Reading};
+use crate::service::config::{Name, ServedVersion};
 use crate::service::search::SearchText;
 use domain::access::Kind;
-use domain::config::{Detail, Entry, Gray, GrayRule, Pattern, Query, RuleKind};
+use domain::config::{Entry, EntryWithAuthor, Gray, GrayRule, Pattern, Query, RuleKind};
 use domain::model::{ConfigType, NamespaceId};
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
@@ -80,7 +80,7 @@ impl<'a> From<&'a Entry> for BasicJson<'a> {
     }
 }
 
-fn detail(detail: &Detail) -> Value {
+fn detail(detail: &EntryWithAuthor) -> Value {
     let entry = &detail.entry;
     let more = json!({
         "content": String::from_utf8_lossy(&entry.content),
@@ -100,7 +100,7 @@ fn detail(detail: &Detail) -> Value {
 }
 
 /// GET: a config. If it does not exist, consoles get an empty response instead of an error.
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, console) = (call.config()?, call.is_for_console());
     call.reply_blocking(move |services| match super::reading::detail(services, &key)? {
         Some(found) => Ok(detail(&found)),
@@ -112,7 +112,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST: publishes.
-pub(super) fn publish(call: Call<'_>) -> Result<Answer> {
+pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     call.config()?;
     if call
         .params
@@ -134,7 +134,7 @@ pub(super) fn publish(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/beta`: the beta version. Consoles also get the type of the stable version.
-fn beta(call: Call<'_>) -> Result<Answer> {
+fn beta(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, console) = (call.config()?, call.is_for_console());
     call.reply_blocking(move |services| {
         let Some(gray) = services.configs.beta(&key) else {
@@ -149,7 +149,7 @@ fn beta(call: Call<'_>) -> Result<Answer> {
             None
         };
         let kind = formal.map(|formal| formal.entry.attributes.kind);
-        Ok(variant(&gray, kind))
+        Ok(gray_version_json(&gray, kind))
     })
 }
 
@@ -174,7 +174,7 @@ pub(super) fn rule(rule: &GrayRule) -> String {
 }
 
 /// A gray version as JSON. The author is omitted, as recorded from Nacos.
-pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
+pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value {
     let AttributesJson {
         r#type: _,
         app_name,
@@ -217,7 +217,7 @@ pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
 }
 
 /// GET `/list`: configs by name, where `*` is a wildcard, and by content.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (query, page) = (query(&call.params)?, page_v3(&call.params)?);
     let visible = call.visible(Kind::Config, Some(&query.namespace))?;
     call.reply_listing(move |services, list| {
@@ -229,13 +229,13 @@ fn list(call: Call<'_>) -> Result<Answer> {
 /// GET `/names`: group, Data ID, type and MD5 of each config that `/list` would return, as one array per line. With
 /// `attributes=true`, also all attributes. With `ignoreCase=true`, group and Data ID are matched case-insensitively.
 /// Intended for tools that list or compare all configs.
-fn names(call: Call<'_>) -> Result<Answer> {
+fn names(call: Call<'_>) -> Result<HandlerOutput> {
     let mut query = query(&call.params)?;
     let name = names::config(&call.params);
     let (mut group, mut data_id) = (SearchText::default(), SearchText::default());
     if call.params.flag("ignoreCase")?.unwrap_or(false) {
-        group = SearchText::whole(name.group.unwrap_or_default())?;
-        data_id = SearchText::whole(name.data_id.unwrap_or_default())?;
+        group = SearchText::exact(name.group.unwrap_or_default())?;
+        data_id = SearchText::exact(name.data_id.unwrap_or_default())?;
         (query.group, query.data_id) = (Pattern::Any, Pattern::Any);
     }
     let with_attributes = call.params.get("attributes") == Some("true");
@@ -245,7 +245,7 @@ fn names(call: Call<'_>) -> Result<Answer> {
         reply::json_lines(move |writer| {
             services.configs.for_each_config(&query, &visible, |entry| {
                 let key = &entry.key;
-                if !group.finds(key.group()) || !data_id.finds(key.data_id()) {
+                if !group.matches(key.group()) || !data_id.matches(key.data_id()) {
                     return Ok(());
                 }
                 let row = [
@@ -297,13 +297,13 @@ fn query(params: &Params<'_>) -> Result<Query> {
 }
 
 /// GET `/v3/client/cs/config`: the version of a config that the client sees.
-fn read(call: Call<'_>) -> Result<Answer> {
+fn read(call: Call<'_>) -> Result<HandlerOutput> {
     let key = match call.config() {
         Ok(key) => key,
         // Only this route sends the error as text, as recorded from Nacos.
         Err(error @ Error::Missing { .. }) => {
             let text = format!("caused: {};", api_code::v3(&error).data);
-            return Ok(Answer::Ready(reply::reply(
+            return Ok(HandlerOutput::Ready(reply::reply(
                 StatusCode::BAD_REQUEST,
                 Some(TEXT),
                 text,
@@ -311,10 +311,10 @@ fn read(call: Call<'_>) -> Result<Answer> {
         }
         Err(error) => return Err(error),
     };
-    reading::read(&call, key, reading::Show::InJson(show_to_client))
+    reading::read(&call, key, reading::ConfigRenderer::InJson(show_to_client))
 }
 
-fn show_to_client(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
+fn show_to_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
         // Status 200 as recorded from Nacos, so that no proxy replaces the response with its own error page.
         return Ok(coded(StatusCode::OK, 20_004, "resource not found", Value::Null));
@@ -349,8 +349,8 @@ struct ReadJson<'a> {
     success: bool,
 }
 
-impl<'a> From<&'a Reading> for ReadJson<'a> {
-    fn from(reading: &'a Reading) -> ReadJson<'a> {
+impl<'a> From<&'a ServedVersion> for ReadJson<'a> {
+    fn from(reading: &'a ServedVersion) -> ReadJson<'a> {
         let read = |key, kind: ConfigType, md5, modified_ms| ReadJson {
             result_code: 200,
             error_code: 0,
@@ -370,15 +370,15 @@ impl<'a> From<&'a Reading> for ReadJson<'a> {
             read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
         };
         match reading {
-            Reading::Formal(entry) => {
+            ServedVersion::Formal(entry) => {
                 let (key, md5) = (&*entry.attributes.encrypted_data_key, entry.md5_hex.as_str());
                 read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
-            Reading::Matched(gray) => ReadJson {
+            ServedVersion::Matched(gray) => ReadJson {
                 beta: gray.rule.kind == RuleKind::Beta,
                 ..variant(gray)
             },
-            Reading::Tag(gray, tag) => ReadJson {
+            ServedVersion::Tag(gray, tag) => ReadJson {
                 tag: Some(tag),
                 ..variant(gray)
             },

@@ -6,9 +6,9 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Response, StatusCode};
 use serde_json::json;
 
-use crate::http::answer::Answer;
 use crate::http::content::Content;
 use crate::http::guard;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -23,13 +23,13 @@ const BYTES_MAX: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/backup"  Users Nothing V3    backup;
-    Get "/v3/console/rnacos/backups" Users Nothing V3    planned;
+    Get "/v3/console/rnacos/backups" Users Nothing V3    scheduled_backups;
     Get "/rnacos/backup"             Open  Nothing Plain with_token;
 };
 
 /// The entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also omits users, their
 /// permissions and the audit log.
-fn backup(call: Call<'_>) -> Result<Answer> {
+fn backup(call: Call<'_>) -> Result<HandlerOutput> {
     let scope = BackupScope {
         users: call.params.flag("users")?.unwrap_or(true),
         secrets: call.params.flag("secrets")?.unwrap_or(true),
@@ -38,11 +38,11 @@ fn backup(call: Call<'_>) -> Result<Answer> {
     Ok(download(&call, scope))
 }
 
-fn download(call: &Call<'_>, scope: BackupScope) -> Answer {
+fn download(call: &Call<'_>, scope: BackupScope) -> HandlerOutput {
     let (user, from) = (call.who.name(), guard::address(call.request));
     tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
     let services = Arc::clone(call.services);
-    Answer::later(async move { Ok(file(services, scope).await) })
+    HandlerOutput::later(async move { Ok(file(services, scope).await) })
 }
 
 async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
@@ -68,7 +68,7 @@ async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
 }
 
 /// Settings and results of automatic backups of this node.
-fn planned(call: Call<'_>) -> Result<Answer> {
+fn scheduled_backups(call: Call<'_>) -> Result<HandlerOutput> {
     let plan = call.services.operation.backups.plan().map(|plan| {
         json!({
             "dir": plan.dir.display().to_string(),
@@ -82,11 +82,11 @@ fn planned(call: Call<'_>) -> Result<Answer> {
 }
 
 /// A backup as in r-nacos: `token` must equal the one in the settings.
-fn with_token(call: Call<'_>) -> Result<Answer> {
+fn with_token(call: Call<'_>) -> Result<HandlerOutput> {
     let given = call.params.get("token").unwrap_or_default();
     if !call.services.operation.backups.accepts(given) {
         let why = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
-        return Ok(Answer::Ready(reply::reply(
+        return Ok(HandlerOutput::Ready(reply::reply(
             StatusCode::INTERNAL_SERVER_ERROR,
             Some(TEXT),
             why,

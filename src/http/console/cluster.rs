@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use crate::http::answer::Answer;
 use crate::http::form::{self, Params};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
 
@@ -13,13 +13,13 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/members" Operator      Nothing V3 members;
     Delete "/v3/console/rnacos/members" OperatorWrite Nothing V3 remove;
-    Post   "/v3/console/rnacos/leader"  OperatorWrite Nothing V3 lead;
+    Post   "/v3/console/rnacos/leader"  OperatorWrite Nothing V3 transfer_leadership;
     Get    "/v3/console/rnacos/trends"  Operator      Nothing V3 trends;
     Get    "/v3/console/rnacos/clients" Operator      Nothing V3 clients;
     Get    "/v3/console/rnacos/clients/busiest" Operator Nothing V3 busiest;
 };
 
-fn members(call: Call<'_>) -> Result<Answer> {
+fn members(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_later(async move { Ok(services.cluster.members().await) })
 }
@@ -28,18 +28,21 @@ fn node(params: &Params<'_>) -> Result<u64> {
     form::number(params.required("node")?, "long")
 }
 
-fn remove(call: Call<'_>) -> Result<Answer> {
+fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let (node, services) = (node(&call.params)?, Arc::clone(call.services));
     call.done_after(async move { services.cluster.remove_member(node).await }, true)
 }
 
-fn lead(call: Call<'_>) -> Result<Answer> {
+fn transfer_leadership(call: Call<'_>) -> Result<HandlerOutput> {
     let (node, services) = (node(&call.params)?, Arc::clone(call.services));
-    call.done_after(async move { services.cluster.make_leader(node).await }, true)
+    call.done_after(
+        async move { services.cluster.transfer_leadership(node).await },
+        true,
+    )
 }
 
 /// Load of the nodes during the last hour, or with `range=day` during the last day.
-fn trends(call: Call<'_>) -> Result<Answer> {
+fn trends(call: Call<'_>) -> Result<HandlerOutput> {
     let day = match call.params.get("range") {
         None | Some("" | "hour") => false,
         Some("day") => true,
@@ -50,16 +53,16 @@ fn trends(call: Call<'_>) -> Result<Answer> {
         }
     };
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.cluster.trends_everywhere(day).await) })
+    call.reply_later(async move { Ok(services.cluster.cluster_trends(day).await) })
 }
 
 /// Clients connected over gRPC to any node. With `part`, only those whose address, application, version or ID contains
 /// that substring.
-fn clients(call: Call<'_>) -> Result<Answer> {
+fn clients(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.get("part").map(str::trim).unwrap_or_default();
     let (part, services) = (part.to_owned(), Arc::clone(call.services));
     call.reply_later(async move {
-        let (clients, silent) = services.clients.everywhere(&part).await;
+        let (clients, silent) = services.clients.cluster_clients(&part).await;
         let clients = clients
             .into_iter()
             .map(|(node, client)| json!({"node": node, "client": client}));
@@ -68,7 +71,7 @@ fn clients(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Clients that caused the most work on any node during the last minutes.
-fn busiest(call: Call<'_>) -> Result<Answer> {
+fn busiest(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.clients.busiest_everywhere().await) })
+    call.reply_later(async move { Ok(services.clients.cluster_busiest().await) })
 }

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use domain::access::{Kind, Resource};
 use domain::model::ServiceKey;
-use domain::naming::Unreachable;
+use domain::naming::DnsNameError;
 use engine::error::Result;
 
 #[rustfmt::skip]
@@ -14,14 +14,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 name;
 };
 
-fn name(call: Call<'_>) -> Result<Answer> {
+fn name(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let Some(dns) = &call.services.naming.dns else {
         return call.reply(json!({"reason": "off", "others": []}));
     };
-    let reach = dns.reach(&service);
+    let reach = dns.dns_names(&service);
     let owner = match &reach.name {
-        Err(Unreachable::Taken(owner)) => Some(owner),
+        Err(DnsNameError::Taken(owner)) => Some(owner),
         _ => None,
     };
     let visible = call.rights().readable(Kind::Naming);
@@ -39,15 +39,15 @@ fn name(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-fn reason(why: &Unreachable) -> &'static str {
+fn reason(why: &DnsNameError) -> &'static str {
     match why {
-        Unreachable::Namespace => "namespace",
-        Unreachable::Characters => "characters",
-        Unreachable::Length => "length",
-        Unreachable::Reserved => "reserved",
-        Unreachable::Case => "case",
-        Unreachable::Taken(_) => "taken",
-        Unreachable::Unknown => "unknown",
+        DnsNameError::Namespace => "namespace",
+        DnsNameError::Characters => "characters",
+        DnsNameError::Length => "length",
+        DnsNameError::Reserved => "reserved",
+        DnsNameError::Case => "case",
+        DnsNameError::Taken(_) => "taken",
+        DnsNameError::Unknown => "unknown",
     }
 }
 

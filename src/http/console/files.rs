@@ -11,7 +11,7 @@ use http::header::{
 use http::{HeaderMap, StatusCode};
 
 use super::bundle::FILES;
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
@@ -41,7 +41,7 @@ pub(super) struct File {
     pub(super) gzipped: &'static [u8],
 }
 
-fn index(call: Call<'_>) -> Result<Answer> {
+fn index(call: Call<'_>) -> Result<HandlerOutput> {
     // The page references its files by relative paths. From `/nacos`, they would be missing the prefix that a proxy
     // forwards.
     if call.request.uri.path() == "/nacos" {
@@ -51,12 +51,12 @@ fn index(call: Call<'_>) -> Result<Answer> {
         reply
             .headers_mut()
             .insert(LOCATION, target.unwrap_or(HeaderValue::from_static("nacos/")));
-        return Ok(Answer::Ready(reply));
+        return Ok(HandlerOutput::Ready(reply));
     }
     served("index.html", &call.request.headers, "no-cache")
 }
 
-fn asset(call: Call<'_>) -> Result<Answer> {
+fn asset(call: Call<'_>) -> Result<HandlerOutput> {
     let name = format!("assets/{}", call.request.last_segment()?);
     served(
         &name,
@@ -65,7 +65,7 @@ fn asset(call: Call<'_>) -> Result<Answer> {
     )
 }
 
-fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<Answer> {
+fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<HandlerOutput> {
     let file = FILES.iter().find(|file| file.path == path);
     let file = file.ok_or_else(|| Error::NotFound(format!("console file {path} not found")))?;
     let tag = format!("\"{}\"", file.hash);
@@ -76,7 +76,7 @@ fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<Answer>
     let mut reply = if holds(IF_NONE_MATCH, &tag) {
         reply::reply(StatusCode::NOT_MODIFIED, None, "")
     } else {
-        whole(file, holds(ACCEPT_ENCODING, "gzip"))?
+        file_reply(file, holds(ACCEPT_ENCODING, "gzip"))?
     };
     let headers = reply.headers_mut();
     if let Ok(tag) = HeaderValue::try_from(tag) {
@@ -92,10 +92,10 @@ fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<Answer>
     ] {
         headers.insert(name, HeaderValue::from_static(value));
     }
-    Ok(Answer::Ready(reply))
+    Ok(HandlerOutput::Ready(reply))
 }
 
-fn whole(file: &File, takes_gzip: bool) -> Result<Reply> {
+fn file_reply(file: &File, takes_gzip: bool) -> Result<Reply> {
     let content_type = Some(HeaderValue::from_static(file.content_type));
     if takes_gzip {
         let mut reply = reply::reply(StatusCode::OK, content_type, Bytes::from_static(file.gzipped));

@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::lost::WithLost;
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, WithHealth};
 use crate::http::pages::{PageJson, page_v3, window};
 use crate::http::reply::Lazy;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::config::find::{Hit, Order, Search};
-use crate::service::naming::find::{Machines, OfMachine};
-use crate::service::naming::lists::{Listed, ServiceFilter};
+use crate::service::naming::find::{MachineFilter, MachineInstance};
+use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchText;
 use domain::access::Kind;
 use domain::kinds::StoredKind;
@@ -69,14 +69,14 @@ pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<N
 
 /// Searches configs. `withText=true` adds the full content in which `content` was found, because a single line does not
 /// show whether it is part of a password.
-fn configs(call: Call<'_>) -> Result<Answer> {
+fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let one = one_namespace(params);
     let visible = call.visible(Kind::Config, one.as_ref())?;
     let with_text = params.flag("withText")?.unwrap_or(false);
     let search = Search {
-        name: SearchText::part(&text(params, "name"))?,
-        content: SearchText::part(&text(params, "content"))?,
+        name: SearchText::substring(&text(params, "name"))?,
+        content: SearchText::substring(&text(params, "content"))?,
         group: text(params, "groupName"),
         tag: text(params, "tag"),
         kinds: params.elements("type"),
@@ -128,9 +128,12 @@ fn config(hit: &Hit, room: &Cell<usize>) -> Value {
 }
 
 /// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
-fn ai(call: Call<'_>) -> Result<Answer> {
+fn ai(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
-    let (one, name) = (one_namespace(params), SearchText::part(&text(params, "name"))?);
+    let (one, name) = (
+        one_namespace(params),
+        SearchText::substring(&text(params, "name"))?,
+    );
     let kinds = match &*text(params, "kind") {
         "" => vec![
             StoredKind::McpServer,
@@ -153,11 +156,11 @@ fn ai(call: Call<'_>) -> Result<Answer> {
         let found = services
             .ai
             .find(&namespaces(services, one), &kinds, &name, &visible);
-        list.reply(PageJson::from(page.part_of(found)))
+        list.reply(PageJson::from(page.paginate(found)))
     })
 }
 
-fn services(call: Call<'_>) -> Result<Answer> {
+fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let one = one_namespace(params);
     let visible = call.visible(Kind::Naming, one.as_ref())?;
@@ -174,7 +177,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
         let found = services
             .naming
             .registry
-            .services_found(&namespaces, &wanted, window(page), &visible);
+            .search_services(&namespaces, &wanted, window(page), &visible);
         let (troubled, instances, out) = (found.troubled, found.instances, found.out);
         let found = Page::new(page, found.count, found.listed);
         let (lost, lost_count) =
@@ -182,7 +185,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
                 .naming
                 .subscribers
                 .lost
-                .seen_by(&visible, &namespaces, wanted.of_names());
+                .list_visible(&visible, &namespaces, wanted.name_predicate());
         let found = PageJson::lazy(&found, |listed| service(services, listed));
         list.reply(SummaryJson {
             found: WithLost::new(found, &lost, lost_count, &configs),
@@ -206,7 +209,7 @@ struct SummaryJson<Found> {
     out: usize,
 }
 
-fn service(services: &Services, listed: &Listed) -> Value {
+fn service(services: &Services, listed: &ListedService) -> Value {
     let mut shown = json!({
         "namespaceId": listed.service.namespace_id().as_public_str(),
         "groupName": listed.service.group(),
@@ -228,7 +231,7 @@ fn service(services: &Services, listed: &Listed) -> Value {
 
 /// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
 /// instances that were taken offline; the address is then optional.
-fn machines(call: Call<'_>) -> Result<Answer> {
+fn machines(call: Call<'_>) -> Result<HandlerOutput> {
     let address = text(&call.params, "address");
     let only_out = call.params.flag("out")?.unwrap_or(false);
     if address.is_empty() && !only_out {
@@ -236,14 +239,18 @@ fn machines(call: Call<'_>) -> Result<Answer> {
     }
     let is_exact = call.params.flag("exact")?.unwrap_or(false);
     let visible = call.visible(Kind::Naming, None)?;
-    let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_everything();
+    let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_unrestricted();
     let listing = call.reply_listing(move |services, list| {
         let machines = if is_exact {
-            Machines::whole(&address)
+            MachineFilter::exact(&address)
         } else {
-            Machines::searched(&address)
+            MachineFilter::from_search(&address)
         };
-        let machines = if only_out { machines.taken_out() } else { machines };
+        let machines = if only_out {
+            machines.only_offline()
+        } else {
+            machines
+        };
         let found = services.naming.registry.instances_at(machines, &visible)?;
         let keys: Vec<_> = found
             .iter()
@@ -259,7 +266,7 @@ fn machines(call: Call<'_>) -> Result<Answer> {
         list.reply(Lazy(shown))
     });
     match listing? {
-        Answer::Later(listing) if is_partial => Ok(Answer::later(async move {
+        HandlerOutput::Later(listing) if is_partial => Ok(HandlerOutput::later(async move {
             let mut reply = listing.await?;
             let warning = "only services that you have permission to read are included; the host may have instances in other \
                  namespaces or groups";
@@ -270,7 +277,7 @@ fn machines(call: Call<'_>) -> Result<Answer> {
     }
 }
 
-fn instance(found: &OfMachine, site: Option<&str>) -> Value {
+fn instance(found: &MachineInstance, site: Option<&str>) -> Value {
     let metadata = found.seen.instance.metadata.iter();
     let metadata: serde_json::Map<_, _> = metadata
         .map(|(name, value)| (name.to_owned(), value.into()))

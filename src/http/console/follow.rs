@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use migration::base::Row;
+use migration::sync_base::Row;
 use serde_json::json;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::follow::{Options, Phase, Side, Task};
+use crate::service::follow::{Side, SyncOptions, SyncPhase, SyncTask};
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -16,7 +16,7 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/follow"           Operator      Log V3 status;
     Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 begin;
-    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 turn;
+    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 control_sync;
     Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish;
     Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 base;
     Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_base;
@@ -30,12 +30,12 @@ pub(super) static ROWS: &[Route] = rows! {
 const BASE_BYTES_MAX: usize = 4 << 20;
 
 /// The current sync and its progress; `null` if there is none.
-fn status(call: Call<'_>) -> Result<Answer> {
+fn status(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
 
 /// The sync base, as a list of [`Row`]s.
-fn base(call: Call<'_>) -> Result<Answer> {
+fn base(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| {
         let base = services.migration.follow.base()?;
         Ok(Vec::from_iter(
@@ -46,7 +46,7 @@ fn base(call: Call<'_>) -> Result<Answer> {
 }
 
 /// The body is a JSON list of [`Row`]s, which are stored or removed.
-fn store_base(call: Call<'_>) -> Result<Answer> {
+fn store_base(call: Call<'_>) -> Result<HandlerOutput> {
     if call.request.body.len() > BASE_BYTES_MAX {
         return Err(Error::Invalid(format!(
             "the request body is larger than {BASE_BYTES_MAX} bytes: send the entries in batches"
@@ -64,7 +64,7 @@ fn store_base(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Moves the entries of the IDs in `aliases`, separated by commas, to the registry at the address `source`.
-fn merge_bases(call: Call<'_>) -> Result<Answer> {
+fn merge_bases(call: Call<'_>) -> Result<HandlerOutput> {
     let registry = RegistryId::of(call.params.get("source").ok_or(Error::missing("source"))?);
     let aliases = call.params.get("aliases").ok_or(Error::missing("aliases"))?;
     let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
@@ -75,13 +75,13 @@ fn merge_bases(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Previews the initial writes of [`begin`] with the same parameters.
-fn plan(call: Call<'_>) -> Result<Answer> {
+fn plan(call: Call<'_>) -> Result<HandlerOutput> {
     let (task, options) = task(&call)?;
     let parts = Arc::clone(&call.services.migration.follower);
     call.reply_later(parts.preview(task, options))
 }
 
-fn begin(call: Call<'_>) -> Result<Answer> {
+fn begin(call: Call<'_>) -> Result<HandlerOutput> {
     let (task, options) = task(&call)?;
     let (parts, caller) = (Arc::clone(&call.services.migration.follower), call.caller());
     call.done_after(async move { parts.begin(task, options, &caller).await }, true)
@@ -91,7 +91,7 @@ fn begin(call: Call<'_>) -> Result<Answer> {
 /// that wins), comma-separated `namespaces`, `takeOver` and `ignoreBase`. With `readOnly=true`, the remote registry is
 /// another site, and this cluster gets read-only copies of these namespaces. Version 0.3 named the credentials
 /// `username` and `password`, which are also tried as credentials for this server.
-fn task(call: &Call<'_>) -> Result<(Task, Options)> {
+fn task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
     if url.is_empty() {
@@ -112,7 +112,7 @@ fn task(call: &Call<'_>) -> Result<(Task, Options)> {
             .or(call.params.get(older))
             .unwrap_or_default()
     };
-    let task = Task {
+    let task = SyncTask {
         url: url.into(),
         user: either("remoteUser", "username").trim().into(),
         password: either("remotePassword", "password").into(),
@@ -123,9 +123,9 @@ fn task(call: &Call<'_>) -> Result<(Task, Options)> {
             .map(NamespaceId::new)
             .collect(),
         is_read_only: call.params.flag("readOnly")?.unwrap_or(false),
-        ..Task::default()
+        ..SyncTask::default()
     };
-    let options = Options {
+    let options = SyncOptions {
         take_over: call.params.flag("takeOver")?.unwrap_or(false),
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
     };
@@ -133,7 +133,7 @@ fn task(call: &Call<'_>) -> Result<(Task, Options)> {
 }
 
 /// `action`: `pause`, `resume`, `confirm` (pending removals) or `dismiss` (contents that lost a conflict).
-fn turn(call: Call<'_>) -> Result<Answer> {
+fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let action = call.params.get("action").ok_or(Error::missing("action"))?;
     let action = action.trim().to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -141,10 +141,10 @@ fn turn(call: Call<'_>) -> Result<Answer> {
         async move {
             let follow = &services.migration.follow;
             match &*action {
-                "pause" => follow.turn(Phase::Paused, &caller).await,
-                "resume" => follow.turn(Phase::Running, &caller).await,
+                "pause" => follow.set_phase(SyncPhase::Paused, &caller).await,
+                "resume" => follow.set_phase(SyncPhase::Running, &caller).await,
                 "confirm" => follow.confirm(&caller).await,
-                "dismiss" => follow.dismiss_lost().await,
+                "dismiss" => follow.dismiss_overwritten().await,
                 other => Err(Error::Invalid(format!(
                     "invalid action {other:?}: expected `pause`, `resume`, `confirm` or `dismiss`"
                 ))),
@@ -155,29 +155,33 @@ fn turn(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Information that another site needs before it copies from this one.
-fn site(call: Call<'_>) -> Result<Answer> {
+fn site(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.migration.follow.site())
 }
 
 /// The clients that still use the remote registry.
-fn remaining(call: Call<'_>) -> Result<Answer> {
+fn remaining(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.migration.follow.remaining().await })
+    call.reply_later(async move { services.migration.follow.remaining_clients().await })
 }
 
 /// Ends the sync. With `force`, even if clients still use the remote registry, the two sides differ, or the remote
 /// registry does not respond.
-fn finish(call: Call<'_>) -> Result<Answer> {
+fn finish(call: Call<'_>) -> Result<HandlerOutput> {
     let force = call.params.flag("force")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let remaining = match force {
             true => Vec::new(),
-            false => services.migration.follow.obstacles().await?,
+            false => services.migration.follow.finish_blockers().await?,
         };
         if remaining.is_empty() {
-            let phase = if force { Phase::Dropping } else { Phase::Ending };
-            services.migration.follow.turn(phase, &caller).await?;
+            let phase = if force {
+                SyncPhase::Dropping
+            } else {
+                SyncPhase::Ending
+            };
+            services.migration.follow.set_phase(phase, &caller).await?;
         }
         Ok(json!({"done": remaining.is_empty(), "remaining": remaining}))
     })

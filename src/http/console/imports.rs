@@ -3,13 +3,13 @@
 use std::io::Cursor;
 use std::sync::Arc;
 
-use client::Login;
-use migration::intake::Wanted;
+use client::Credentials;
+use migration::batcher::ImportFilter;
 use migration::item::Item;
-use migration::running::Kind;
+use migration::live_server::Kind;
 use serde_json::json;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::imports::{ImportOptions, Source};
 use domain::follow::RegistryId;
@@ -31,7 +31,7 @@ const URL_BYTES_MAX: usize = 500;
 /// The body is a JSON list of items, and the response has a result for each. Parameters: `policy` is `SKIP` (the
 /// default) or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the configs;
 /// `source` is the address of the registry for which a sync base is recorded.
-fn import(call: Call<'_>) -> Result<Answer> {
+fn import(call: Call<'_>) -> Result<HandlerOutput> {
     let options = options(
         &call,
         call.params.get("message").unwrap_or_default(),
@@ -54,7 +54,7 @@ fn import(call: Call<'_>) -> Result<Answer> {
         }
         let results = services.migration.importer.import(items, &options).await?;
         let (importer, follow) = (&services.migration.importer, &services.migration.follow);
-        Ok(json!({"results": results, "met": importer.met(), "storesBase": follow.stores_base()}))
+        Ok(json!({"results": results, "met": importer.satisfied_topics(), "storesBase": follow.stores_base()}))
     })
 }
 
@@ -69,7 +69,7 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
             )));
         }
     };
-    let caller = call.routed_caller()?;
+    let caller = call.caller_with_release_options()?;
     if caller.routing.proposal.is_some() {
         return Err(Error::Invalid(
             "a proposal cannot contain users or services: import into another namespace, then open a proposal to \
@@ -88,7 +88,7 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
 }
 
 /// The running or most recent import on any node of the cluster; `null` if there was none.
-fn job(call: Call<'_>) -> Result<Answer> {
+fn job(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_later(async move { Ok(services.migration.imports.status().await) })
 }
@@ -96,11 +96,11 @@ fn job(call: Call<'_>) -> Result<Answer> {
 /// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or an
 /// r-nacos transfer file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as `remoteToken`;
 /// comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
-fn begin(call: Call<'_>) -> Result<Answer> {
+fn begin(call: Call<'_>) -> Result<HandlerOutput> {
     let source = source(&call)?;
     let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
-    let wanted = Wanted::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
+    let wanted = ImportFilter::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
     let wanted = wanted.decrypted(call.params.flag("decrypt")?.unwrap_or(false));
     let options = options(&call, &format!("from {source}"), Some(&source.to_string()))?;
     let services = Arc::clone(call.services);
@@ -137,16 +137,16 @@ fn source(call: &Call<'_>) -> Result<Source> {
     }
     let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
     let source = match (given("remoteToken"), given("remoteUser")) {
-        ("", "") => Source::running(url, Login::None, kind),
-        ("", user) => Source::running(url, Login::Password(user.to_owned(), vec![password]), kind),
+        ("", "") => Source::running(url, Credentials::None, kind),
+        ("", user) => Source::running(url, Credentials::Password(user.to_owned(), vec![password]), kind),
         (token, _) if kind == Kind::RNacos => Source::backup(url, token.to_owned()),
-        (token, _) => Source::running(url, Login::Token(token.to_owned()), kind),
+        (token, _) => Source::running(url, Credentials::Token(token.to_owned()), kind),
     };
     source.map_err(|error| Error::Invalid(error.to_string()))
 }
 
 /// Cancels the import. Data that was already written is kept.
-fn cancel(call: Call<'_>) -> Result<Answer> {
+fn cancel(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.done_after(
         async move {

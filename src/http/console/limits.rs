@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::http::answer::Answer;
 use crate::http::form;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::warn;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::limits::Limit;
@@ -21,22 +21,22 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 #[derive(Serialize)]
-struct Numbered {
+struct NumberedLimit {
     number: u32,
     #[serde(flatten)]
     limit: Limit,
 }
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let all = call.services.clients.limits.all().into_iter();
     call.reply(Vec::from_iter(
-        all.map(|(number, limit)| Numbered { number, limit }),
+        all.map(|(number, limit)| NumberedLimit { number, limit }),
     ))
 }
 
 /// Adds a limit. Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` until it
 /// expires.
-fn add(call: Call<'_>) -> Result<Answer> {
+fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
     let figure = |name| {
         let wrong = |_| Error::Invalid(format!("{name} must be an integer from 0 to {}", u32::MAX));
@@ -59,7 +59,7 @@ fn add(call: Call<'_>) -> Result<Answer> {
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };
     let (services, caller, dialect) = (Arc::clone(call.services), call.caller(), call.route.dialect);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         let limits = &services.clients.limits;
         let warning = limits.warning(&limit);
         let mut reply = dialect.reply(json!({"number": limits.add(limit, &caller).await?}));
@@ -70,7 +70,7 @@ fn add(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-fn remove(call: Call<'_>) -> Result<Answer> {
+fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let number = form::number(call.params.required("number")?, "int")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lost::{End, Loss, LostService};
-use domain::access::{Kind, Resource, Visible};
+use crate::service::naming::lost::{Loss, LossResolution, LostService};
+use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;
 
@@ -16,7 +16,7 @@ use engine::error::Result;
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 losses;
     Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss;
-    Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_kept;
+    Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_retained_instances;
 };
 
 /// A page of services, and the latest lost ones.
@@ -35,7 +35,7 @@ impl<Services> WithLost<Services> {
         found: Services,
         lost: &[LostService],
         lost_count: usize,
-        configs: &Visible,
+        configs: &VisibilityFilter,
     ) -> WithLost<Services> {
         WithLost {
             found,
@@ -45,7 +45,7 @@ impl<Services> WithLost<Services> {
     }
 }
 
-fn lost_json(lost: &LostService, configs: &Visible) -> Value {
+fn lost_json(lost: &LostService, configs: &VisibilityFilter) -> Value {
     let read = lost
         .configs
         .iter()
@@ -64,7 +64,7 @@ fn lost_json(lost: &LostService, configs: &Visible) -> Value {
 }
 
 /// Losses since `fromMs`, including those that have ended.
-fn losses(call: Call<'_>) -> Result<Answer> {
+fn losses(call: Call<'_>) -> Result<HandlerOutput> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
     let visible = call.visible(Kind::Naming, None)?;
     let all = call.services.naming.subscribers.lost.since(from_ms, &visible);
@@ -72,17 +72,17 @@ fn losses(call: Call<'_>) -> Result<Answer> {
     call.reply(all.iter().map(|one| loss(one, &configs)).collect::<Vec<_>>())
 }
 
-fn loss(loss: &Loss, configs: &Visible) -> Value {
+fn loss(loss: &Loss, configs: &VisibilityFilter) -> Value {
     let mut shown = lost_json(&loss.lost, configs);
     if let (Value::Object(fields), Some((end_ms, how))) = (&mut shown, loss.end) {
         fields.insert("endMs".to_owned(), json!(end_ms));
-        fields.insert("isDismissed".to_owned(), json!(how == End::Dismissed));
+        fields.insert("isDismissed".to_owned(), json!(how == LossResolution::Dismissed));
     }
     shown
 }
 
 /// Dismisses a loss that a user has acknowledged.
-fn dismiss(call: Call<'_>) -> Result<Answer> {
+fn dismiss(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, services) = (call.service()?, Arc::clone(call.services));
     let dismissed = async move {
         services.naming.subscribers.dismiss_lost(&service).await;
@@ -92,7 +92,7 @@ fn dismiss(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Removes the instances that are retained because their proxy has failed, and returns their number.
-fn drop_kept(call: Call<'_>) -> Result<Answer> {
+fn drop_retained_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let proxied = Arc::clone(&call.services.naming.proxied);
-    call.reply_later(async move { Ok(proxied.drop_everywhere().await) })
+    call.reply_later(async move { Ok(proxied.drop_kept_cluster_wide().await) })
 }

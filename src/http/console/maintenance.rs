@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -25,7 +25,7 @@ const SECONDS_MAX: i64 = 31 * 86_400;
 /// An instance as returned by the search for a machine. Other fields are ignored.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Named {
+struct InstanceRefJson {
     namespace_id: String,
     group_name: String,
     service_name: String,
@@ -35,7 +35,7 @@ struct Named {
 }
 
 /// Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the change expires.
-fn enable(call: Call<'_>) -> Result<Answer> {
+fn enable(call: Call<'_>) -> Result<HandlerOutput> {
     let given = |name| {
         call.params
             .get(name)
@@ -48,7 +48,7 @@ fn enable(call: Call<'_>) -> Result<Answer> {
     };
     let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
     let named = given("instances").ok_or(Error::missing("instances"))?;
-    let named: Vec<Named> = serde_json::from_str(named)
+    let named: Vec<InstanceRefJson> = serde_json::from_str(named)
         .map_err(|error| Error::Invalid(format!("instances must be a JSON array of instances: {error}")))?;
     if named.len() > INSTANCES_MAX {
         return Err(Error::Invalid(format!(

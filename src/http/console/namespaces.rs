@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::namespace_settings::SettingsChange;
@@ -18,14 +18,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/rnacos/namespaces" Checked Leader V3 change;
 };
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let rights = call.rights();
     call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
 }
 
 /// `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON lists of keys to add to or remove
 /// from the keys that are allowed to differ.
-fn change(call: Call<'_>) -> Result<Answer> {
+fn change(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let name = names::config(params);
     name.check_characters()?;

@@ -8,8 +8,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::find::{namespaces, one_namespace, without_ai};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::preview::Difference;
@@ -22,7 +22,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 listeners;
-    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 refused_writes;
+    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 denied_writes;
     Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compared;
     Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 deleted;
     Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 listeners;
@@ -36,7 +36,7 @@ fn required<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
     given.ok_or(Error::missing(name))
 }
 
-fn compared(call: Call<'_>) -> Result<Answer> {
+fn compared(call: Call<'_>) -> Result<HandlerOutput> {
     let page = page_v3(&call.params)?;
     let from = NamespaceId::from(Some(required(&call.params, "from")?));
     let to = NamespaceId::from(Some(required(&call.params, "to")?));
@@ -46,7 +46,7 @@ fn compared(call: Call<'_>) -> Result<Answer> {
     );
     call.reply_listing(move |services, list| {
         let (all, equal) = services.configs.compare(&from, &seen_from, &to, &seen_to);
-        let differing = page.part_of(all);
+        let differing = page.paginate(all);
         list.reply(ComparedJson {
             equal,
             differing: PageJson::lazy(&differing, difference),
@@ -75,7 +75,7 @@ fn difference(found: &Difference) -> Value {
     })
 }
 
-fn deleted(call: Call<'_>) -> Result<Answer> {
+fn deleted(call: Call<'_>) -> Result<HandlerOutput> {
     let (page, one) = (page_v3(&call.params)?, one_namespace(&call.params));
     let (visible, without_ai) = (
         call.visible(Kind::Config, one.as_ref())?,
@@ -86,7 +86,7 @@ fn deleted(call: Call<'_>) -> Result<Answer> {
             .configs
             .deleted_configs(&namespaces(services, one), &visible)?;
         all.retain(|row| !(without_ai && is_storage(row.key.group(), &row.attributes)));
-        let deleted = page.part_of(all);
+        let deleted = page.paginate(all);
         list.reply(PageJson::lazy(&deleted, end))
     })
 }
@@ -103,7 +103,7 @@ fn end(row: &History) -> Value {
 
 /// Clients that listen to a config, and whether they have the newest version. Lists up to `first` of them, outdated
 /// ones first.
-fn listeners(call: Call<'_>) -> Result<Answer> {
+fn listeners(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
     let services = Arc::clone(call.services);
@@ -111,30 +111,34 @@ fn listeners(call: Call<'_>) -> Result<Answer> {
         Ok(services
             .configs
             .listeners
-            .arrival(&key, first, &services.clients)
+            .delivery_status(&key, first, &services.clients)
             .await)
     })
 }
 
 /// Notifies again the clients that do not have the newest version.
-fn notify(call: Call<'_>) -> Result<Answer> {
+fn notify(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(json!({"count": services.configs.listeners.notify_late(&key).await})) })
+    call.reply_later(
+        async move { Ok(json!({"count": services.configs.listeners.notify_outdated(&key).await})) },
+    )
 }
 
 /// The user's permissions on a config, other than read.
-fn rights(call: Call<'_>) -> Result<Answer> {
+fn rights(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let write = call.permit(&Resource::config(&key), Action::Write).is_ok();
     let proposals = &call.services.proposals;
     let emergency = proposals.may_act_in_emergencies(&call.who);
-    call.reply(json!({"write": write, "approvals": proposals.needed(&key), "emergency": emergency}))
+    call.reply(
+        json!({"write": write, "approvals": proposals.required_approvals(&key), "emergency": emergency}),
+    )
 }
 
 /// Returns those of the given configs that the user may not write, for tools that write in bulk. `configs` is a JSON
 /// list of pairs of group and Data ID. The configs need not exist.
-fn refused_writes(call: Call<'_>) -> Result<Answer> {
+fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.params.namespace().map(str::trim);
     domain::model::validate::namespace_id(namespace.unwrap_or_default())
         .map_err(|invalid| Error::Illegal(invalid.to_string()))?;
@@ -154,7 +158,7 @@ fn refused_writes(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Clients that a gray version with this rule would reach.
-fn reach(call: Call<'_>) -> Result<Answer> {
+fn reach(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let kind = required(&call.params, "grayType")?.to_owned();
     let of_nacos = required(&call.params, "grayMatchRuleExp");
@@ -162,5 +166,11 @@ fn reach(call: Call<'_>) -> Result<Answer> {
         .or_else(|_| required(&call.params, "grayRuleExp"))?
         .to_owned();
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.configs.listeners.reach(&key, &kind, &expression).await })
+    call.reply_later(async move {
+        services
+            .configs
+            .listeners
+            .gray_rule_matches(&key, &kind, &expression)
+            .await
+    })
 }

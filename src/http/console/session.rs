@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::http::{cookie, guard};
-use crate::service::access::{Area, Credentials, Identity, Needs};
+use crate::service::access::{AccessRequirement, Area, Credentials, Identity};
 use engine::error::Result;
 
 #[rustfmt::skip]
@@ -18,12 +18,12 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// The console user with their permissions, and whether a login or a first administrator is required. With
 /// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
-fn session(call: Call<'_>) -> Result<Answer> {
+fn session(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::token(call.services, call.request).map(str::to_owned);
     let (services, from) = (Arc::clone(call.services), guard::address(call.request));
     let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         // A node that has just started loads its users from the log. Without a quorum it responds from local state, so
         // that operators can see the state of the cluster.
         let _late = services.cluster.readiness.wait_until_log_readable().await;
@@ -35,23 +35,23 @@ fn session(call: Call<'_>) -> Result<Answer> {
         let mut who = access.identify(&credentials, from).await;
         // The user may have just logged in through another node.
         if let Err(denied) = who
-            && access.has_news(&credentials, denied).await
+            && access.should_recheck(&credentials, denied).await
         {
             who = access.identify(&credentials, from).await;
         }
         let who = who.unwrap_or_default();
         let user = (who != Identity::Nobody).then(|| who.name().to_owned());
-        let needs_login = access.guards(Area::Access);
-        let is_administrator = !needs_login || access.permit(&who, &Needs::Administrator).is_ok();
+        let needs_login = access.requires_auth(Area::Access);
+        let is_administrator = !needs_login || access.permit(&who, &AccessRequirement::Administrator).is_ok();
         let mut session = json!({
             "user": user,
             "isAdministrator": is_administrator,
             "needsLogin": needs_login && who == Identity::Nobody,
-            "needsSetup": access.lacks_administrator(),
-            "outsider": access.outsider(&who).filter(|_| needs_login),
-            "companyIsSilent": access.company_failure().is_some(),
-            "loginOffer": access.login_offer(),
-            "loginsRequired": access.guards(Area::Applications),
+            "needsSetup": access.needs_first_administrator(),
+            "outsider": access.no_role_notice(&who).filter(|_| needs_login),
+            "companyIsSilent": access.ldap_failure().is_some(),
+            "loginOffer": access.login_methods(),
+            "loginsRequired": access.requires_auth(Area::Applications),
             "version": env!("CARGO_PKG_VERSION"),
             "node": services.node.id(),
             "cluster": services.node.cluster_name(),
@@ -71,28 +71,30 @@ fn session(call: Call<'_>) -> Result<Answer> {
             }
         }
         let mut reply = dialect.reply(session);
-        let renewed = token.filter(|_| is_used).and_then(|token| access.renewed(&token));
+        let renewed = token
+            .filter(|_| is_used)
+            .and_then(|token| access.renew_token(&token));
         if let Some((token, lifetime_s)) = renewed {
-            cookie::keep(&services, &token, lifetime_s, reply.headers_mut());
+            cookie::set_session_cookie(&services, &token, lifetime_s, reply.headers_mut());
         }
         Ok(reply)
     }))
 }
 
 /// Logs out.
-fn end(call: Call<'_>) -> Result<Answer> {
+fn end(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::token(call.services, call.request).map(str::to_owned);
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         if let Some(token) = token {
             services
                 .access
                 .with_others(&services.cluster.others)
-                .end_login(&token)
+                .log_out(&token)
                 .await;
         }
         let mut reply = dialect.done(true);
-        cookie::keep(&services, "", 0, reply.headers_mut());
+        cookie::set_session_cookie(&services, "", 0, reply.headers_mut());
         Ok(reply)
     }))
 }

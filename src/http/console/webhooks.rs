@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use crate::http::answer::Answer;
 use crate::http::form::{self, Params};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::webhooks::{Filter, Format, HookChange, Language};
 use engine::error::{Error, Result};
@@ -21,11 +21,11 @@ pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 test;
 };
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.operation.webhooks.all())
 }
 
-fn deliveries(call: Call<'_>) -> Result<Answer> {
+fn deliveries(call: Call<'_>) -> Result<HandlerOutput> {
     let (number, services) = (number(&call.params)?, Arc::clone(call.services));
     call.reply_later(async move { services.operation.webhooks.deliveries(number).await })
 }
@@ -36,7 +36,7 @@ fn number(params: &Params<'_>) -> Result<u32> {
 
 /// Parameters: `name`, `url`, `secret`, `form` (`plain`, `dingtalk`, `feishu`, `wecom` or `slack`), `language` (`en`
 /// or `zh`), `on`, and `filter`, a JSON object with `kinds`, `namespaceId`, `groupName` and `dataId`.
-fn wanted(params: &Params<'_>) -> Result<HookChange> {
+fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
     let text = |name| params.get(name).map(str::to_owned);
     let form = params.get("form").map(|name| {
         Format::from_name(name).ok_or_else(|| {
@@ -65,8 +65,8 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
 }
 
 /// Adds a webhook. Only this response contains the secret.
-fn add(call: Call<'_>) -> Result<Answer> {
-    let change = wanted(&call.params)?;
+fn add(call: Call<'_>) -> Result<HandlerOutput> {
+    let change = requested_hook_change(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
@@ -74,8 +74,8 @@ fn add(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn change(call: Call<'_>) -> Result<Answer> {
-    let (number, change) = (number(&call.params)?, wanted(&call.params)?);
+fn change(call: Call<'_>) -> Result<HandlerOutput> {
+    let (number, change) = (number(&call.params)?, requested_hook_change(&call.params)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
         async move { services.operation.webhooks.change(number, change, &caller).await },
@@ -83,7 +83,7 @@ fn change(call: Call<'_>) -> Result<Answer> {
     )
 }
 
-fn remove(call: Call<'_>) -> Result<Answer> {
+fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let number = number(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
@@ -93,7 +93,7 @@ fn remove(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Resumes delivery after the server has given up. With `skip=true`, pending changes are skipped.
-fn resume(call: Call<'_>) -> Result<Answer> {
+fn resume(call: Call<'_>) -> Result<HandlerOutput> {
     let number = number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -104,7 +104,7 @@ fn resume(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Sends a test message and returns the receiver's response.
-fn test(call: Call<'_>) -> Result<Answer> {
+fn test(call: Call<'_>) -> Result<HandlerOutput> {
     let number = number(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_later(async move { services.operation.webhooks.test(number).await })

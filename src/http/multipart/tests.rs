@@ -2,7 +2,7 @@
 
 use super::*;
 
-type Fields = Result<Vec<(String, String)>, Broken>;
+type Fields = Result<Vec<(String, String)>, FormError>;
 
 fn fields(content_type: &str, body: &[u8]) -> Fields {
     let parts = MultipartFields::new(content_type.as_bytes(), body)?;
@@ -18,7 +18,7 @@ fn pairs(pairs: &[(&str, &str)]) -> Fields {
 
 /// Bodies as sent by common programs, and the fields that they contain.
 #[test]
-fn what_common_clients_send() {
+fn bodies_of_common_clients_are_parsed() {
     let curl = "--------------------------d74496d66958873e\r\nContent-Disposition: form-data; name=\"dataId\"\r\n\r\n\
         a.yaml\r\n--------------------------d74496d66958873e\r\nContent-Disposition: form-data; name=\"content\"; \
         filename=\"a;b \\\"c\\\".yaml\"\r\nContent-Type: application/octet-stream\r\n\r\nk: v\r\n\r\n--- \r\n名: 值\n\r\n\
@@ -60,7 +60,7 @@ fn one(headers: &str, value: &[u8]) -> Fields {
 }
 
 #[test]
-fn a_part_may_name_its_charset() {
+fn part_may_specify_charset() {
     let value = |headers: &str, value: &[u8]| one(headers, value).map(|mut all| all.remove(0).1);
     let gbk = [0xd6, 0xd0];
     assert_eq!(
@@ -80,7 +80,7 @@ fn a_part_may_name_its_charset() {
     );
     // Text in UTF-8 is not changed, as in an ordinary form.
     assert_eq!(value("", "\u{feff}k".as_bytes()), Ok("\u{feff}k".to_owned()));
-    let wrong = Err(Broken::Charset("content".to_owned()));
+    let wrong = Err(FormError::Charset("content".to_owned()));
     assert_eq!(value("", &gbk), wrong);
     assert_eq!(
         value("Content-Type: text/plain; charset=klingon\r\n", b"k"),
@@ -92,7 +92,7 @@ fn a_part_may_name_its_charset() {
     );
     assert_eq!(
         value("Content-Transfer-Encoding: base64\r\n", b"aw=="),
-        Err(Broken::TransferEncoding("content".to_owned()))
+        Err(FormError::TransferEncoding("content".to_owned()))
     );
     assert_eq!(
         value("Content-Transfer-Encoding: Binary\r\n", b"k"),
@@ -101,26 +101,26 @@ fn a_part_may_name_its_charset() {
 }
 
 #[test]
-fn broken_bodies_are_errors() {
+fn malformed_bodies_are_rejected() {
     let kind = "multipart/form-data; boundary=b";
     let part = "--b\r\nContent-Disposition: form-data; name=a\r\n\r\n1";
     for (content_type, body, broken) in [
-        ("multipart/form-data", part, Broken::NoBoundary),
-        ("multipart/form-data; boundary=", part, Broken::NoBoundary),
-        ("multipart/form-data; boundary=\"b", part, Broken::NoBoundary),
-        (kind, "", Broken::Unfinished),
-        (kind, "a=1", Broken::Unfinished),
-        (kind, part, Broken::Unfinished),
-        (kind, "--b\r\n\r\n1\r\n--b--", Broken::NoName),
+        ("multipart/form-data", part, FormError::NoBoundary),
+        ("multipart/form-data; boundary=", part, FormError::NoBoundary),
+        ("multipart/form-data; boundary=\"b", part, FormError::NoBoundary),
+        (kind, "", FormError::Unfinished),
+        (kind, "a=1", FormError::Unfinished),
+        (kind, part, FormError::Unfinished),
+        (kind, "--b\r\n\r\n1\r\n--b--", FormError::NoName),
         (
             kind,
             "--b\r\nContent-Disposition: form-data\r\n\r\n1\r\n--b--",
-            Broken::NoName,
+            FormError::NoName,
         ),
         (
             kind,
             "--b\r\nContent-Disposition: form-data; name=a\r\n--b--",
-            Broken::NoName,
+            FormError::NoName,
         ),
     ] {
         assert_eq!(
@@ -133,7 +133,7 @@ fn broken_bodies_are_errors() {
 
 /// Correctly encoded values are parsed unchanged. Corrupted input yields fields or an error, but never a panic.
 #[test]
-fn parts_come_back_and_damage_is_survived() {
+fn parts_round_trip_and_corruption_does_not_panic() {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut random = |below: usize| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use serde::Serialize;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
 use domain::model::validate;
@@ -68,36 +68,39 @@ impl NamespaceJson {
 
 /// Validates the characters and length of an ID. The Java server does this before anything else.
 pub(super) fn check_id(id: Option<&str>) -> Result<()> {
-    let illegal = |invalid: validate::Invalid| Error::Illegal(invalid.to_string());
+    let illegal = |invalid: validate::ValidationError| Error::Illegal(invalid.to_string());
     id.map_or(Ok(()), validate::namespace_id).map_err(illegal)
 }
 
 /// GET: the list of namespaces, a single one (`show=all`), or whether an ID is taken (`checkNamespaceIdExist=true`).
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     check_id(params.any(&["namespaceId", "customNamespaceId"]))?;
     if params.get("show") == Some("all") {
         let namespace = services.namespaces.get(params.required("namespaceId")?)?;
-        return Ok(Answer::Ready(reply::json(JSON, &NamespaceJson::from(namespace))));
+        return Ok(HandlerOutput::Ready(reply::json(
+            JSON,
+            &NamespaceJson::from(namespace),
+        )));
     }
     if params.get("checkNamespaceIdExist") == Some("true") {
         let id = params.required("customNamespaceId")?;
         let exists = !id.trim().is_empty() && services.namespaces.has(id);
-        return Ok(Answer::Ready(boolean(exists)));
+        return Ok(HandlerOutput::Ready(boolean(exists)));
     }
     let all = services.namespaces.all().into_iter().map(NamespaceJson::from);
     call.reply(all.collect::<Vec<_>>())
 }
 
 /// POST: creates a namespace. Responds with `false` if the ID or the name is invalid or the ID is taken.
-fn create(call: Call<'_>) -> Result<Answer> {
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     check_id(params.get("customNamespaceId"))?;
     let id = params.required("customNamespaceId")?.to_owned();
     let name = params.required("namespaceName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         true_or_false(
             services
                 .namespaces
@@ -108,13 +111,13 @@ fn create(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: changes name and description.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let id = params.required("namespace")?.to_owned();
     let name = params.required("namespaceShowName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         true_or_false(
             services
                 .namespaces
@@ -125,12 +128,12 @@ fn update(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deletes a namespace.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     check_id(params.get("namespaceId"))?;
     let id = params.required("namespaceId")?.to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         true_or_false(services.namespaces.delete(&id, &caller).await)
     }))
 }

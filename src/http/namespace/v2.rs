@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::v1::{NamespaceJson, check_id};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
 
@@ -18,19 +18,19 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET: a namespace.
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.services.namespaces.get(id(&call)?)?;
     call.reply(NamespaceJson::from(namespace))
 }
 
 /// GET `/list`: all namespaces.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let all = call.services.namespaces.all().into_iter();
     call.reply(all.map(NamespaceJson::from).collect::<Vec<_>>())
 }
 
 /// POST: creates a namespace.
-fn create(call: Call<'_>) -> Result<Answer> {
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let form = Form::read(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let created = async move {
@@ -43,7 +43,7 @@ fn create(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: changes name and description.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let form = Form::read(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
@@ -56,7 +56,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deletes a namespace.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = id(&call)?.to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(

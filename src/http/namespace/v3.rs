@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::v1::{NamespaceJson, check_id};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use domain::model::validate;
 use engine::error::{Error, Result};
@@ -33,17 +33,17 @@ fn id(call: &Call<'_>) -> Result<String> {
 }
 
 /// GET: a namespace.
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.services.namespaces.get(&id(&call)?)?;
     call.reply(NamespaceJson::with_public_id(namespace))
 }
 
 /// GET `/list`: all namespaces. With `uncreated=true`, instead lists the implicit ones, which are in use but were never
 /// created.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     if call.params.get("uncreated") == Some("true") {
         return call.reply_blocking(|services| {
-            let all = services.namespaces.uncreated()?.into_iter();
+            let all = services.namespaces.implicit_namespaces()?.into_iter();
             Ok(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
         });
     }
@@ -52,7 +52,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/check`, `/exist`: whether an ID is taken. Tools get the number of namespaces with this ID instead.
-fn exists(call: Call<'_>) -> Result<Answer> {
+fn exists(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
     let name = if call.is_for_console() {
         CUSTOM_ID
@@ -69,7 +69,7 @@ fn exists(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST: creates a namespace. If the ID is empty, a random one is generated. Consoles may omit the ID.
-fn create(call: Call<'_>) -> Result<Answer> {
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
     if id.is_none() && !call.is_for_console() {
         return Err(Error::Missing {
@@ -77,7 +77,7 @@ fn create(call: Call<'_>) -> Result<Answer> {
             kind: "",
         });
     }
-    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), texts(&call)?);
+    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), name_and_description(&call)?);
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
         // Nacos validates the names of this route elsewhere, with a different code.
@@ -100,8 +100,8 @@ fn create(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: changes name and description.
-fn update(call: Call<'_>) -> Result<Answer> {
-    let (id, (name, description)) = (id(&call)?, texts(&call)?);
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
+    let (id, (name, description)) = (id(&call)?, name_and_description(&call)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -113,7 +113,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deletes a namespace.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = id(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
@@ -123,7 +123,7 @@ fn delete(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Name and description in a request.
-fn texts(call: &Call<'_>) -> Result<(String, String)> {
+fn name_and_description(call: &Call<'_>) -> Result<(String, String)> {
     let name = call.params.get("namespaceName");
     let name = name
         .filter(|name| !name.trim().is_empty())

@@ -15,7 +15,7 @@ const PEER_AGENT: &str = "Nacos-Server";
 /// Status and message if a request must be rejected: an operator has restricted it, or this node is still loading and
 /// cannot serve reads yet. Writes are accepted in that phase, because registrations are how the node learns of
 /// instances. `reads` comes from the route, because some reads use methods other than GET.
-pub(in crate::http) fn refused(
+pub(in crate::http) fn naming_rejection(
     services: &Services,
     request: &Request,
     reads: bool,
@@ -67,7 +67,11 @@ fn is_peer(request: &Request) -> bool {
 
 /// Rejects a write that another node forwarded here although this node is not responsible for it. Forwarding it again
 /// could cause a loop.
-pub(super) fn no_loop(services: &Services, request: &Request, service: &ServiceKey) -> Result<()> {
+pub(super) fn check_no_forwarding_loop(
+    services: &Services,
+    request: &Request,
+    service: &ServiceKey,
+) -> Result<()> {
     if is_peer(request) && !services.naming.registry.is_responsible(service) {
         let from = request.peer.ip();
         return Err(Error::Invalid(format!(

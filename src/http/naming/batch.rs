@@ -8,10 +8,10 @@ use serde_json::json;
 
 use super::metadata;
 use super::params::{number, required};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::admin::Chosen;
+use crate::service::naming::admin::InstanceSelection;
 use crate::service::naming::{NewInstance, check_metadata};
 use domain::model::Endpoint;
 use domain::naming::{Kind, MetadataPatch};
@@ -28,22 +28,22 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// PUT: adds metadata.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     change(&call, MetadataPatch::Merge)
 }
 
 /// DELETE: removes metadata.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     change(&call, |metadata| {
         MetadataPatch::Remove(metadata.iter().map(|(name, _)| name.into()).collect())
     })
 }
 
-fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch) -> Result<Answer> {
+fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch) -> Result<HandlerOutput> {
     let service = call.service()?;
     let given = metadata::parse(Some(required(&call.params, "metadata")?))?;
     check_metadata(&given, call.services.naming.registry.metadata_max())?;
-    let chosen = chosen(&call.params)?;
+    let chosen = selected_instances(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let changed = services
@@ -67,7 +67,7 @@ fn name((place, kind): &(Endpoint, Kind)) -> String {
 /// An item of `instances`. Other fields are ignored.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct PlaceJson {
+struct EndpointJson {
     ip: String,
     port: Port,
     #[serde(default)]
@@ -91,7 +91,7 @@ impl Port {
     }
 }
 
-fn chosen(params: &Params<'_>) -> Result<Chosen> {
+fn selected_instances(params: &Params<'_>) -> Result<InstanceSelection> {
     let kind = match params.get("consistencyType").map(str::trim) {
         None | Some("") => None,
         Some("ephemeral") => Some(Kind::Ephemeral),
@@ -101,7 +101,7 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
         }
     };
     let text = params.get("instances").map(str::trim).unwrap_or_default();
-    let named: Vec<PlaceJson> = if text.is_empty() {
+    let named: Vec<EndpointJson> = if text.is_empty() {
         Vec::new()
     } else {
         let parsed = serde_json::from_str(text);
@@ -119,7 +119,7 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
         place.endpoint()
     });
     let places: HashSet<Endpoint> = places.collect::<Result<_>>()?;
-    Ok(Chosen {
+    Ok(InstanceSelection {
         kind,
         // Without a list, the change applies to all instances.
         endpoints: (!places.is_empty()).then_some(places),
@@ -130,12 +130,12 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
 mod tests {
     use super::*;
 
-    fn read(query: &str) -> Result<Chosen> {
-        chosen(&Params::parse(query.as_bytes(), b"").expect("parameters"))
+    fn read(query: &str) -> Result<InstanceSelection> {
+        selected_instances(&Params::parse(query.as_bytes(), b"").expect("parameters"))
     }
 
     #[test]
-    fn instances_are_named_or_all_are_meant() {
+    fn selects_listed_instances_or_all() {
         for all in ["", "instances=", "instances=[]", "consistencyType="] {
             let chosen = read(all).unwrap();
             assert!(chosen.endpoints.is_none() && chosen.kind.is_none(), "{all}");

@@ -3,14 +3,14 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::json::{InstanceJson, MetadataJson, checker, selector};
 use super::params::flag_of;
-use super::shapes::{InstanceJson, MetadataJson, checker, selector};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::Lazy;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::naming::lists::{Listed, ServiceFilter, Window};
+use crate::service::naming::lists::{ListedService, ServiceFilter, Window};
 use domain::access::Kind;
 use engine::error::{Error, Result};
 
@@ -22,7 +22,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET `/service`: a service with its settings and those of its clusters.
-fn service(call: Call<'_>) -> Result<Answer> {
+fn service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let Some(described) = call.services.naming.registry.describe(&service) else {
         return Err(Error::NotFound(format!(
@@ -69,7 +69,7 @@ struct ClusterJson<'a> {
 }
 
 /// GET `/instances`: a page of the instances of a cluster.
-fn instances(call: Call<'_>) -> Result<Answer> {
+fn instances(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let cluster = call
         .params
@@ -93,13 +93,13 @@ fn instances(call: Call<'_>) -> Result<Answer> {
 pub(super) fn bound_window(params: &Params<'_>) -> Result<Window> {
     let number = |name: &'static str| match params.get(name) {
         None => Err(Error::Missing { name, kind: "int" }),
-        Some(text) => whole(text),
+        Some(text) => parse_integer(text),
     };
     let (page, size) = (number("pageNo")?, number("pageSize")?);
     Ok(Window::of_page(page, size))
 }
 
-fn whole(text: &str) -> Result<i64> {
+fn parse_integer(text: &str) -> Result<i64> {
     let number: std::result::Result<i32, _> = text.trim().parse();
     let number = number.map_err(|_| Error::Unreadable {
         kind: "int",
@@ -109,7 +109,7 @@ fn whole(text: &str) -> Result<i64> {
 }
 
 /// GET `/services`: services by name substring. Scans all services of a namespace.
-fn services(call: Call<'_>) -> Result<Answer> {
+fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.naming_namespace()?;
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
@@ -161,7 +161,7 @@ struct LineJson<'a> {
 }
 
 impl<'a> LineJson<'a> {
-    fn of(listed: &'a Listed) -> LineJson<'a> {
+    fn of(listed: &'a ListedService) -> LineJson<'a> {
         LineJson {
             name: listed.service.name(),
             group_name: listed.service.group(),
@@ -174,7 +174,7 @@ impl<'a> LineJson<'a> {
 }
 
 /// A service with the instances of all its clusters.
-fn with_hosts(services: &Services, listed: &Listed) -> Value {
+fn with_hosts(services: &Services, listed: &ListedService) -> Value {
     let service = &listed.service;
     let everything = Window {
         skip: 0,

@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 
 use super::params::number;
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::naming::client::Who;
+use crate::service::naming::client::NamingClientInfo;
 use crate::service::naming::clients::NamingClientView;
 use domain::model::ServiceKey;
 use domain::model::address;
@@ -26,23 +26,23 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET `/list`: IDs of all clients.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_searching(|services| Ok(services.naming.subscribers.client_ids()))
 }
 
 /// Runs a query about a client on a blocking thread, because it may scan all services.
-pub(super) fn of_one<Shown: serde::Serialize>(
+pub(super) fn query_one_client<Shown: serde::Serialize>(
     call: &Call<'_>,
     look: impl FnOnce(&Services, &str) -> Result<Shown> + Send + 'static,
-) -> Result<Answer> {
+) -> Result<HandlerOutput> {
     let id = call.params.get("clientId").ok_or(Error::missing("clientId"))?;
     let id = id.to_owned();
     call.reply_blocking(move |services| look(services, &id))
 }
 
 /// GET: a client.
-fn detail(call: Call<'_>) -> Result<Answer> {
-    of_one(&call, |services, id| {
+fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+    query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
 }
@@ -81,8 +81,8 @@ fn client_json(client: &NamingClientView) -> Value {
 }
 
 /// GET `/publish/list`: instances that a client has registered.
-fn published(call: Call<'_>) -> Result<Answer> {
-    of_one(&call, |services, id| {
+fn published(call: Call<'_>) -> Result<HandlerOutput> {
+    query_one_client(&call, |services, id| {
         let published = services.naming.subscribers.published_by(id)?;
         let shown = published.iter().map(|(service, place)| {
             let place = json!({"ip": &*place.ip, "port": place.port, "cluster": &*place.cluster});
@@ -93,8 +93,8 @@ fn published(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/subscribe/list`: services that a client subscribes to.
-fn subscribed(call: Call<'_>) -> Result<Answer> {
-    of_one(&call, |services, id| {
+fn subscribed(call: Call<'_>) -> Result<HandlerOutput> {
+    query_one_client(&call, |services, id| {
         let subscribed = services.naming.subscribers.subscribed_by(id)?;
         let shown = subscribed
             .iter()
@@ -103,7 +103,7 @@ fn subscribed(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-fn subscriber(who: &Who) -> Value {
+fn subscriber(who: &NamingClientInfo) -> Value {
     json!({"app": who.app, "agent": who.agent, "addr": address::join(&who.ip, who.port)})
 }
 
@@ -118,7 +118,7 @@ fn of_service(service: &ServiceKey, name: &str, value: Value) -> Value {
 
 /// GET `/service/publisher/list`: clients that have registered an instance. Without an address the list is empty, as
 /// recorded from Nacos.
-fn publishers(call: Call<'_>) -> Result<Answer> {
+fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.bound_service()?;
     let port = params.get("port").map(number).transpose()?;
@@ -145,7 +145,7 @@ pub(super) fn any_port(params: &Params<'_>) -> Result<Option<u16>> {
 }
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
-fn subscribers(call: Call<'_>) -> Result<Answer> {
+fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let port = any_port(&call.params)?;
     let found = call
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_have_what_is_known_of_them() {
+    fn client_json_contains_known_fields() {
         let client = |id: &str, connection| NamingClientView {
             id: id.to_owned(),
             ephemeral: true,
@@ -188,7 +188,7 @@ mod tests {
             ),
             (&json!("10.0.0.2"), &json!("4711"), &json!("connection"))
         );
-        let who = Who {
+        let who = NamingClientInfo {
             id: "1_a_2".into(),
             ip: "10.0.0.3".into(),
             port: 2,

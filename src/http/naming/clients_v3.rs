@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::clients_v2::{any_port, of_one};
-use crate::http::answer::Answer;
+use super::clients_v2::{any_port, query_one_client};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::clients::NamingClientView;
 use domain::model::ServiceKey;
@@ -20,8 +20,8 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET: a client.
-fn detail(call: Call<'_>) -> Result<Answer> {
-    of_one(&call, |services, id| {
+fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+    query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
 }
@@ -49,8 +49,8 @@ fn client_json(client: &NamingClientView) -> Value {
 }
 
 /// GET `/publish/list`: instances that a client has registered.
-fn published(call: Call<'_>) -> Result<Answer> {
-    of_one(&call, |services, id| {
+fn published(call: Call<'_>) -> Result<HandlerOutput> {
+    query_one_client(&call, |services, id| {
         let published = services.naming.subscribers.published_by(id)?;
         let shown = published.iter().map(|(service, place)| {
             let publisher = json!({
@@ -63,8 +63,8 @@ fn published(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/subscribe/list`: services that a client subscribes to.
-fn subscribed(call: Call<'_>) -> Result<Answer> {
-    of_one(&call, |services, id| {
+fn subscribed(call: Call<'_>) -> Result<HandlerOutput> {
+    query_one_client(&call, |services, id| {
         let subscribed = services.naming.subscribers.subscribed_by(id)?;
         let shown = subscribed.iter().map(|(service, who)| {
             let address = address::join(&who.ip, who.port);
@@ -88,7 +88,7 @@ fn of_service(service: &ServiceKey, publisher: Value, subscriber: Value) -> Valu
 }
 
 /// GET `/service/publisher/list`: clients that have registered an instance.
-fn publishers(call: Call<'_>) -> Result<Answer> {
+fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let ip = call.params.get("ip").filter(|ip| !ip.trim().is_empty());
     let found = call
@@ -103,7 +103,7 @@ fn publishers(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
-fn subscribers(call: Call<'_>) -> Result<Answer> {
+fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let port = any_port(&call.params)?;
     let found = call

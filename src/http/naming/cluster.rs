@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::metadata;
 use super::params::{flag_of, port_named, required};
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::admin;
 use crate::service::naming::{check_cluster, check_metadata};
@@ -20,10 +20,10 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Changes the settings of a cluster, which need not have instances.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let checker = params.get("healthChecker");
-    if call.route.dialect == Dialect::V3 && checker.is_some_and(Checker::names_a_host) {
+    if call.route.dialect == Dialect::V3 && checker.is_some_and(Checker::path_is_url) {
         return Err(Error::Invalid(
             "Param 'healthChecker' is illegal, its path must not contain a host: the check connects to the instance"
                 .to_owned(),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::params::{flag_of, place};
-use crate::http::answer::Answer;
+use super::params::{flag_of, instance_address};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
 
@@ -22,9 +22,9 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// PUT, with and without `/instance`: sets the health of a persistent instance that has no health checks.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let endpoint = place(&call.params)?.endpoint()?;
+    let endpoint = instance_address(&call.params)?.endpoint()?;
     let healthy = flag_of(&call.params, &["healthy", "valid"]).ok_or(Error::Missing {
         name: "healthy",
         kind: "",
@@ -42,7 +42,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
 
 /// GET `/checkers`: kinds of health checks with their settings. Recorded from Nacos 2.5.1, whose documentation shows
 /// other fields.
-fn checkers(call: Call<'_>) -> Result<Answer> {
+fn checkers(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(json!({
         "TCP": {},
         "HTTP": {"path": "", "headers": "", "expectedResponseCode": 200},
@@ -52,7 +52,7 @@ fn checkers(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/server`: a sentence about the state of the server.
-fn server(call: Call<'_>) -> Result<Answer> {
+fn server(call: Call<'_>) -> Result<HandlerOutput> {
     let services = call.services;
     let (count, port) = (
         services.naming.registry.service_count(),

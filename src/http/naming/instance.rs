@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::admission::no_loop;
+use super::admission::check_no_forwarding_loop;
+use super::json::MetadataJson;
 use super::metadata;
-use super::params::{flag_of, number, place};
-use super::shapes::MetadataJson;
-use crate::http::answer::Answer;
+use super::params::{flag_of, instance_address, number};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::naming::udp::UdpWish;
-use crate::service::naming::{self, Leaving, NewInstance, ServiceName};
-use crate::service::naming::{Form, instance_id};
+use crate::service::naming::udp::UdpSubscribeRequest;
+use crate::service::naming::{self, Deregistration, NewInstance, ServiceName};
+use crate::service::naming::{ResponseFormat, instance_id};
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{InstanceView, Kind, MetadataPatch, OverridePatch};
@@ -46,7 +46,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET `/list`: the most frequent request to the registry. Cached bytes are returned while nothing changes.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     let clusters = match dialect {
         Dialect::V1Naming => "clusters",
@@ -58,7 +58,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let filter = naming::filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
     let agent = request.header("user-agent").or(request.header("client-version"));
     let claimed_ip = params.get("clientIP").unwrap_or_default();
-    services.naming.subscribers.subscribe_udp(&UdpWish {
+    services.naming.subscribers.subscribe_udp(&UdpSubscribeRequest {
         service: &service,
         filter: &filter,
         port: udp_port(params)?,
@@ -67,8 +67,11 @@ fn list(call: Call<'_>) -> Result<Answer> {
         agent: agent.unwrap_or_default(),
         app: params.get("app").unwrap_or_default(),
     });
-    let found = services.naming.registry.query(&service, &filter, Form::Http)?;
-    Ok(Answer::Ready(dialect.reply_json(found)))
+    let found = services
+        .naming
+        .registry
+        .query(&service, &filter, ResponseFormat::Http)?;
+    Ok(HandlerOutput::Ready(dialect.reply_json(found)))
 }
 
 fn udp_port(params: &Params<'_>) -> Result<u16> {
@@ -79,12 +82,12 @@ fn udp_port(params: &Params<'_>) -> Result<u16> {
 }
 
 /// POST: registers or updates an instance.
-pub(super) fn register(call: Call<'_>) -> Result<Answer> {
+pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service()?;
     let (endpoint, instance) = new_instance(params)?.check(call.services.naming.registry.metadata_max())?;
     let healthy = flag_of(params, &["healthy"]).unwrap_or(true);
-    no_loop(call.services, call.request, &service)?;
+    check_no_forwarding_loop(call.services, call.request, &service)?;
     let ephemeral = is_ephemeral(call.services, params);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let registered = async move {
@@ -106,14 +109,14 @@ pub(super) fn register(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deregisters an instance, even if it is not known.
-pub(super) fn deregister(call: Call<'_>) -> Result<Answer> {
+pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let place = place(&call.params)?;
-    let leaving = Leaving {
+    let place = instance_address(&call.params)?;
+    let leaving = Deregistration {
         endpoint: place.endpoint()?,
         kind: flag_of(&call.params, &["ephemeral"]).map(Kind::of),
     };
-    no_loop(call.services, call.request, &service)?;
+    check_no_forwarding_loop(call.services, call.request, &service)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
         async move {
@@ -128,7 +131,7 @@ pub(super) fn deregister(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: sets weight, `enabled` and metadata of an instance, which override the client's values.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let (endpoint, instance) =
         new_instance(&call.params)?.check(call.services.naming.registry.metadata_max())?;
@@ -146,7 +149,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
 
 /// PATCH: like PUT, but only for the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As
 /// recorded from Nacos, API v2 requires the weight and responds like v1.
-fn patch(call: Call<'_>) -> Result<Answer> {
+fn patch(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, dialect) = (&call.params, call.route.dialect);
     if dialect == Dialect::V2 && params.get("weight").is_none() {
         return Err(Error::Missing {
@@ -155,7 +158,7 @@ fn patch(call: Call<'_>) -> Result<Answer> {
         });
     }
     let service = call.service()?;
-    let endpoint = place(params)?.endpoint()?;
+    let endpoint = instance_address(params)?.endpoint()?;
     let given = params.get("metadata").filter(|text| !text.trim().is_empty());
     let metadata = given.map(|text| metadata::parse(Some(text))).transpose()?;
     if let Some(metadata) = &metadata {
@@ -176,7 +179,7 @@ fn patch(call: Call<'_>) -> Result<Answer> {
             .await
     };
     if dialect == Dialect::V2 {
-        return Ok(Answer::later(async move {
+        return Ok(HandlerOutput::later(async move {
             patched.await?;
             Ok(reply::text("ok"))
         }));
@@ -194,7 +197,7 @@ fn new_instance<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
         weight: weight(params)?,
         enabled: flag_of(params, &["enabled", "enable"]),
         metadata: metadata::parse(params.get("metadata"))?,
-        ..place(params)?
+        ..instance_address(params)?
     })
 }
 
@@ -204,7 +207,7 @@ fn weight(params: &Params<'_>) -> Result<Option<f64>> {
 }
 
 /// GET: an instance.
-fn detail(call: Call<'_>) -> Result<Answer> {
+fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = one(&call)?;
     let id = instance_id(&service, &endpoint, &seen.instance.metadata);
     call.reply(DetailJson {
@@ -216,7 +219,7 @@ fn detail(call: Call<'_>) -> Result<Answer> {
 /// The instance in a request.
 pub(super) fn one(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView)> {
     let service = call.service()?;
-    let endpoint = place(&call.params)?.endpoint()?;
+    let endpoint = instance_address(&call.params)?.endpoint()?;
     let seen = call.services.naming.registry.instance(&service, &endpoint)?;
     Ok((service, endpoint, seen))
 }
@@ -257,7 +260,7 @@ impl<'a> ShownJson<'a> {
 
 /// GET `/statuses`: `ip:port_healthy` of every instance. In Nacos, nodes and tools use it. The format is the same in all
 /// API versions.
-fn statuses(call: Call<'_>) -> Result<Answer> {
+fn statuses(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     struct StatusesJson {
         ips: Vec<String>,
@@ -269,8 +272,8 @@ fn statuses(call: Call<'_>) -> Result<Answer> {
     let key = in_path.as_deref().or(call.params.get("key"));
     let key = key.ok_or(Error::missing("key"))?;
     let (namespace, grouped) = key.split_once("##").unwrap_or(("", key));
-    if !grouped.contains(ServiceKey::JOINT) {
-        return Err(naming::not_grouped());
+    if !grouped.contains(ServiceKey::GROUP_SEPARATOR) {
+        return Err(naming::missing_group_error());
     }
     let name = ServiceName {
         namespace: Some(namespace),
@@ -280,5 +283,5 @@ fn statuses(call: Call<'_>) -> Result<Answer> {
     let service = name.key()?;
     call.permit(&Resource::service(&service), Action::Read)?;
     let ips = call.services.naming.registry.statuses(&service);
-    Ok(Answer::Ready(reply::json(JSON, &StatusesJson { ips })))
+    Ok(HandlerOutput::Ready(reply::json(JSON, &StatusesJson { ips })))
 }

@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_are_read() {
+    fn json_and_pairs_are_parsed() {
         let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         assert_eq!(
             read(r#"{"a":"b","n":1,"t":true,"z":null}"#),
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_stays_as_it_is_written() {
+    fn non_string_values_are_kept_verbatim() {
         let text =
             r#" { "version" : 1.10 , "build":12345678901234567890123,"e":1E5, "t": true, "u":"\u0041\"" } "#;
         let read = read(text).expect("metadata");
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn other_formats_are_rejected() {
         for wrong in [
             "nonsense",
             "{\"a\":",

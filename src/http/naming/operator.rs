@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::params::{flag_of, port};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::cluster::nodes::Node;
 use domain::model::{date_time, validate};
@@ -42,7 +42,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET `/metrics`: SDKs of 1.x use it to check the health of the server.
-fn metrics(call: Call<'_>) -> Result<Answer> {
+fn metrics(call: Call<'_>) -> Result<HandlerOutput> {
     if flag_of(&call.params, &["onlyStatus"]).unwrap_or(true) {
         return call.reply(json!({"status": call.services.naming.registry.status()}));
     }
@@ -50,12 +50,12 @@ fn metrics(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/switches`.
-fn switches(call: Call<'_>) -> Result<Answer> {
+fn switches(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(&**call.services.naming.registry.switches())
 }
 
 /// PUT `/switches`: sets a switch on all nodes, or only on this one (`debug=true`).
-fn set_switch(call: Call<'_>) -> Result<Answer> {
+fn set_switch(call: Call<'_>) -> Result<HandlerOutput> {
     let (entry, value) = (call.params.required("entry")?, call.params.required("value")?);
     let (entry, value) = (entry.to_owned(), value.to_owned());
     let here = flag_of(&call.params, &["debug"]).unwrap_or(false);
@@ -73,7 +73,7 @@ fn set_switch(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/push/state`: statistics of pushes since the start of this node or since the last reset.
-fn push_state(call: Call<'_>) -> Result<Answer> {
+fn push_state(call: Call<'_>) -> Result<HandlerOutput> {
     let flag = |name| flag_of(&call.params, &[name]).unwrap_or(false);
     let state = call.services.naming.subscribers.push_state(flag("reset"));
     // Whole numbers are shown without a fraction where the Java server does so.
@@ -100,7 +100,7 @@ fn push_state(call: Call<'_>) -> Result<Answer> {
 /// GET `/distro`, `/distro/client`: the node that is responsible for a client. All nodes return the same result. In
 /// this server a node is responsible for services and not for clients, so writes of this client may be handled by other
 /// nodes. Any node forwards them.
-fn responsible(call: Call<'_>) -> Result<Answer> {
+fn responsible(call: Call<'_>) -> Result<HandlerOutput> {
     let client = client_address(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_later(async move {
@@ -122,7 +122,7 @@ fn client_address(params: &Params<'_>) -> Result<String> {
 
 /// GET `/servers`: the nodes in the format of version 1.2, with additional fields of earlier versions (from `servePort`
 /// on). With `healthy=true`, only responsive nodes.
-fn servers(call: Call<'_>) -> Result<Answer> {
+fn servers(call: Call<'_>) -> Result<HandlerOutput> {
     let healthy = flag_of(&call.params, &["healthy"]).unwrap_or(false);
     let services = Arc::clone(call.services);
     call.reply_later(async move {
@@ -160,7 +160,7 @@ fn server(node: &Node, now_ms: i64) -> Value {
 }
 
 /// PUT `/log`: sets the level of a logger. An unknown logger is ignored, as in Nacos.
-fn log(call: Call<'_>) -> Result<Answer> {
+fn log(call: Call<'_>) -> Result<HandlerOutput> {
     let (name, level) = (
         call.params.required("logName")?,
         call.params.required("logLevel")?,

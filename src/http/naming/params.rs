@@ -6,7 +6,7 @@ use crate::service::naming::switches::flag;
 use engine::error::{Error, Result};
 
 /// Address and cluster of the instance in a request, with defaults for everything else.
-pub(super) fn place<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
+pub(super) fn instance_address<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     // The format of the port is checked first, as in the Java server.
     let port = port(params)?;
     let ip = required(params, "ip")?;

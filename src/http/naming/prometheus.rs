@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON_UTF8};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -29,7 +29,7 @@ pub(super) static ROWS: &[Route] = rows! {
 const TARGETS_MAX: usize = 100_000;
 
 /// All instances.
-fn all(call: Call<'_>) -> Result<Answer> {
+fn all(call: Call<'_>) -> Result<HandlerOutput> {
     let visible = call.visible(Kind::Naming, None)?;
     let answer = targets(call.services, move |services| {
         let names = services.naming.registry.names_with(None, "", &visible);
@@ -39,7 +39,7 @@ fn all(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Instances of a namespace; none if it does not exist.
-fn of_namespace(call: Call<'_>) -> Result<Answer> {
+fn of_namespace(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = NamespaceId::new(&call.request.segment(0)?);
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
     let answer = targets(call.services, move |services| {
@@ -53,11 +53,11 @@ fn of_namespace(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Instances of a service: `group@@name`, or `name` for the services with this name in all groups.
-fn of_service(call: Call<'_>) -> Result<Answer> {
+fn of_service(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = NamespaceId::new(&call.request.segment(2)?);
     let service = call.request.segment(0)?;
-    if service.contains(ServiceKey::JOINT) {
-        let key = ServiceKey::of_client(&namespace, "", &service);
+    if service.contains(ServiceKey::GROUP_SEPARATOR) {
+        let key = ServiceKey::from_client(&namespace, "", &service);
         call.permit(&Resource::service(&key), Action::Read)?;
         return Ok(targets(call.services, |_| vec![key]));
     }
@@ -76,12 +76,12 @@ fn of_service(call: Call<'_>) -> Result<Answer> {
 fn targets(
     services: &Arc<Services>,
     chosen: impl FnOnce(&Services) -> Vec<ServiceKey> + Send + 'static,
-) -> Answer {
+) -> HandlerOutput {
     const EVERYTHING: Window = Window {
         skip: 0,
         take: usize::MAX,
     };
-    Answer::blocking(services, |services| {
+    HandlerOutput::blocking(services, |services| {
         let mut targets = Vec::new();
         for service in chosen(services) {
             // A service that was removed in the meantime has no instances.
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_are_those_that_prometheus_accepts() {
+    fn label_names_are_valid_for_prometheus() {
         for (name, expected) in [
             ("preserved.register.source", "preserved_register_source"),
             ("a-b", "a_b"),

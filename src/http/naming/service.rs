@@ -5,17 +5,17 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::json::{MetadataJson, checker, selector};
 use super::metadata;
 use super::params::{flag_of, number, required};
-use super::shapes::{MetadataJson, checker, selector};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::RestResult;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::naming::admin;
 use crate::service::naming::check_metadata;
-use crate::service::naming::lists::{Described, Window};
+use crate::service::naming::lists::{ServiceDescription, Window};
 use crate::service::naming::subscribers::Subscriber;
 use domain::access::Kind;
 use domain::model::ServiceKey;
@@ -39,7 +39,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// GET `/list`: service names of a group. SDKs of 1.x request it frequently.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let namespace = call.naming_namespace()?;
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
@@ -66,7 +66,7 @@ struct NamesJson<'a> {
 }
 
 /// GET `/names`: service names of one namespace or of all. Restricted to operators, because it scans all services.
-fn names(call: Call<'_>) -> Result<Answer> {
+fn names(call: Call<'_>) -> Result<HandlerOutput> {
     let is_one = call
         .params
         .get("namespaceId")
@@ -90,7 +90,7 @@ fn names(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST: creates a service for persistent instances.
-fn create(call: Call<'_>) -> Result<Answer> {
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let threshold = call.params.number("protectThreshold", "float")?;
     let set = settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
@@ -108,7 +108,7 @@ fn create(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: changes the settings of a service.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let threshold = number(required(&call.params, "protectThreshold")?)?;
     let set = settings(call.services, &call.params, threshold)?;
@@ -126,7 +126,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deletes a service without instances.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
@@ -153,9 +153,9 @@ pub(super) fn settings(
 }
 
 /// GET: a service with its clusters.
-fn detail(call: Call<'_>) -> Result<Answer> {
+fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
-    let described = call.services.naming.registry.described(&service)?;
+    let described = call.services.naming.registry.require_description(&service)?;
     call.reply(DetailJson::of(&described))
 }
 
@@ -180,8 +180,8 @@ struct ClusterJson<'a> {
 }
 
 impl<'a> DetailJson<'a> {
-    fn of(described: &'a Described) -> DetailJson<'a> {
-        let Described {
+    fn of(described: &'a ServiceDescription) -> DetailJson<'a> {
+        let ServiceDescription {
             service,
             set,
             clusters,
@@ -206,7 +206,7 @@ impl<'a> DetailJson<'a> {
 }
 
 /// GET `/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
-fn subscribers(call: Call<'_>) -> Result<Answer> {
+fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {
@@ -223,10 +223,10 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
                 services
                     .naming
                     .subscribers
-                    .watchers_everywhere(&service, first)
+                    .cluster_subscribers(&service, first)
                     .await
             }
-            false => services.naming.subscribers.watchers(&service, first),
+            false => services.naming.subscribers.local_subscribers(&service, first),
         };
         let shown = found.page(window.skip, window.take)?.iter();
         let shown: Vec<_> = shown.map(|one| SubscriberJson::of(&service, one)).collect();
@@ -263,6 +263,6 @@ impl<'a> SubscriberJson<'a> {
 }
 
 /// GET `/selector/types`.
-fn selector_types(call: Call<'_>) -> Result<Answer> {
+fn selector_types(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(RestResult::ok(["label", "none"]))
 }

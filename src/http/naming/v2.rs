@@ -7,11 +7,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::instance::{self, ShownJson};
+use super::json::{InstanceJson, MetadataJson, checker, selector};
 use super::params::{flag_of, number};
-use super::shapes::{InstanceJson, MetadataJson, checker, selector};
 use super::{catalog, service};
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::lists::{ListedInstance, Window};
 use domain::access::Kind;
@@ -38,7 +38,7 @@ const PAGE_SIZE: i64 = 20;
 const PAGE_SIZE_MAX: i64 = 500;
 
 /// GET `/instance`.
-fn detail(call: Call<'_>) -> Result<Answer> {
+fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct DetailJson<'a> {
@@ -55,7 +55,7 @@ fn detail(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST `/service`: creates a service for the given kind of instances.
-fn create_service(call: Call<'_>) -> Result<Answer> {
+fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let mut set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
     set.ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
@@ -73,7 +73,7 @@ fn create_service(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT `/service`.
-fn update_service(call: Call<'_>) -> Result<Answer> {
+fn update_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -97,9 +97,9 @@ fn threshold(params: &Params<'_>) -> Result<f64> {
 }
 
 /// GET `/service`.
-fn service(call: Call<'_>) -> Result<Answer> {
+fn service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
-    let described = call.services.naming.registry.described(&service)?;
+    let described = call.services.naming.registry.require_description(&service)?;
     let clusters: BTreeMap<&str, Value> = described
         .clusters
         .iter()
@@ -126,7 +126,7 @@ fn service(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/service/list`.
-fn services(call: Call<'_>) -> Result<Answer> {
+fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {
         Some(text) => number(text),
@@ -146,7 +146,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/catalog/instances`: instances of all clusters or of one. The list is empty for an unknown service.
-fn instances(call: Call<'_>) -> Result<Answer> {
+fn instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.bound_service()?;
     let window = catalog::bound_window(params)?;

@@ -7,15 +7,17 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::instance;
-use super::params::{flag_of, place};
-use super::shapes::{HealthJson, InstanceJson, MetadataJson, WithHealth, checker, selector};
-use crate::http::answer::Answer;
+use super::json::{HealthJson, InstanceJson, MetadataJson, WithHealth, checker, selector};
+use super::params::{flag_of, instance_address};
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_of, page_v3, window};
 use crate::http::reply::coded;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::naming;
-use crate::service::naming::lists::{Described, Listed, ListedInstance, ServiceFilter, Window};
+use crate::service::naming::lists::{
+    ListedInstance, ListedService, ServiceDescription, ServiceFilter, Window,
+};
 use domain::access::Kind;
 use domain::model::{Page, ServiceKey};
 use domain::naming::{ClusterMetadata, Metadata};
@@ -24,8 +26,8 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Post   "/v3/client/ns/instance"                NamingWrite Registry V3 register_or_beat;
-    Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 found;
+    Post   "/v3/client/ns/instance"                NamingWrite Registry V3 register_or_heartbeat;
+    Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 serving_instances;
     Get    "/v3/admin/ns/instance"                 NamingRead  Registry V3 detail;
     Get    "/v3/admin/ns/instance/list"            NamingRead  Registry V3 instances;
     Get    "/v3/admin/ns/service"                  NamingRead  Registry V3 service;
@@ -47,16 +49,21 @@ const EVERYTHING: Window = Window {
 };
 
 /// POST `/v3/client/ns/instance`: registers an instance, or keeps it alive (`heartBeat=true`).
-fn register_or_beat(call: Call<'_>) -> Result<Answer> {
+fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     if flag_of(&call.params, &["heartBeat"]) != Some(true) {
         return instance::register(call);
     }
     let service = call.service()?;
-    let endpoint = place(&call.params)?.endpoint()?;
+    let endpoint = instance_address(&call.params)?.endpoint()?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         Ok(
-            match services.naming.registry.beat(service, endpoint, None).await? {
+            match services
+                .naming
+                .registry
+                .heartbeat(service, endpoint, None)
+                .await?
+            {
                 Some(_) => dialect.done("ok"),
                 // Status 200, as recorded from Nacos. The client then registers the instance.
                 None => coded(StatusCode::OK, 21_003, "instance not found", Value::Null),
@@ -67,10 +74,10 @@ fn register_or_beat(call: Call<'_>) -> Result<Answer> {
 
 /// DELETE `/v3/console/ns/instance`: deregisters a persistent instance. An ephemeral one would be registered again by its
 /// client.
-fn deregister_persistent(call: Call<'_>) -> Result<Answer> {
+fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
     let asks_for_ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
     let service = call.service()?;
-    let endpoint = place(&call.params)?.endpoint()?;
+    let endpoint = instance_address(&call.params)?.endpoint()?;
     let is_ephemeral = call.services.naming.registry.has_ephemeral(&service, &endpoint);
     if asks_for_ephemeral || is_ephemeral {
         return Err(Error::Invalid(
@@ -82,7 +89,7 @@ fn deregister_persistent(call: Call<'_>) -> Result<Answer> {
 
 /// GET `/v3/client/ns/instance/list`: the instances that can receive traffic, in one cluster or, if none is named, in
 /// all.
-fn found(call: Call<'_>) -> Result<Answer> {
+fn serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service()?;
     let healthy_only = flag_of(params, &["healthyOnly"]).unwrap_or(false);
@@ -105,13 +112,13 @@ fn instance_json<'a>(
 }
 
 /// GET `/instance`.
-fn detail(call: Call<'_>) -> Result<Answer> {
+fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = instance::one(&call)?;
     call.reply(InstanceJson::of(&service, &(endpoint, seen)).without_id())
 }
 
 /// The instances that match a request of an operator, including disabled ones.
-fn looked_up(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedInstance>>)> {
+fn matching_instances(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedInstance>>)> {
     let params = &call.params;
     let service = call.service()?;
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
@@ -129,9 +136,9 @@ fn looked_up(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedInstance>>
 }
 
 /// In some lists, an unknown service is reported as an error of the server, as recorded from Nacos.
-fn not_found(error: Error) -> Result<Answer> {
+fn not_found(error: Error) -> Result<HandlerOutput> {
     match error {
-        Error::NotFound(text) => Ok(Answer::Ready(coded(
+        Error::NotFound(text) => Ok(HandlerOutput::Ready(coded(
             StatusCode::NOT_FOUND,
             30_000,
             "server error",
@@ -142,8 +149,8 @@ fn not_found(error: Error) -> Result<Answer> {
 }
 
 /// GET `/instance/list`.
-fn instances(call: Call<'_>) -> Result<Answer> {
-    match looked_up(&call)? {
+fn instances(call: Call<'_>) -> Result<HandlerOutput> {
+    match matching_instances(&call)? {
         (service, Ok(found)) => {
             let site = call.services.migration.follow.address();
             call.reply(instance_json(&service, &found, site.as_deref()))
@@ -153,9 +160,9 @@ fn instances(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/v3/console/ns/instance/list`.
-fn page_of_instances(call: Call<'_>) -> Result<Answer> {
+fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let page = page_v3(&call.params)?;
-    match looked_up(&call)? {
+    match matching_instances(&call)? {
         (service, Ok(found)) => {
             let first = page.offset().min(found.len());
             let last = first.saturating_add(page.size).min(found.len());
@@ -169,7 +176,7 @@ fn page_of_instances(call: Call<'_>) -> Result<Answer> {
                 let (health, now_ms) = (services.naming.health.of(&keys).await, clock::wall_ms());
                 let site = services.migration.follow.address();
                 let places: Vec<_> = items.iter().map(|(endpoint, _)| endpoint).collect();
-                let until = services.naming.registry.put_back_times(&service, &places);
+                let until = services.naming.registry.reenable_times(&service, &places);
                 let shown = instance_json(&service, &items, site.as_deref())
                     .into_iter()
                     .zip(&health);
@@ -203,7 +210,7 @@ fn cluster(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
 }
 
 /// GET `/service`.
-fn service(call: Call<'_>) -> Result<Answer> {
+fn service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.bound_service()?;
     let described = match call.services.naming.registry.describe(&service) {
         Some(described) => described,
@@ -211,7 +218,7 @@ fn service(call: Call<'_>) -> Result<Answer> {
             let text = format!("service {} is not found!", service.grouped());
             return not_found(Error::NotFound(text));
         }
-        None => call.services.naming.registry.described(&service)?,
+        None => call.services.naming.registry.require_description(&service)?,
     };
     let clusters = described.clusters.iter();
     let clusters: Map<String, Value> = clusters
@@ -242,8 +249,8 @@ struct ViewJson<'a> {
     trigger_flag: &'static str,
 }
 
-impl<'a> From<&'a Listed> for ViewJson<'a> {
-    fn from(listed: &'a Listed) -> ViewJson<'a> {
+impl<'a> From<&'a ListedService> for ViewJson<'a> {
+    fn from(listed: &'a ListedService) -> ViewJson<'a> {
         ViewJson {
             name: listed.service.name(),
             group_name: listed.service.group(),
@@ -257,7 +264,7 @@ impl<'a> From<&'a Listed> for ViewJson<'a> {
 
 /// GET `/service/list`: services by name substring. With `ignoreCase=true`, which Nacos does not have, matching is
 /// case-insensitive.
-fn services(call: Call<'_>) -> Result<Answer> {
+fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (call.naming_namespace()?, page_v3(&call.params)?);
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
@@ -290,12 +297,12 @@ fn services(call: Call<'_>) -> Result<Answer> {
 fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
     let found = services.naming.registry.find_instances(service, None, EVERYTHING);
     let found = found.map(|(_, found)| found).unwrap_or_default();
-    let Described { set, clusters, .. } =
+    let ServiceDescription { set, clusters, .. } =
         services
             .naming
             .registry
             .describe(service)
-            .unwrap_or_else(|| Described {
+            .unwrap_or_else(|| ServiceDescription {
                 service: service.clone(),
                 set: Default::default(),
                 clusters: Default::default(),
@@ -329,7 +336,7 @@ fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
 }
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
-fn subscribers(call: Call<'_>) -> Result<Answer> {
+fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, page) = (call.bound_service()?, page_v3(&call.params)?);
     let everywhere = flag_of(&call.params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
@@ -340,10 +347,10 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
                 services
                     .naming
                     .subscribers
-                    .watchers_everywhere(&service, first)
+                    .cluster_subscribers(&service, first)
                     .await
             }
-            false => services.naming.subscribers.watchers(&service, first),
+            false => services.naming.subscribers.local_subscribers(&service, first),
         };
         let shown = found.page(page.offset(), page.size)?.iter().map(|one| {
             json!({
@@ -361,12 +368,12 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
 }
 
 /// GET `/service/selector/types`.
-fn selector_types(call: Call<'_>) -> Result<Answer> {
+fn selector_types(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(["label", "none"])
 }
 
 /// GET `/ops/switches`. Some switches are named differently than in earlier API versions.
-fn switches(call: Call<'_>) -> Result<Answer> {
+fn switches(call: Call<'_>) -> Result<HandlerOutput> {
     const RENAMED: &[(&str, &str)] = &[
         ("pushCVersion", "pushVersionOfC"),
         ("pushCSharpVersion", "pushVersionOfCsharp"),

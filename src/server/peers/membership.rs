@@ -7,18 +7,18 @@ use raft::{Change, EntryId, Member, NodeId, Refusal};
 
 use super::{Peers, Running};
 use engine::clock;
-use engine::cluster::{CallReply, MembershipChange, PeerIdentity, WhyRefused};
+use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
 
 /// Timeout for applying a membership change. When it expires, the result is unknown.
-const CHANGE_WITHIN: Duration = Duration::from_secs(10);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longer than the time for which the core treats an unresponsive member as active (an election timeout, 0.5 s).
-const HEARD_WITHIN: Duration = Duration::from_millis(700);
+const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
 
 /// Timeout for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be
 /// requested again.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Peers {
     pub(super) async fn transfer(&self, handle: &Handle, to: Option<NodeId>) -> CallReply {
@@ -26,9 +26,9 @@ impl Peers {
         if status.leads() && to == Some(status.identity.id) {
             return self.done(handle, None);
         }
-        match handle.transfer(to, clock::now() + HAND_OVER_WITHIN).await {
+        match handle.transfer(to, clock::now() + LEADER_TRANSFER_TIMEOUT).await {
             Ok(()) => self.done(handle, None),
-            Err(refusal) => refused(handle, refusal),
+            Err(refusal) => rejection_reply(handle, refusal),
         }
     }
 
@@ -38,7 +38,7 @@ impl Peers {
             return not_leader(&status);
         }
         if let Some(sentence) = self.unreachable_for(&status, from, &member) {
-            return CallReply::refused(WhyRefused::NotAllowed, sentence);
+            return CallReply::rejected(CallRejectionReason::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
             // The member may have been added by a change that is not committed yet. A node that gets a success response
@@ -48,8 +48,8 @@ impl Peers {
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
             Some(_) => {
                 let id = member.id;
-                return CallReply::refused(
-                    WhyRefused::Core(Refusal::OtherIncarnation(id)),
+                return CallReply::rejected(
+                    CallRejectionReason::Core(Refusal::OtherIncarnation(id)),
                     format!(
                         "node {id} is already a member, with a different data directory: if that node no longer \
                          exists, run `rnacos cluster remove {id}` on a member and restart this node; if it still \
@@ -94,32 +94,35 @@ impl Peers {
         {
             // After this delay, members that count as active have responded since the request arrived. Otherwise a
             // member that has just failed could still be counted.
-            tokio::time::sleep(HEARD_WITHIN).await;
+            tokio::time::sleep(LIVENESS_SETTLE_DELAY).await;
             let status = handle.status();
             if status.leads()
-                && let Some(sentence) = without_majority(&status, id)
+                && let Some(sentence) = quorum_loss_reason(&status, id)
             {
-                return CallReply::refused(WhyRefused::NotAllowed, sentence);
+                return CallReply::rejected(CallRejectionReason::NotAllowed, sentence);
             }
         }
         let at = match handle.change(change.clone()).await {
             Ok(at) => at,
-            Err(refusal) => return refused(handle, refusal),
+            Err(refusal) => return rejection_reply(handle, refusal),
         };
-        let applied = handle.wait_applied(at.index, clock::now() + CHANGE_WITHIN).await;
+        let applied = handle.wait_applied(at.index, clock::now() + CHANGE_TIMEOUT).await;
         let obstacle = match applied {
             // The applied entry is the change of this node only if it still leads in the term in which the entry was
             // appended (or if the change was made before its term). Otherwise another leader may have written a
             // different entry at this index. Since this node may have lost and regained leadership, the membership must
             // contain the change as well.
-            Ok(()) if is_leading_since(&handle.status(), at) && shows(&handle.status(), &change) => {
+            Ok(())
+                if is_leading_since(&handle.status(), at)
+                    && membership_reflects(&handle.status(), &change) =>
+            {
                 return self.done(handle, Some(at));
             }
             Ok(()) => "the leader has changed".to_owned(),
             Err(error) => error.to_string(),
         };
-        CallReply::refused(
-            WhyRefused::Unavailable,
+        CallReply::rejected(
+            CallRejectionReason::Unavailable,
             format!("the membership change was started, but its outcome is unknown ({obstacle}): try again"),
         )
     }
@@ -137,11 +140,11 @@ impl Peers {
 impl Running {
     /// A joining node gets all password hashes and the secret that signs tokens. So if these exist, a single node
     /// without a cluster token lets no other node join.
-    pub(super) fn keeps_secrets(&self, member: &Member) -> Option<String> {
+    pub(super) fn secrets_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
-        (!is_open && self.reader.access().has_begun()).then(|| {
+        (!is_open && self.reader.access().is_initialized()).then(|| {
             "this node has users, and a joining node would receive their secrets: set the same RNACOS_CLUSTER_TOKEN \
              on both nodes, then restart this node first and the joining node second"
                 .to_owned()
@@ -164,7 +167,7 @@ fn is_leading_since(status: &NodeStatus, at: EntryId) -> bool {
     status.leads() && status.raft.term >= at.term
 }
 
-fn shows(status: &NodeStatus, change: &Change) -> bool {
+fn membership_reflects(status: &NodeStatus, change: &Change) -> bool {
     let configuration = &status.raft.configuration;
     match change {
         Change::Add(member) | Change::Readdress(member) => {
@@ -178,7 +181,7 @@ fn shows(status: &NodeStatus, change: &Change) -> bool {
 /// Returns the reason why voter `id` must not be removed now: the remaining members would have no majority, so the
 /// cluster could neither accept writes nor ever add a member again. The failed members must be removed first, while the
 /// healthy ones still have a majority.
-fn without_majority(status: &NodeStatus, id: NodeId) -> Option<String> {
+fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
     let configuration = &status.raft.configuration;
     if !configuration.voters.contains(&id) {
         return None;
@@ -206,15 +209,17 @@ fn without_majority(status: &NodeStatus, id: NodeId) -> Option<String> {
     ))
 }
 
-fn refused(handle: &Handle, refusal: Refusal) -> CallReply {
+fn rejection_reply(handle: &Handle, refusal: Refusal) -> CallReply {
     match refusal {
         Refusal::NotLeader(_) | Refusal::NoLeader => not_leader(&handle.status()),
         Refusal::ChangeInProgress
         | Refusal::TermNotCommitted
         | Refusal::Transferring
-        | Refusal::Overloaded => CallReply::refused(WhyRefused::Unavailable, format!("{refusal}: try again")),
-        _ => CallReply::refused(
-            WhyRefused::Core(refusal),
+        | Refusal::Overloaded => {
+            CallReply::rejected(CallRejectionReason::Unavailable, format!("{refusal}: try again"))
+        }
+        _ => CallReply::rejected(
+            CallRejectionReason::Core(refusal),
             format!("{refusal}{}", next_step(refusal)),
         ),
     }
@@ -250,7 +255,7 @@ fn not_leader(status: &NodeStatus) -> CallReply {
         ),
         None => "no leader is known: try again".to_owned(),
     };
-    CallReply::refused(WhyRefused::NotLeader(leader), sentence)
+    CallReply::rejected(CallRejectionReason::NotLeader(leader), sentence)
 }
 
 /// Returns whether `host:port` is only reachable on this machine.
@@ -268,7 +273,7 @@ mod tests {
     use super::is_loopback;
 
     #[test]
-    fn loopback_addresses_are_told_from_others() {
+    fn loopback_addresses_are_detected() {
         for address in [
             "127.0.0.1:9848",
             "localhost:9848",

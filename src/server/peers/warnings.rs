@@ -8,11 +8,11 @@ use raft::{Boot, NodeId};
 use tokio::time::Instant;
 
 use engine::clock;
-use engine::cluster::Refused;
+use engine::cluster::HandshakeRejection;
 
 /// How long a warning about another node is shown. A rejected node reconnects within a second, which renews the
 /// warning.
-const WARN_FOR: Duration = Duration::from_secs(10);
+const WARNING_TTL: Duration = Duration::from_secs(10);
 
 /// Maximum number of warnings about other nodes. A cluster has at most 64 members.
 const WARNINGS_MAX: usize = 64;
@@ -21,7 +21,7 @@ const WARNINGS_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(in crate::server) struct Warnings {
     of_nodes: Mutex<BTreeMap<NodeId, Warning>>,
-    /// Set while the settings name nodes of another cluster; see [`crate::server::named_nodes`].
+    /// Set while the settings name nodes of another cluster; see [`crate::server::cluster_mismatch`].
     misled: Mutex<Option<String>>,
 }
 
@@ -37,18 +37,18 @@ struct Warning {
 
 impl Warnings {
     /// Sets or clears the warning that the settings name nodes of another cluster.
-    pub(in crate::server) fn set_misled(&self, sentence: Option<String>) {
+    pub(in crate::server) fn set_cluster_mismatch(&self, sentence: Option<String>) {
         *self.misled.lock().unwrap_or_else(PoisonError::into_inner) = sentence;
     }
 
     /// Adds or renews a warning about a rejected node.
-    pub(super) fn add(&self, node: NodeId, sentence: String, why: &Refused) {
+    pub(super) fn add(&self, node: NodeId, sentence: String, why: &HandshakeRejection) {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
-        warnings.retain(|_, warning| now < warning.seen + WARN_FOR);
+        warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
         if warnings.len() < WARNINGS_MAX || warnings.contains_key(&node) {
             let until_after = match why {
-                Refused::OldCopy { seen, .. } => Some(*seen),
+                HandshakeRejection::OldCopy { seen, .. } => Some(*seen),
                 _ => None,
             };
             let warning = Warning {
@@ -64,7 +64,7 @@ impl Warnings {
     pub(super) fn all(&self) -> Vec<String> {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
-        warnings.retain(|_, warning| now < warning.seen + WARN_FOR);
+        warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
         let misled = self.misled.lock().unwrap_or_else(PoisonError::into_inner);
         let of_nodes = warnings.values().map(|warning| &warning.sentence);
         of_nodes.chain(misled.iter()).cloned().collect()
@@ -72,7 +72,7 @@ impl Warnings {
 
     /// Records that a node has connected with this boot number. If it ran on a stale copy of its data directory, it has
     /// now restarted, and the warning about its previous boot no longer applies.
-    pub(super) fn has_started(&self, node: NodeId, boot: Boot) {
+    pub(super) fn record_boot(&self, node: NodeId, boot: Boot) {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let refused = warnings.get(&node).and_then(|warning| warning.until_after);
         if refused.is_some_and(|seen| boot > seen) {

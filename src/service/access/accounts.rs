@@ -9,7 +9,7 @@ use crate::service::log::ReplicatedLog;
 use crate::service::outcome::unexpected;
 use crate::service::shared::Shared;
 use domain::access::{
-    ADMINISTRATOR, Account, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
+    ADMINISTRATOR, Account, Actions, Directory, DirectoryError, Edit, NAME_BYTES_MAX, PasswordHash,
 };
 use domain::model::{Page, PageRequest};
 use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, LEVEL_4, LEVEL_5, Outcome, Reader};
@@ -19,7 +19,7 @@ use engine::settings::{self, Company};
 use engine::shutdown::Shutdown;
 
 /// Default name of the first administrator, as in Nacos.
-const FIRST: &str = "nacos";
+const DEFAULT_ADMIN_NAME: &str = "nacos";
 
 /// Administration of users, roles, permissions and API tokens. Performs no authentication or authorization.
 #[derive(Debug)]
@@ -47,7 +47,7 @@ pub struct AccessFilter<'a> {
 }
 
 impl AccessFilter<'_> {
-    fn takes(&self, wanted: &str, name: &str) -> bool {
+    fn matches(&self, wanted: &str, name: &str) -> bool {
         let part = wanted.trim_matches('*');
         wanted.is_empty()
             || match (self.parts, self.ignores_case) {
@@ -92,17 +92,21 @@ impl Accounts {
     ///
     /// # Errors
     /// There is an administrator already, or the password is invalid; otherwise as for any write.
-    pub async fn begin(&self, password: Option<&str>, from: IpAddr) -> Result<(&'static str, String)> {
+    pub async fn create_first_administrator(
+        &self,
+        password: Option<&str>,
+        from: IpAddr,
+    ) -> Result<(&'static str, String)> {
         let password = match password.filter(|text| !text.trim().is_empty()) {
             Some(password) => password.to_owned(),
             None => domain::model::Md5::of(&rand::random::<[u8; 32]>()).to_string(),
         };
         let edit = Edit::Begin {
-            user: FIRST.into(),
+            user: DEFAULT_ADMIN_NAME.into(),
             password: self.new_hash(&password).await?,
         };
         self.edit(edit, &Caller::at(Identity::Nobody, from)).await?;
-        Ok((FIRST, password))
+        Ok((DEFAULT_ADMIN_NAME, password))
     }
 
     /// Creates a user.
@@ -171,7 +175,7 @@ impl Accounts {
     /// The user is an administrator; otherwise as for any write.
     pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access();
-        if directory.is_given(user, ADMINISTRATOR) {
+        if directory.has_binding(user, ADMINISTRATOR) {
             return Err(Error::Invalid(format!("cannot delete admin: {user}")));
         }
         if directory.user(user).is_none() {
@@ -192,7 +196,7 @@ impl Accounts {
                 "role '{ADMINISTRATOR}' is not permitted to create!"
             )));
         }
-        self.bind_any(role, user, caller).await
+        self.bind_unchecked(role, user, caller).await
     }
 
     /// Grants the administrator role to a user, which the Nacos routes do not allow. While approval rules exist, the
@@ -200,18 +204,18 @@ impl Accounts {
     ///
     /// # Errors
     /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
-    pub async fn make_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
+    pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
         self.log
-            .needs_level(LEVEL_5, "creating another administrator needs")?;
-        self.bind_any(ADMINISTRATOR, user, caller).await
+            .require_level(LEVEL_5, "creating another administrator needs")?;
+        self.bind_unchecked(ADMINISTRATOR, user, caller).await
     }
 
-    async fn bind_any(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+    async fn bind_unchecked(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access();
         if directory.user(user).is_none() {
             return Err(Error::Invalid(format!("user '{user}' not found!")));
         }
-        if directory.is_given(user, role) {
+        if directory.has_binding(user, role) {
             return Err(Error::Invalid(format!(
                 "user '{user}' already bound to the role '{role}'!"
             )));
@@ -264,7 +268,7 @@ impl Accounts {
             if !self.company.names_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
-            self.needs_company_level()?;
+            self.require_external_accounts_level()?;
         }
         let (role, resource) = (role.into(), resource.into());
         let edit = match there {
@@ -290,7 +294,7 @@ impl Accounts {
         page_of(
             page,
             users
-                .filter(|name| wanted.takes(wanted.user, name))
+                .filter(|name| wanted.matches(wanted.user, name))
                 .map(str::to_owned),
         )
     }
@@ -298,8 +302,9 @@ impl Accounts {
     /// A page of bindings, each a role and a user.
     pub fn bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
         let directory = self.state.access();
-        let is_wanted =
-            |(role, user): &(&str, &str)| wanted.takes(wanted.role, role) && wanted.takes(wanted.user, user);
+        let is_wanted = |(role, user): &(&str, &str)| {
+            wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
+        };
         let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
         page_of(page, directory.bindings().filter(is_wanted).map(owned))
     }
@@ -313,7 +318,7 @@ impl Accounts {
         let directory: Arc<Directory> = self.state.access();
         let all = directory
             .permissions()
-            .filter(|(role, ..)| wanted.takes(wanted.role, role));
+            .filter(|(role, ..)| wanted.matches(wanted.role, role));
         page_of(
             page,
             all.map(|(role, resource, actions)| (role.to_owned(), resource.to_owned(), actions)),
@@ -350,7 +355,7 @@ impl Accounts {
     pub(in crate::service) async fn edit(&self, edit: Edit, caller: &Caller) -> Result<()> {
         match self.propose(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
-            Outcome::AccessRefused(DirectoryRefusal::Begun) => {
+            Outcome::AccessRefused(DirectoryError::Begun) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
             }
             Outcome::AccessRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
@@ -359,13 +364,13 @@ impl Accounts {
     }
 
     pub(super) async fn propose(&self, edit: Edit, caller: &Caller) -> Result<Outcome> {
-        self.log.needs_level(ACCESS_LEVEL, "users need")?;
+        self.log.require_level(ACCESS_LEVEL, "users need")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
     /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
     /// login does not wait for this write.
-    pub(super) fn note_answer(&self, account: &Account, login_ms: Option<i64>) {
+    pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
         if self.state.feature_level() < LEVEL_4 {
             return;
         }
@@ -379,9 +384,9 @@ impl Accounts {
         });
     }
 
-    pub(super) fn needs_company_level(&self) -> Result<()> {
+    pub(super) fn require_external_accounts_level(&self) -> Result<()> {
         self.log
-            .needs_level(LEVEL_3, "external accounts and user locking need")
+            .require_level(LEVEL_3, "external accounts and user locking need")
     }
 }
 

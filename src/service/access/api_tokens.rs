@@ -13,7 +13,7 @@ use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
 
 /// Maximum validity, in days.
-pub const DAYS_MAX: u32 = 3_650;
+pub const VALIDITY_DAYS_MAX: u32 = 3_650;
 
 const DAY_MS: i64 = 24 * 3_600 * 1_000;
 
@@ -51,7 +51,7 @@ impl Access {
     /// The identity of a client that has sent a token with this hash.
     pub(super) fn api_token(&self, hash: &TokenHash) -> std::result::Result<Identity, Denied> {
         let directory = self.directory();
-        let (name, token) = directory.token_by(hash).ok_or(Denied::NoUser)?;
+        let (name, token) = directory.token_by_hash(hash).ok_or(Denied::NoUser)?;
         if token.expires_ms <= clock::wall_ms() {
             return Err(TokenError::Expired.into());
         }
@@ -72,9 +72,9 @@ impl Accounts {
         caller: &Caller,
     ) -> Result<String> {
         check_name("name", name)?;
-        if !(1..=DAYS_MAX).contains(&days) {
+        if !(1..=VALIDITY_DAYS_MAX).contains(&days) {
             return Err(Error::Invalid(format!(
-                "the token lifetime must be 1 to {DAYS_MAX} days"
+                "the token lifetime must be 1 to {VALIDITY_DAYS_MAX} days"
             )));
         }
         let text = new_token();

@@ -13,7 +13,7 @@ use domain::state::Record;
 use engine::error::Result;
 
 /// Maximum number of rows that are examined for a page; this takes about half a second.
-pub(in crate::service) const LOOKED_AT_MAX: usize = 100_000;
+pub(in crate::service) const SCANNED_ROWS_MAX: usize = 100_000;
 
 /// Filter for rows. An empty string matches all rows.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub struct AuditFilter {
 /// A row of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Row {
+pub struct AuditLogRow {
     /// Number of the row; increases with each change.
     pub number: u64,
     /// Time of the change, as Unix time in milliseconds.
@@ -69,16 +69,16 @@ pub struct Row {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct AuditPage {
     /// The rows.
-    pub items: Vec<Row>,
+    pub items: Vec<AuditLogRow>,
     /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
     pub next: Option<u64>,
 }
 
 impl AuditFilter {
-    pub(in crate::service) fn takes(&self, user: &str, action: &str, target: &str, at_ms: i64) -> bool {
+    pub(in crate::service) fn matches(&self, user: &str, action: &str, target: &str, at_ms: i64) -> bool {
         (self.user.is_empty() || self.user == user)
-            && self.action.finds(action)
-            && self.target.finds(target)
+            && self.action.matches(action)
+            && self.target.matches(target)
             && self.from_ms.is_none_or(|from| at_ms >= from)
             && self.to_ms.is_none_or(|to| at_ms < to)
     }
@@ -93,12 +93,12 @@ impl Access {
     pub fn audit(&self, wanted: &AuditFilter, below: Option<u64>, size: usize) -> Result<AuditPage> {
         let (mut page, mut looked_at) = (AuditPage::default(), 0);
         let read = self.state.audit(below, |number, record| {
-            if page.items.len() == size || looked_at == LOOKED_AT_MAX {
+            if page.items.len() == size || looked_at == SCANNED_ROWS_MAX {
                 page.next = Some(number + 1);
                 return ControlFlow::Break(());
             }
             looked_at += 1;
-            if wanted.takes(&record.user, &record.action, &record.target, record.at_ms) {
+            if wanted.matches(&record.user, &record.action, &record.target, record.at_ms) {
                 page.items.push(row(number, record));
             }
             ControlFlow::Continue(())
@@ -114,7 +114,7 @@ impl Access {
     pub fn export_audit(&self, wanted: &AuditFilter, out: &mut impl Write) -> io::Result<()> {
         let mut written = Ok(());
         let read = self.state.audit(None, |number, record| {
-            if wanted.takes(&record.user, &record.action, &record.target, record.at_ms) {
+            if wanted.matches(&record.user, &record.action, &record.target, record.at_ms) {
                 written = serde_json::to_writer(&mut *out, &row(number, record))
                     .map_err(io::Error::from)
                     .and_then(|()| out.write_all(b"\n"));
@@ -129,8 +129,8 @@ impl Access {
 }
 
 /// Converts a stored record into a row for display.
-pub(in crate::service) fn row(number: u64, record: Record) -> Row {
-    Row {
+pub(in crate::service) fn row(number: u64, record: Record) -> AuditLogRow {
+    AuditLogRow {
         number,
         at_ms: record.at_ms,
         at: date_time(record.at_ms),

@@ -8,7 +8,7 @@ use domain::access::{Action, Resource};
 /// Permissions of a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Effective {
+pub struct EffectivePermissions {
     /// Name of the user.
     pub username: String,
     /// True if the user exists.
@@ -61,19 +61,19 @@ impl Access {
     }
 
     /// Permissions of a user, and whether they allow access to `resource`.
-    pub fn effective(&self, user: &str, resource: Option<&Resource<'_>>) -> Effective {
+    pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
         let directory = self.directory();
         let identity = Identity::User(user.into());
         let roles: Vec<String> = directory.roles_of(user).map(str::to_owned).collect();
         let by = |resource: &Resource<'_>, action, name: &str| {
-            let found = directory.permitting(identity.roles(&directory), resource, action);
+            let found = directory.find_permitting_role(identity.roles(&directory), resource, action);
             found.map(|(role, resource)| Rule {
                 role: role.to_owned(),
                 resource: resource.to_owned(),
                 action: name.to_owned(),
             })
         };
-        Effective {
+        EffectivePermissions {
             username: user.to_owned(),
             exists: directory.user(user).is_some(),
             is_administrator: directory.is_administrator(user),

@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::passwords::Mark;
+use super::passwords::PasswordFingerprint;
 use engine::clock;
 
 /// Time for which failures are counted.
 const WINDOW: Duration = Duration::from_secs(60);
 
 /// Ratio of the per-address limit to the per-user limit. Offices and proxies share one address among many users.
-const USERS_OF_ADDRESS: u32 = 20;
+const ADDRESS_LIMIT_FACTOR: u32 = 20;
 
-/// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`Failures::make_room`].
-const REMEMBERED_MAX: usize = 100_000;
+/// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`Failures::evict`].
+const COUNTERS_MAX: usize = 100_000;
 
 /// An address together with a user, or an address alone.
 type Source = (IpAddr, Option<Box<str>>);
@@ -47,7 +47,7 @@ struct Count {
     failures: u32,
     /// For a user: the number of attempts with each wrong password. The map stays small, because additional passwords
     /// are rejected before they are checked.
-    attempts: HashMap<Mark, u32>,
+    attempts: HashMap<PasswordFingerprint, u32>,
 }
 
 impl Count {
@@ -74,7 +74,7 @@ impl Failures {
     }
 
     /// True if this attempt must be rejected without checking the password.
-    pub(super) fn are_too_many(&self, from: IpAddr, user: &str, password: &Mark) -> bool {
+    pub(super) fn is_blocked(&self, from: IpAddr, user: &str, password: &PasswordFingerprint) -> bool {
         let (now, from) = (clock::now(), counted_address(from));
         let counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
         let current = |key| counted.get(&key).filter(|count: &&Count| count.is_current(now));
@@ -83,16 +83,16 @@ impl Failures {
                 Some(attempts) => *attempts >= self.per_minute,
                 None => count.attempts.len() >= self.per_minute as usize,
             });
-        let most = self.per_minute.saturating_mul(USERS_OF_ADDRESS);
+        let most = self.per_minute.saturating_mul(ADDRESS_LIMIT_FACTOR);
         of_user || current((from, None)).is_some_and(|count| count.failures >= most)
     }
 
     /// Counts a wrong password.
-    pub(super) fn note(&self, from: IpAddr, user: &str, password: Mark) {
+    pub(super) fn record(&self, from: IpAddr, user: &str, password: PasswordFingerprint) {
         let (now, from) = (clock::now(), counted_address(from));
         let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
-        if counted.len() >= REMEMBERED_MAX {
-            self.make_room(&mut counted, now);
+        if counted.len() >= COUNTERS_MAX {
+            self.evict(&mut counted, now);
         }
         for key in [(from, Some(user.into())), (from, None)] {
             let is_user = key.1.is_some();
@@ -109,12 +109,12 @@ impl Failures {
 
     /// Evicts expired counters and, if that is not enough, those below their limit, so that blocked clients stay
     /// blocked. At least half of the capacity is free afterwards, so this runs rarely.
-    fn make_room(&self, counted: &mut HashMap<Source, Count>, now: Instant) {
+    fn evict(&self, counted: &mut HashMap<Source, Count>, now: Instant) {
         counted.retain(|_, count| now.duration_since(count.since) < WINDOW);
-        if counted.len() > REMEMBERED_MAX / 2 {
+        if counted.len() > COUNTERS_MAX / 2 {
             counted.retain(|_, count| count.failures >= self.per_minute);
         }
-        if counted.len() > REMEMBERED_MAX / 2 {
+        if counted.len() > COUNTERS_MAX / 2 {
             counted.clear();
         }
     }
@@ -124,73 +124,70 @@ impl Failures {
 mod tests {
     use super::*;
 
-    fn password(number: u8) -> Mark {
+    fn password(number: u8) -> PasswordFingerprint {
         [number; 32]
     }
 
     /// True if even a password that has not been tried yet is rejected unchecked.
-    fn refuses(failures: &Failures, from: IpAddr, user: &str) -> bool {
-        failures.are_too_many(from, user, &password(9))
+    fn rejects(failures: &Failures, from: IpAddr, user: &str) -> bool {
+        failures.is_blocked(from, user, &password(9))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_old_password_ends_no_other_login() {
+    async fn repeated_old_password_blocks_no_other_login() {
         let failures = Failures::new(2);
         let here = IpAddr::from([10, 0, 0, 1]);
-        failures.note(here, "ann", password(1));
-        assert!(!failures.are_too_many(here, "ann", &password(1)));
-        failures.note(here, "ann", password(1));
-        assert!(failures.are_too_many(here, "ann", &password(1)));
-        assert!(!failures.are_too_many(here, "ann", &password(2)));
-        failures.note(here, "ann", password(2));
-        assert!(
-            failures.are_too_many(here, "ann", &password(3)),
-            "this is guessing"
-        );
+        failures.record(here, "ann", password(1));
+        assert!(!failures.is_blocked(here, "ann", &password(1)));
+        failures.record(here, "ann", password(1));
+        assert!(failures.is_blocked(here, "ann", &password(1)));
+        assert!(!failures.is_blocked(here, "ann", &password(2)));
+        failures.record(here, "ann", password(2));
+        assert!(failures.is_blocked(here, "ann", &password(3)), "this is guessing");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_user_and_an_address_have_limits_for_a_minute() {
+    async fn user_and_address_limits_last_one_minute() {
         let failures = Failures::new(2);
         let (here, there) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
-        failures.note(here, "ann", password(1));
-        assert!(!refuses(&failures, here, "ann"));
-        failures.note(here, "ann", password(2));
-        assert!(refuses(&failures, here, "ann"));
-        assert!(!refuses(&failures, there, "ann") && !refuses(&failures, here, "bob"));
+        failures.record(here, "ann", password(1));
+        assert!(!rejects(&failures, here, "ann"));
+        failures.record(here, "ann", password(2));
+        assert!(rejects(&failures, here, "ann"));
+        assert!(!rejects(&failures, there, "ann") && !rejects(&failures, here, "bob"));
         for user in 0..38 {
-            failures.note(here, &user.to_string(), password(1));
+            failures.record(here, &user.to_string(), password(1));
         }
-        assert!(refuses(&failures, here, "bob"));
+        assert!(rejects(&failures, here, "bob"));
         tokio::time::advance(WINDOW).await;
-        assert!(!refuses(&failures, here, "bob") && !refuses(&failures, here, "ann"));
+        assert!(!rejects(&failures, here, "bob") && !rejects(&failures, here, "ann"));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn many_addresses_lift_no_refusal() {
+    async fn eviction_keeps_blocked_clients_blocked() {
         let failures = Failures::new(2);
         let refused = IpAddr::from([10, 0, 0, 1]);
-        failures.note(refused, "ann", password(1));
-        failures.note(refused, "ann", password(2));
-        for other in 0..u32::try_from(REMEMBERED_MAX).expect("small") {
-            failures.note(
+        failures.record(refused, "ann", password(1));
+        failures.record(refused, "ann", password(2));
+        for other in 0..u32::try_from(COUNTERS_MAX).expect("small") {
+            failures.record(
                 IpAddr::from((0x0b00_0000 + other).to_be_bytes()),
                 "ann",
                 password(1),
             );
         }
-        assert!(refuses(&failures, refused, "ann"));
-        assert!(failures.counted.lock().unwrap().len() <= REMEMBERED_MAX + 1);
+        assert!(rejects(&failures, refused, "ann"));
+        assert!(failures.counted.lock().unwrap().len() <= COUNTERS_MAX + 1);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_network_of_one_machine_counts_once() {
+    async fn ipv6_network_shares_one_counter() {
         let failures = Failures::new(2);
         let address = |last: u16| IpAddr::from([0x2001, 0xdb8, 0, 1, 0, 0, 0, last]);
-        failures.note(address(1), "ann", password(1));
-        failures.note(address(2), "ann", password(2));
-        assert!(refuses(&failures, address(3), "ann"));
-        assert!(!refuses(
+        failures.record(address(1), "ann", password(1));
+        failures.record(address(2), "ann", password(2));
+        assert!(rejects(&failures, address(3), "ann"));
+        assert!(!rejects(
             &failures,
             IpAddr::from([0x2001, 0xdb8, 0, 2, 0, 0, 0, 1]),
             "ann"

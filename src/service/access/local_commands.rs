@@ -13,9 +13,9 @@ use engine::error::{Error, Result};
 use engine::local_command::{LocalCommand, NOT_FOUND, WARNING};
 
 /// Address shown in the audit log.
-const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+const LOCAL_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
-const EVERYTHING: PageRequest = PageRequest {
+const UNLIMITED_PAGE: PageRequest = PageRequest {
     number: 1,
     size: usize::MAX,
 };
@@ -26,11 +26,11 @@ impl Access {
     /// # Errors
     /// [`Error::Invalid`] if the command cannot succeed. Any other error can be retried.
     pub async fn run(&self, command: LocalCommand) -> Result<Vec<String>> {
-        if !command.only_reads() {
+        if !command.is_read_only() {
             // Each change first compares with the stored users, which must not be stale.
             self.log.catch_up().await?;
         }
-        let caller = Caller::at(Identity::Machine, HERE);
+        let caller = Caller::at(Identity::Machine, LOCAL_ADDRESS);
         let warning = self.warning(&command);
         let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
@@ -48,7 +48,7 @@ impl Access {
                 format!("created user {user}")
             }
             LocalCommand::DeleteUser { user } => {
-                self.must_be_there(&user)?;
+                self.require_user(&user)?;
                 self.accounts.delete_user(&user, &caller).await?;
                 format!("deleted user {user}")
             }
@@ -60,7 +60,7 @@ impl Access {
                 let unbind = self.accounts.unbind(&role, user.as_deref(), &caller);
                 let named = user.as_deref().unwrap_or("USER");
                 let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
-                self.must_change(unbind, missing).await?;
+                self.require_removal(unbind, missing).await?;
                 format!(
                     "removed role {role} from {}",
                     user.as_deref().unwrap_or("all users")
@@ -85,10 +85,10 @@ impl Access {
                 let missing = format!(
                     "permission not found: {role} {resource} {actions} (see `rnacos permission list`)"
                 );
-                self.must_change(revoke, missing).await?;
+                self.require_removal(revoke, missing).await?;
                 format!("revoked {actions} on {resource} from role {role}")
             }
-            LocalCommand::Ticket => return Ok(vec![self.tickets.give()]),
+            LocalCommand::Ticket => return Ok(vec![self.tickets.issue()]),
             LocalCommand::Users => return Ok(self.user_lines()),
             LocalCommand::Roles => return Ok(self.binding_lines(false)),
             LocalCommand::RolesAsJson => return Ok(self.binding_lines(true)),
@@ -102,7 +102,7 @@ impl Access {
     /// Assigns any role, including the administrator role, which the Nacos route rejects.
     async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         match role {
-            ADMINISTRATOR => self.accounts.make_administrator(user, caller).await,
+            ADMINISTRATOR => self.accounts.grant_administrator(user, caller).await,
             _ => self.accounts.bind(role, user, caller).await,
         }
     }
@@ -117,7 +117,7 @@ impl Access {
                 Some(format!("{WARNING}{}", UnknownNamespace::find(id, &all)?))
             }
             LocalCommand::Bind { role, .. }
-                if role == ADMINISTRATOR && self.state.approval_rules().is_guarding() =>
+                if role == ADMINISTRATOR && self.state.approval_rules().any_requires_approval() =>
             {
                 Some(format!(
                     "{WARNING}approval rules exist, so this is audited and reported as an emergency"
@@ -128,25 +128,27 @@ impl Access {
     }
 
     fn user_lines(&self) -> Vec<String> {
-        self.accounts.users(&AccessFilter::default(), EVERYTHING).items
+        self.accounts
+            .users(&AccessFilter::default(), UNLIMITED_PAGE)
+            .items
     }
 
     async fn replace_hash(&self, user: &str, hash: &str, keep_tokens: bool) -> Result<()> {
-        self.must_be_there(user)?;
+        self.require_user(user)?;
         let edit = Edit::SetPassword {
             user: user.into(),
             password: PasswordHash::stored(hash),
             keep_tokens,
         };
         self.accounts
-            .edit(edit, &Caller::at(Identity::Machine, HERE))
+            .edit(edit, &Caller::at(Identity::Machine, LOCAL_ADDRESS))
             .await
     }
 
     fn binding_lines(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
-            .bindings(&AccessFilter::default(), EVERYTHING)
+            .bindings(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
             .into_iter();
         let line = |(role, user)| match is_json {
@@ -159,7 +161,7 @@ impl Access {
     fn permission_lines(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
-            .permissions(&AccessFilter::default(), EVERYTHING)
+            .permissions(&AccessFilter::default(), UNLIMITED_PAGE)
             .items
             .into_iter();
         all.map(|(role, resource, actions)| match is_json {
@@ -171,7 +173,11 @@ impl Access {
 
     /// Removes a role or a permission, and fails if it does not exist. The HTTP API ignores that case, but the command
     /// reports it, because a typo would leave the permission in place.
-    async fn must_change(&self, removal: impl Future<Output = Result<()>>, missing: String) -> Result<()> {
+    async fn require_removal(
+        &self,
+        removal: impl Future<Output = Result<()>>,
+        missing: String,
+    ) -> Result<()> {
         let rights = || (self.binding_lines(false), self.permission_lines(false));
         let before = rights();
         removal.await?;
@@ -184,7 +190,7 @@ impl Access {
 
     /// Checks that a user exists. Over HTTP, deleting an unknown user is not an error; on the command line it is
     /// reported as a probable typing mistake.
-    fn must_be_there(&self, user: &str) -> Result<()> {
+    fn require_user(&self, user: &str) -> Result<()> {
         let directory = self.directory();
         if directory.user(user).is_some() {
             return Ok(());

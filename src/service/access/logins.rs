@@ -14,10 +14,10 @@ use engine::clock;
 const ROWS_MAX: usize = 10_000;
 
 /// Number of newest rows that are searched for an identical event.
-const LOOKED_AT_MAX: usize = 200;
+const SCANNED_ROWS_MAX: usize = 200;
 
 /// Identical events within this window are merged into one row, in milliseconds.
-const TOGETHER_MS: i64 = 60_000;
+const MERGE_WINDOW_MS: i64 = 60_000;
 
 /// Maximum number of rows that a node returns, latest first.
 pub(crate) const LISTED_MAX: usize = 1_000;
@@ -69,15 +69,15 @@ impl Logins {
         rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn note(&self, event: LoginResult, user: &str, from: IpAddr) {
+    pub(super) fn record(&self, event: LoginResult, user: &str, from: IpAddr) {
         let (now_ms, address) = (clock::wall_ms(), from.to_string());
         let user = user.get(..user.floor_char_boundary(128)).unwrap_or_default();
         let mut rows = self.of(event);
-        let equal = rows.iter_mut().rev().take(LOOKED_AT_MAX).find(|row| {
+        let equal = rows.iter_mut().rev().take(SCANNED_ROWS_MAX).find(|row| {
             row.event == event
                 && row.user == user
                 && row.address == address
-                && now_ms - row.at_ms < TOGETHER_MS
+                && now_ms - row.at_ms < MERGE_WINDOW_MS
         });
         if let Some(row) = equal {
             row.count += 1;
@@ -105,7 +105,7 @@ impl Logins {
         let recent = rows
             .iter()
             .rev()
-            .take_while(|row| row.at_ms >= since_ms - TOGETHER_MS);
+            .take_while(|row| row.at_ms >= since_ms - MERGE_WINDOW_MS);
         recent
             .filter(|row| row.event == LoginResult::LockedOut && row.at_ms >= since_ms)
             .map(|row| row.address.clone())
@@ -139,14 +139,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_events_are_one_row_and_floods_push_out_no_right_login() {
+    fn identical_events_merge_and_floods_evict_no_successful_login() {
         let logins = Logins::default();
         let from = |last: u8| IpAddr::from([10, 0, 0, last]);
-        logins.note(LoginResult::LoggedIn, "ann", from(1));
-        logins.note(LoginResult::LoggedIn, "ann", from(1));
-        logins.note(LoginResult::LoggedIn, "ann", from(2));
+        logins.record(LoginResult::LoggedIn, "ann", from(1));
+        logins.record(LoginResult::LoggedIn, "ann", from(1));
+        logins.record(LoginResult::LoggedIn, "ann", from(2));
         for user in 0..=ROWS_MAX {
-            logins.note(LoginResult::Refused, &user.to_string(), from(3));
+            logins.record(LoginResult::Refused, &user.to_string(), from(3));
         }
         let right: Vec<_> = logins
             .of(LoginResult::LoggedIn)

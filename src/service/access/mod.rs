@@ -7,23 +7,23 @@
 
 pub mod accounts;
 pub mod api_tokens;
-pub mod at_provider;
 pub mod audit;
 pub mod bugs;
-pub mod company;
+mod cluster_wide;
+pub mod connection_credentials;
 pub mod effective;
-mod everywhere;
+pub mod external_accounts;
 mod failures;
 mod local_commands;
+mod local_tokens;
 pub mod logins;
 pub mod observed;
 mod passwords;
-pub mod people;
+mod permissions;
 pub mod review;
-mod rights;
-pub mod shown;
-mod tickets;
+pub mod sso;
 pub(super) mod tokens;
+pub mod user_list;
 pub mod users;
 
 use std::net::IpAddr;
@@ -36,22 +36,24 @@ use crate::service::freshness::Freshness;
 use crate::service::log::ReplicatedLog;
 use crate::service::shared::Shared;
 use accounts::Accounts;
-pub use at_provider::{COOKIE_S, Return};
 pub use domain::access::Denied;
-use domain::access::{ADMINISTRATOR, Action, Directory, Kind, Resource, TokenError, TokenHash, Visible};
+use domain::access::{
+    ADMINISTRATOR, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
+};
 use domain::state::{ACCESS_LEVEL, Reader};
 use engine::clock;
 use engine::settings::{self, Guarded};
 use failures::Failures;
 use logins::Logins;
-use observed::Observed;
+use observed::UnauthorizedRequestLog;
 use passwords::Passwords;
-pub use rights::Rights;
+pub use permissions::CallerPermissions;
+pub use sso::{COOKIE_S, CallbackParams};
 use tokens::Tokens;
 
 /// Timeout for catching up with the leader before a request is denied. Without a leader, this node decides from its
 /// local state.
-const CATCH_UP_WITHIN: Duration = Duration::from_millis(300);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Access control of a node.
 #[derive(Debug)]
@@ -67,12 +69,12 @@ pub struct Access {
     passwords: Passwords,
     failures: Failures,
     /// Requests that were rejected, or would be if logins were required.
-    pub observed: Observed,
+    pub observed: UnauthorizedRequestLog,
     logins: Logins,
     /// Tokens for the command line on this machine.
-    tickets: tickets::Tickets,
+    tickets: local_tokens::LocalTokens,
     /// Authenticates external accounts.
-    company: company::CompanyLogins,
+    company: external_accounts::ExternalAuthenticator,
 }
 
 /// The unverified credentials that a client sends.
@@ -88,7 +90,7 @@ pub struct Credentials<'a> {
 
 /// What a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Needs<'a> {
+pub enum AccessRequirement<'a> {
     /// No login.
     Nothing,
     /// Any login.
@@ -104,7 +106,11 @@ pub enum Needs<'a> {
 
 impl Access {
     /// Creates the access control service.
-    pub fn new(shared: &Shared, settings: settings::Access, company: company::CompanyLogins) -> Access {
+    pub fn new(
+        shared: &Shared,
+        settings: settings::Access,
+        company: external_accounts::ExternalAuthenticator,
+    ) -> Access {
         Access {
             accounts: Accounts::new(shared, &settings),
             log: shared.log.clone(),
@@ -113,16 +119,16 @@ impl Access {
             tokens: Tokens::default(),
             passwords: Passwords::new(),
             failures: Failures::new(settings.failures_per_minute),
-            observed: Observed::default(),
+            observed: UnauthorizedRequestLog::default(),
             logins: Logins::default(),
-            tickets: tickets::Tickets::default(),
+            tickets: local_tokens::LocalTokens::default(),
             company,
             settings,
         }
     }
 
     /// True if requests of this area are checked.
-    pub fn guards(&self, area: Area) -> bool {
+    pub fn requires_auth(&self, area: Area) -> bool {
         match self.requirement(area) {
             LoginRequirement::Never => false,
             LoginRequirement::Always => true,
@@ -194,8 +200,8 @@ impl Access {
     }
 
     /// True while a console must ask the user to create the first administrator.
-    pub fn lacks_administrator(&self) -> bool {
-        self.guards(Area::Access) && !self.state.access().has_begun()
+    pub fn needs_first_administrator(&self) -> bool {
+        self.requires_auth(Area::Access) && !self.state.access().is_initialized()
     }
 
     /// Authenticates a client. Missing credentials yield [`Identity::Nobody`]; invalid ones are an error.
@@ -207,16 +213,16 @@ impl Access {
             return Ok(Identity::Server);
         }
         if let Some(token) = credentials.token {
-            if self.tickets.has(token) {
+            if self.tickets.is_valid(token) {
                 return Ok(Identity::Machine);
             }
             return match TokenHash::of(token) {
                 Some(hash) => self.api_token(&hash),
                 None => match self.token_user(token) {
                     Ok(user) => Ok(Identity::User(user)),
-                    Err(denied @ Denied::Token(_)) => {
-                        Box::pin(self.program(token)).await.unwrap_or(Err(denied))
-                    }
+                    Err(denied @ Denied::Token(_)) => Box::pin(self.identify_program(token))
+                        .await
+                        .unwrap_or(Err(denied)),
                     Err(denied) => Err(denied),
                 },
             };
@@ -242,14 +248,14 @@ impl Access {
 
     /// True for administrators, and for the command line on this machine.
     pub fn is_administrator(&self, who: &Identity) -> bool {
-        *who != Identity::Nobody && self.permit(who, &Needs::Administrator).is_ok()
+        *who != Identity::Nobody && self.permit(who, &AccessRequirement::Administrator).is_ok()
     }
 
     /// Checks that a client has the permission that a request requires.
     ///
     /// # Errors
     /// The client is not logged in, or has no permission.
-    pub fn permit(&self, who: &Identity, needs: &Needs<'_>) -> Result<(), Denied> {
+    pub fn permit(&self, who: &Identity, needs: &AccessRequirement<'_>) -> Result<(), Denied> {
         self.permit_by(|| self.state.access(), who, needs)
     }
 
@@ -257,23 +263,24 @@ impl Access {
         &self,
         directory: impl FnOnce() -> Arc<Directory>,
         who: &Identity,
-        needs: &Needs<'_>,
+        needs: &AccessRequirement<'_>,
     ) -> Result<(), Denied> {
         match (needs, who) {
-            (Needs::Nothing, _) | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
+            (AccessRequirement::Nothing, _)
+            | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
                 return Ok(());
             }
-            (_, Identity::Nobody) => return Err(self.unknown()),
-            (Needs::Login, _) => return Ok(()),
+            (_, Identity::Nobody) => return Err(self.unauthenticated_error()),
+            (AccessRequirement::Login, _) => return Ok(()),
             (_, Identity::User(_) | Identity::Token(_) | Identity::Program(_)) => {}
         }
         let directory = directory();
         let mut roles = who.roles(&directory);
         let allowed = match needs {
-            Needs::Resource(resource, action) => directory.permits(roles, resource, *action),
-            Needs::AnyOf(kind, namespace, group) => {
+            AccessRequirement::Resource(resource, action) => directory.permits(roles, resource, *action),
+            AccessRequirement::AnyOf(kind, namespace, group) => {
                 let visible = directory.visible(roles, *kind, Some(namespace));
-                visible.is_some_and(|visible| group.is_none_or(|group| visible.shows_some_of(group)))
+                visible.is_some_and(|visible| group.is_none_or(|group| visible.allows_any_in_group(group)))
             }
             _ => roles.any(|role| role == ADMINISTRATOR),
         };
@@ -284,9 +291,14 @@ impl Access {
     ///
     /// # Errors
     /// As [`Access::permit`].
-    pub fn visible(&self, who: &Identity, kind: Kind, namespace: Option<&str>) -> Result<Visible, Denied> {
+    pub fn visible(
+        &self,
+        who: &Identity,
+        kind: Kind,
+        namespace: Option<&str>,
+    ) -> Result<VisibilityFilter, Denied> {
         if *who == Identity::Nobody {
-            return Err(self.unknown());
+            return Err(self.unauthenticated_error());
         }
         let directory = self.state.access();
         directory
@@ -297,7 +309,7 @@ impl Access {
     /// Call before rejecting a client with these credentials. The user, password or permission may have just been
     /// changed through another node, so this node catches up with the leader, using one query for all waiting requests.
     /// Returns whether the check must be repeated.
-    pub async fn has_news(&self, credentials: &Credentials<'_>, denied: Denied) -> bool {
+    pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: Denied) -> bool {
         let may_change = match denied {
             Denied::NotAllowed | Denied::OnlyForApplications => true,
             // A password was already checked against the leader's state.
@@ -318,7 +330,7 @@ impl Access {
     /// Waits until this node knows every change that was acknowledged before this call. False if there is no leader.
     async fn catch_up(&self) -> bool {
         let round = |ends| self.log.consensus().read_index(ends);
-        let deadline = clock::now() + CATCH_UP_WITHIN;
+        let deadline = clock::now() + CATCH_UP_TIMEOUT;
         let caught_up = self.freshness.since(self.freshness.now(), deadline, round);
         caught_up.await.is_ok()
     }
@@ -326,9 +338,9 @@ impl Access {
     fn is_server(&self, credentials: &Credentials<'_>) -> bool {
         let given = credentials.server_identity;
         let known = self.settings.server_identity.as_ref();
-        known
-            .zip(given)
-            .is_some_and(|((_, value), given)| value.forms().any(|value| tokens::equal(value, given)))
+        known.zip(given).is_some_and(|((_, value), given)| {
+            value.forms().any(|value| tokens::constant_time_eq(value, given))
+        })
     }
 
     /// Name of the header with the server identity.
@@ -340,9 +352,9 @@ impl Access {
     }
 
     /// The error for an unauthenticated client.
-    fn unknown(&self) -> Denied {
-        let is_awaited = self.settings.first_administrator.is_some() && !self.state.access().has_begun();
-        if is_awaited || self.state.feature_level() < ACCESS_LEVEL && !self.state.access().has_begun() {
+    fn unauthenticated_error(&self) -> Denied {
+        let is_awaited = self.settings.first_administrator.is_some() && !self.state.access().is_initialized();
+        if is_awaited || self.state.feature_level() < ACCESS_LEVEL && !self.state.access().is_initialized() {
             Denied::Starting
         } else {
             Denied::NoUser

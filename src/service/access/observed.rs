@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{Access, Credentials, Denied, Identity};
 use domain::access::TokenError;
 use engine::clock;
-use engine::cluster::Failures;
+use engine::cluster::FailureLogLimiter;
 use engine::settings::Guarded;
 
 /// Maximum number of distinct rows. Additional requests are only counted.
@@ -25,11 +25,11 @@ pub(crate) const LISTED_MAX: usize = 1_000;
 const TEXT_BYTES_MAX: usize = 128;
 
 /// Time after which a row without new requests is removed, in milliseconds.
-const KEPT_MS: i64 = 24 * 3_600 * 1_000;
+const RETENTION_MS: i64 = 24 * 3_600 * 1_000;
 
 /// A request that is rejected, or would be if logins were required.
 #[derive(Clone, Copy, Debug)]
-pub struct Refusable<'a> {
+pub struct UnauthorizedRequest<'a> {
     /// Remote address of the connection.
     pub from: IpAddr,
     /// Name and version of the SDK, as sent by the client.
@@ -75,7 +75,7 @@ pub struct ObservedRequests {
 
 /// Requests recorded on this node.
 #[derive(Debug)]
-pub struct Observed {
+pub struct UnauthorizedRequestLog {
     rows: Mutex<HashMap<u64, ObservedRequests>>,
     hasher: RandomState,
     /// Number of served requests that would be rejected if logins were required.
@@ -83,41 +83,41 @@ pub struct Observed {
     /// Number of rejected requests.
     refused: AtomicU64,
     /// Addresses whose rejected requests were logged recently.
-    logged: Failures<IpAddr>,
+    logged: FailureLogLimiter<IpAddr>,
 }
 
-impl Default for Observed {
-    fn default() -> Observed {
-        Observed {
+impl Default for UnauthorizedRequestLog {
+    fn default() -> UnauthorizedRequestLog {
+        UnauthorizedRequestLog {
             rows: Mutex::default(),
             hasher: RandomState::default(),
             refusable: AtomicU64::new(0),
             refused: AtomicU64::new(0),
-            logged: Failures::new(),
+            logged: FailureLogLimiter::new(),
         }
     }
 }
 
 /// Outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Answered {
+enum RequestDisposition {
     /// Served, because no login was required.
     Served,
     /// Rejected.
     Refused,
 }
 
-impl Observed {
+impl UnauthorizedRequestLog {
     /// Records a request that was served, but would be rejected if logins were required.
-    pub fn note_served(&self, request: &Refusable<'_>, denied: Denied) {
-        self.note(request, Answered::Served, denied, clock::wall_ms());
+    pub fn record_served(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
+        self.record(request, RequestDisposition::Served, denied, clock::wall_ms());
     }
 
     /// Records a rejected request. Also logs it, at most once a minute per address.
-    pub fn note_refused(&self, request: &Refusable<'_>, denied: Denied) {
-        self.note(request, Answered::Refused, denied, clock::wall_ms());
-        if let Some(silent) = self.logged.note(request.from, clock::now()) {
-            let Refusable {
+    pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
+        self.record(request, RequestDisposition::Refused, denied, clock::wall_ms());
+        if let Some(silent) = self.logged.record(request.from, clock::now()) {
+            let UnauthorizedRequest {
                 from,
                 client,
                 application,
@@ -133,17 +133,17 @@ impl Observed {
 
     /// Records that a client still holds something that would now be rejected, such as a subscription. The original
     /// request may be old, so it is not counted.
-    pub fn note_held(&self, request: &Refusable<'_>, denied: Denied) {
-        self.seen(request, Answered::Served, denied, clock::wall_ms(), 0);
+    pub fn record_held(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
+        self.add_to_row(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
     }
 
     /// Total number of served requests that would be rejected if logins were required.
-    pub fn refusable(&self) -> u64 {
+    pub fn would_reject_count(&self) -> u64 {
         self.refusable.load(Ordering::Relaxed)
     }
 
     /// Total number of rejected application requests.
-    pub fn refused(&self) -> u64 {
+    pub fn rejected_count(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
@@ -152,18 +152,31 @@ impl Observed {
         self.list(clock::wall_ms())
     }
 
-    fn note(&self, request: &Refusable<'_>, answered: Answered, denied: Denied, now_ms: i64) {
+    fn record(
+        &self,
+        request: &UnauthorizedRequest<'_>,
+        answered: RequestDisposition,
+        denied: Denied,
+        now_ms: i64,
+    ) {
         let count = match answered {
-            Answered::Served => &self.refusable,
-            Answered::Refused => &self.refused,
+            RequestDisposition::Served => &self.refusable,
+            RequestDisposition::Refused => &self.refused,
         };
         count.fetch_add(1, Ordering::Relaxed);
-        self.seen(request, answered, denied, now_ms, 1);
+        self.add_to_row(request, answered, denied, now_ms, 1);
     }
 
     /// Adds `more` requests to a row, which is created if necessary.
-    fn seen(&self, request: &Refusable<'_>, answered: Answered, denied: Denied, now_ms: i64, more: u64) {
-        let Refusable {
+    fn add_to_row(
+        &self,
+        request: &UnauthorizedRequest<'_>,
+        answered: RequestDisposition,
+        denied: Denied,
+        now_ms: i64,
+        more: u64,
+    ) {
+        let UnauthorizedRequest {
             from,
             client,
             application,
@@ -177,26 +190,26 @@ impl Observed {
         if let Some(seen) = rows.get_mut(&key) {
             seen.count += more;
             seen.last_ms = now_ms;
-            if answered == Answered::Refused {
+            if answered == RequestDisposition::Refused {
                 seen.reason = denied.to_string();
             }
             return;
         }
         if rows.len() >= ROWS_MAX {
-            rows.retain(|_, seen| now_ms - seen.last_ms < KEPT_MS);
+            rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
             if rows.len() >= ROWS_MAX {
                 return;
             }
         }
         let seen = ObservedRequests {
             address: from.to_string(),
-            client: cut(client),
-            application: cut(application),
-            user: cut(user),
+            client: truncate(client),
+            application: truncate(application),
+            user: truncate(user),
             source: String::new(),
             request: format!("{} {}", asked.0, asked.1),
             reason: denied.to_string(),
-            refused: answered == Answered::Refused,
+            refused: answered == RequestDisposition::Refused,
             count: 1,
             first_ms: now_ms,
             last_ms: now_ms,
@@ -206,7 +219,7 @@ impl Observed {
 
     fn list(&self, now_ms: i64) -> Vec<ObservedRequests> {
         let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
-        rows.retain(|_, seen| now_ms - seen.last_ms < KEPT_MS);
+        rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
         let mut list: Vec<_> = rows.values().cloned().collect();
         drop(rows);
         latest_first(&mut list);
@@ -226,7 +239,7 @@ pub(crate) fn latest_first(rows: &mut Vec<ObservedRequests>) {
     rows.truncate(LISTED_MAX);
 }
 
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     text.get(..text.floor_char_boundary(TEXT_BYTES_MAX))
         .unwrap_or_default()
         .to_owned()
@@ -234,14 +247,14 @@ fn cut(text: &str) -> String {
 
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
-    pub fn observes(&self) -> bool {
-        self.applications() == Guarded::FromFirstAdministrator && self.state.access().has_begun()
+    pub fn is_observing(&self) -> bool {
+        self.applications() == Guarded::FromFirstAdministrator && self.state.access().is_initialized()
     }
 
     /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the
     /// token, or else the one that the client claims. A locked user receives a token-expired error, so that SDKs log in
     /// again; operators see the real reason.
-    pub(crate) fn explain(
+    pub(crate) fn explain_rejection(
         &self,
         who: &Identity,
         credentials: &Credentials<'_>,
@@ -273,8 +286,8 @@ mod tests {
 
     use super::*;
 
-    fn request(client: &str, last: u8) -> Refusable<'_> {
-        Refusable {
+    fn request(client: &str, last: u8) -> UnauthorizedRequest<'_> {
+        UnauthorizedRequest {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
             application: "",
@@ -284,34 +297,44 @@ mod tests {
     }
 
     #[test]
-    fn equal_requests_are_one_row_until_a_day_has_passed() {
-        let observed = Observed::default();
-        observed.note(&request("a", 1), Answered::Served, Denied::NoUser, 10);
-        observed.note(&request("a", 1), Answered::Served, Denied::NoUser, 20);
-        observed.note(&request("a", 2), Answered::Refused, Denied::NotAllowed, 30);
+    fn identical_requests_merge_and_expire_after_one_day() {
+        let observed = UnauthorizedRequestLog::default();
+        observed.record(&request("a", 1), RequestDisposition::Served, Denied::NoUser, 10);
+        observed.record(&request("a", 1), RequestDisposition::Served, Denied::NoUser, 20);
+        observed.record(
+            &request("a", 2),
+            RequestDisposition::Refused,
+            Denied::NotAllowed,
+            30,
+        );
         let list = observed.list(30);
         let rows: Vec<_> = list
             .iter()
             .map(|seen| (seen.address.as_str(), seen.refused, seen.count, seen.first_ms))
             .collect();
         assert_eq!(rows, [("10.0.0.2", true, 1, 30), ("10.0.0.1", false, 2, 10)]);
-        assert_eq!(observed.list(KEPT_MS + 25).len(), 1);
+        assert_eq!(observed.list(RETENTION_MS + 25).len(), 1);
     }
 
     #[test]
     fn memory_is_bounded() {
-        let observed = Observed::default();
+        let observed = UnauthorizedRequestLog::default();
         for number in 0..ROWS_MAX + 10 {
-            observed.note(
+            observed.record(
                 &request(&number.to_string(), 1),
-                Answered::Served,
+                RequestDisposition::Served,
                 Denied::NoUser,
                 1,
             );
         }
         let last = "ä".repeat(100);
-        observed.note(&request(&last, 2), Answered::Served, Denied::NoUser, KEPT_MS + 1);
-        let list = observed.list(KEPT_MS + 1);
+        observed.record(
+            &request(&last, 2),
+            RequestDisposition::Served,
+            Denied::NoUser,
+            RETENTION_MS + 1,
+        );
+        let list = observed.list(RETENTION_MS + 1);
         assert_eq!(list.len(), 1, "a new row takes the place of old ones");
         assert!(list.iter().all(|seen| seen.client.len() <= TEXT_BYTES_MAX));
         assert_eq!(observed.refusable.load(Ordering::Relaxed), ROWS_MAX as u64 + 11);

@@ -11,20 +11,20 @@ use tokio::sync::Semaphore;
 use domain::access::PasswordHash;
 
 /// Maximum number of cached passwords. The cache is cleared when this is exceeded.
-const REMEMBERED_MAX: usize = 10_000;
+const CACHED_PASSWORDS_MAX: usize = 10_000;
 
 /// Hash of a random password. It is checked for unknown users, so that the response time does not reveal whether a user
 /// exists.
-const NOBODY: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+const DUMMY_HASH: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
 
 /// Fingerprint of a user's hash and a password that reveals neither.
-pub(super) type Mark = [u8; 32];
+pub(super) type PasswordFingerprint = [u8; 32];
 
 /// Verifies passwords.
 pub(super) struct Passwords {
     /// Random per-process key. Without it, cached fingerprints are useless for guessing passwords.
     key: [u8; 32],
-    right: Mutex<HashSet<Mark>>,
+    right: Mutex<HashSet<PasswordFingerprint>>,
     /// Limits hashing to half of the CPU cores.
     places: Semaphore,
 }
@@ -46,8 +46,8 @@ impl Passwords {
     }
 
     /// True if this password has already been verified against this hash.
-    pub(super) fn is_known(&self, hash: &PasswordHash, password: &str) -> bool {
-        self.lock().contains(&self.mark(Some(hash), password))
+    pub(super) fn is_cached(&self, hash: &PasswordHash, password: &str) -> bool {
+        self.lock().contains(&self.fingerprint(Some(hash), password))
     }
 
     /// True if the password matches the hash. Pass `None` for an unknown user: the call takes the same time and returns
@@ -57,19 +57,19 @@ impl Passwords {
             return false;
         };
         // A concurrent login may have verified the same password while this one was waiting.
-        if hash.as_ref().is_some_and(|hash| self.is_known(hash, password)) {
+        if hash.as_ref().is_some_and(|hash| self.is_cached(hash, password)) {
             return true;
         }
         let exists = hash.is_some();
-        let hash = hash.unwrap_or_else(|| PasswordHash::stored(NOBODY));
+        let hash = hash.unwrap_or_else(|| PasswordHash::stored(DUMMY_HASH));
         let (of, text) = (hash.clone(), password.to_owned());
         let matches = tokio::task::spawn_blocking(move || of.verify(&text))
             .await
             .unwrap_or(false);
         if exists && matches {
-            let mark = self.mark(Some(&hash), password);
+            let mark = self.fingerprint(Some(&hash), password);
             let mut right = self.lock();
-            if right.len() >= REMEMBERED_MAX {
+            if right.len() >= CACHED_PASSWORDS_MAX {
                 right.clear();
             }
             right.insert(mark);
@@ -77,16 +77,16 @@ impl Passwords {
         exists && matches
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashSet<Mark>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashSet<PasswordFingerprint>> {
         self.right.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Computes the cache key for a password. It covers the hash, which changes with the password, so an old password
     /// no longer matches. `hash` is `None` for an unknown user.
-    pub(super) fn mark(&self, hash: Option<&PasswordHash>, password: &str) -> Mark {
+    pub(super) fn fingerprint(&self, hash: Option<&PasswordHash>, password: &str) -> PasswordFingerprint {
         let mac = Hmac::<Sha256>::new_from_slice(&self.key).expect("HMAC accepts keys of any length");
         let mac = mac
-            .chain_update(hash.map_or(NOBODY, PasswordHash::expose))
+            .chain_update(hash.map_or(DUMMY_HASH, PasswordHash::expose))
             .chain_update([0])
             .chain_update(password);
         mac.finalize().into_bytes().into()
@@ -98,13 +98,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn right_pairs_are_remembered_and_unknown_users_are_wrong() {
+    async fn valid_passwords_are_cached_and_unknown_users_fail() {
         let passwords = Passwords::new();
-        let hash = PasswordHash::stored(NOBODY);
+        let hash = PasswordHash::stored(DUMMY_HASH);
         assert!(!passwords.verify(Some(hash.clone()), "wrong").await);
-        assert!(!passwords.is_known(&hash, "nacos"));
+        assert!(!passwords.is_cached(&hash, "nacos"));
         assert!(passwords.verify(Some(hash.clone()), "nacos").await);
-        assert!(passwords.is_known(&hash, "nacos") && !passwords.is_known(&hash, "wrong"));
+        assert!(passwords.is_cached(&hash, "nacos") && !passwords.is_cached(&hash, "wrong"));
         assert!(!passwords.verify(None, "nacos").await);
     }
 }

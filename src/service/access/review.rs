@@ -4,7 +4,7 @@ use std::ops::Add;
 
 /// Counts of affected config listeners, service subscriptions and watch patterns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Reviewed {
+pub struct PermissionReview {
     /// Number that were suspended by this check.
     pub ended: usize,
     /// Number that were resumed by this check.
@@ -13,11 +13,11 @@ pub struct Reviewed {
     pub withheld: usize,
 }
 
-impl Add for Reviewed {
-    type Output = Reviewed;
+impl Add for PermissionReview {
+    type Output = PermissionReview;
 
-    fn add(self, other: Reviewed) -> Reviewed {
-        Reviewed {
+    fn add(self, other: PermissionReview) -> PermissionReview {
+        PermissionReview {
             ended: self.ended + other.ended,
             revived: self.revived + other.revived,
             withheld: self.withheld + other.withheld,

@@ -7,7 +7,9 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
 use super::{Access, Denied};
-use domain::access::{Claims, ConsoleLogin, Directory, EndedLogins, TokenError, TokenKeys, TokenSecrets};
+use domain::access::{
+    Claims, ConsoleSessionClaims, Directory, RevokedSessions, TokenError, TokenKeys, TokenSecrets,
+};
 use engine::clock;
 
 /// Sent in place of a token while applications need no login (nacos-protocol.md, "Logins"). Some SDKs do not start
@@ -15,30 +17,30 @@ use engine::clock;
 pub(super) const NO_TOKEN: &str = "AUTH_DISABLED";
 
 /// Maximum token lifetime for users with an external account, in seconds.
-const COMPANY_S_MAX: u32 = 24 * 3_600;
+const EXTERNAL_TOKEN_TTL_MAX_S: u32 = 24 * 3_600;
 
 /// Maximum number of cached tokens. The cache is cleared when this is exceeded.
-const REMEMBERED_MAX: usize = 65_536;
+const CACHED_TOKENS_MAX: usize = 65_536;
 
 /// Verified tokens, and the keys that verify them.
 #[derive(Debug, Default)]
 pub(super) struct Tokens {
-    checked: RwLock<HashMap<Box<str>, Checked>>,
-    kept: RwLock<Option<Kept>>,
+    checked: RwLock<HashMap<Box<str>, VerifiedToken>>,
+    kept: RwLock<Option<CachedTokenKeys>>,
     /// Console sessions that were logged out.
-    ended: Mutex<EndedLogins>,
+    ended: Mutex<RevokedSessions>,
 }
 
 /// Cached keys, and the secrets in the replicated state from which they were derived.
 #[derive(Clone, Debug)]
-struct Kept {
+struct CachedTokenKeys {
     secret: Option<Arc<str>>,
     secrets: Arc<TokenSecrets>,
     keys: Arc<TokenKeys>,
 }
 
-impl Kept {
-    fn is_of(&self, directory: &Directory) -> bool {
+impl CachedTokenKeys {
+    fn is_derived_from(&self, directory: &Directory) -> bool {
         let same = match (&self.secret, directory.secret()) {
             (Some(one), Some(other)) => Arc::ptr_eq(one, other),
             (one, other) => one.is_none() && other.is_none(),
@@ -48,7 +50,7 @@ impl Kept {
 }
 
 #[derive(Clone, Debug)]
-struct Checked {
+struct VerifiedToken {
     user: Arc<str>,
     expires_s: u64,
     created: u64,
@@ -59,7 +61,7 @@ impl Access {
     /// The user whom a token was issued to.
     pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, Denied> {
         if token == NO_TOKEN {
-            let has_begun = self.directory().has_begun();
+            let has_begun = self.directory().is_initialized();
             return Err(if has_begun {
                 Denied::NotLoggedIn
             } else {
@@ -91,7 +93,7 @@ impl Access {
         Ok(checked.user)
     }
 
-    fn check_token(&self, token: &str, keys: &Arc<TokenKeys>, now_s: u64) -> Result<Checked, Denied> {
+    fn check_token(&self, token: &str, keys: &Arc<TokenKeys>, now_s: u64) -> Result<VerifiedToken, Denied> {
         let claims = keys.read(token, now_s)?;
         let directory = self.directory();
         let secrets = directory.secrets();
@@ -99,7 +101,7 @@ impl Access {
         // cluster is treated as issued at the time of the restore, so that a password change revokes it.
         let is_foreign = !secrets.cluster.is_empty() && claims.cluster.as_deref() != Some(&*secrets.cluster);
         let latest = if is_foreign { secrets.since } else { u64::MAX };
-        let checked = Checked {
+        let checked = VerifiedToken {
             user: claims.user.into(),
             expires_s: claims.expires_s,
             created: claims.created,
@@ -115,7 +117,7 @@ impl Access {
             .checked
             .write()
             .unwrap_or_else(PoisonError::into_inner);
-        if all.len() >= REMEMBERED_MAX {
+        if all.len() >= CACHED_TOKENS_MAX {
             all.clear();
         }
         all.insert(token.into(), checked.clone());
@@ -133,7 +135,7 @@ impl Access {
         };
         // Bounds how long a user keeps a valid token after the external account is closed.
         let most_s = if known.company.is_some() {
-            COMPANY_S_MAX
+            EXTERNAL_TOKEN_TTL_MAX_S
         } else {
             u32::MAX
         };
@@ -146,7 +148,7 @@ impl Access {
             cluster: Some(&*directory.secrets().cluster)
                 .filter(|name| !name.is_empty())
                 .map(Into::into),
-            console: is_console.then(|| ConsoleLogin {
+            console: is_console.then(|| ConsoleSessionClaims {
                 id: rand::random(),
                 since_s: now_s(),
                 password: known.password.fingerprint(),
@@ -157,12 +159,12 @@ impl Access {
 
     /// Returns a new token for a console session, and its lifetime in seconds. `None` while the current token has more
     /// than half of its lifetime left, or if the session was logged out or revoked.
-    pub fn renewed(&self, token: &str) -> Option<(String, u32)> {
+    pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
         // Checks more than the signature: a former cluster's tokens may have been revoked by a restore.
         self.token_user(token).ok()?;
         let (keys, now_s) = (self.keys()?, now_s());
         let claims = keys.read(token, now_s).ok()?;
-        if claims.console.is_some_and(|login| self.ended().has(login)) {
+        if claims.console.is_some_and(|login| self.lock_logouts().has(login)) {
             return None;
         }
         let directory = self.directory();
@@ -183,19 +185,19 @@ impl Access {
     }
 
     /// Records console logouts: this node no longer renews the tokens of those sessions.
-    pub(in crate::service) fn note_ended(&self, logins: &[(u64, u64)]) {
-        let (mut ended, now_s) = (self.ended(), now_s());
+    pub(in crate::service) fn record_logouts(&self, logins: &[(u64, u64)]) {
+        let (mut ended, now_s) = (self.lock_logouts(), now_s());
         for (login, until_s) in logins {
             ended.note(*login, *until_s, now_s);
         }
     }
 
     /// Console sessions that were logged out, for reporting to another node.
-    pub(in crate::service) fn ended_logins(&self) -> Vec<(u64, u64)> {
-        self.ended().all().collect()
+    pub(in crate::service) fn logouts(&self) -> Vec<(u64, u64)> {
+        self.lock_logouts().all().collect()
     }
 
-    fn ended(&self) -> MutexGuard<'_, EndedLogins> {
+    fn lock_logouts(&self) -> MutexGuard<'_, RevokedSessions> {
         self.tokens.ended.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -204,13 +206,13 @@ impl Access {
     pub(super) fn keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.directory();
         let kept = self.tokens.kept.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(kept) = kept.as_ref().filter(|kept| kept.is_of(&directory)) {
+        if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
             return Some(Arc::clone(&kept.keys));
         }
         drop(kept);
         let keys = Arc::new(keys(self.settings.token_keys.as_deref(), &directory)?);
         let mut kept = self.tokens.kept.write().unwrap_or_else(PoisonError::into_inner);
-        *kept = Some(Kept {
+        *kept = Some(CachedTokenKeys {
             secret: directory.secret().cloned(),
             secrets: Arc::clone(directory.secrets()),
             keys: Arc::clone(&keys),
@@ -253,7 +255,7 @@ fn keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
 }
 
 /// Compares two secrets in constant time.
-pub(in crate::service) fn equal(one: &str, other: &str) -> bool {
+pub(in crate::service) fn constant_time_eq(one: &str, other: &str) -> bool {
     let key = rand::random::<[u8; 32]>();
     let mac = |text: &str| Hmac::<Sha256>::new_from_slice(&key).map(|mac| mac.chain_update(text));
     match (mac(one), mac(other)) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::logins::LoginResult;
-use super::passwords::Mark;
+use super::passwords::PasswordFingerprint;
 use super::{Access, Area, Credentials, Denied, Identity, tokens};
 use domain::access::{Directory, PasswordHash};
 use engine::clock;
@@ -18,12 +18,12 @@ const NO_TOKEN: &str = "AUTH_DISABLED";
 const NO_TOKEN_TTL_S: u32 = 600;
 
 /// How long a login waits for the data that the leader stores after the first start, and the polling interval.
-const SOON: Duration = Duration::from_secs(2);
-const SOON_POLL: Duration = Duration::from_millis(20);
+const BOOTSTRAP_WAIT: Duration = Duration::from_secs(2);
+const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Result of a successful login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Welcome {
+pub struct LoginGrant {
     /// Name of the user.
     pub user: String,
     /// The token.
@@ -46,35 +46,37 @@ impl Access {
         password: &str,
         from: IpAddr,
         strict: bool,
-    ) -> std::result::Result<Welcome, Denied> {
+    ) -> std::result::Result<LoginGrant, Denied> {
         // The leader stores the first administrator and the secret for tokens soon after the first start, and a new secret
         // after a restore.
-        self.soon(|access| access.settings.first_administrator.is_none() || access.has_begun())
-            .await;
+        self.wait_briefly_for(|access| {
+            access.settings.first_administrator.is_none() || access.is_initialized()
+        })
+        .await;
         let known = match self.check_password(user, password, from).await {
             Ok(user) if strict && self.is_only_for_applications(&Identity::User(Arc::clone(&user))) => {
                 return Err(Denied::OnlyForApplications);
             }
             Ok(user) => {
-                self.logins.note(LoginResult::LoggedIn, &user, from);
-                self.soon(|access| access.keys().is_some()).await;
+                self.logins.record(LoginResult::LoggedIn, &user, from);
+                self.wait_briefly_for(|access| access.keys().is_some()).await;
                 self.issue(&user, strict).map(|token| (user, token))
             }
-            Err(denied) if strict || self.guards(Area::Applications) => return Err(denied),
+            Err(denied) if strict || self.requires_auth(Area::Applications) => return Err(denied),
             Err(_) => None,
         };
         let Some((user, (token, ttl_s))) = known else {
-            if strict || self.guards(Area::Applications) {
+            if strict || self.requires_auth(Area::Applications) {
                 return Err(Denied::Starting);
             }
-            return Ok(Welcome {
+            return Ok(LoginGrant {
                 user: user.to_owned(),
                 token: NO_TOKEN.to_owned(),
                 ttl_s: NO_TOKEN_TTL_S,
                 is_administrator: false,
             });
         };
-        Ok(Welcome {
+        Ok(LoginGrant {
             is_administrator: self.directory().is_administrator(&user),
             user: user.to_string(),
             token,
@@ -83,10 +85,10 @@ impl Access {
     }
 
     /// Waits briefly for a condition to become true.
-    pub(super) async fn soon(&self, is_true: impl Fn(&Access) -> bool) {
-        let until = clock::now() + SOON;
+    pub(super) async fn wait_briefly_for(&self, is_true: impl Fn(&Access) -> bool) {
+        let until = clock::now() + BOOTSTRAP_WAIT;
         while !is_true(self) && clock::now() < until {
-            tokio::time::sleep(SOON_POLL).await;
+            tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
         }
     }
 
@@ -98,13 +100,13 @@ impl Access {
         password: &str,
         from: IpAddr,
     ) -> std::result::Result<Arc<str>, Denied> {
-        match self.check_with_company(user, password, from).await {
+        match self.authenticate_with_ldap(user, password, from).await {
             Some(checked) => checked,
-            None => self.check_here(user, password, from).await,
+            None => self.check_local_password(user, password, from).await,
         }
     }
 
-    async fn check_here(
+    async fn check_local_password(
         &self,
         user: &str,
         password: &str,
@@ -112,45 +114,45 @@ impl Access {
     ) -> std::result::Result<Arc<str>, Denied> {
         let directory = self.directory();
         let hash = password_of(&directory, user);
-        if hash.is_none() && !directory.has_begun() {
+        if hash.is_none() && !directory.is_initialized() {
             // There is no password to guess yet, so the failure is not counted. Otherwise a script that waits for the
             // first login would be locked out.
-            return Err(self.unknown());
+            return Err(self.unauthenticated_error());
         }
         if hash
             .as_ref()
-            .is_some_and(|hash| self.passwords.is_known(hash, password))
+            .is_some_and(|hash| self.passwords.is_cached(hash, password))
         {
-            return self.unlocked(user);
+            return self.require_unlocked(user);
         }
-        let mark = self.passwords.mark(hash.as_ref(), password);
-        if self.failures.are_too_many(from, user, &mark) {
-            self.logins.note(LoginResult::LockedOut, user, from);
+        let mark = self.passwords.fingerprint(hash.as_ref(), password);
+        if self.failures.is_blocked(from, user, &mark) {
+            self.logins.record(LoginResult::LockedOut, user, from);
             return Err(Denied::TooManyFailures);
         }
         if self.passwords.verify(hash.clone(), password).await {
-            return self.unlocked(user);
+            return self.require_unlocked(user);
         }
         // The user may have been created, or the password set, through another node a moment ago.
         self.catch_up().await;
         let newer = password_of(&self.directory(), user);
         if newer != hash && self.passwords.verify(newer, password).await {
-            return self.unlocked(user);
+            return self.require_unlocked(user);
         }
-        Err(self.note_refused_login(user, mark, from))
+        Err(self.record_failed_login(user, mark, from))
     }
 
     /// Counts and logs a wrong password.
-    pub(super) fn note_refused_login(&self, user: &str, mark: Mark, from: IpAddr) -> Denied {
-        self.failures.note(from, user, mark);
-        self.logins.note(LoginResult::Refused, user, from);
+    pub(super) fn record_failed_login(&self, user: &str, mark: PasswordFingerprint, from: IpAddr) -> Denied {
+        self.failures.record(from, user, mark);
+        self.logins.record(LoginResult::Refused, user, from);
         tracing::warn!(target: "rnacos::audit", %user, %from, "login failed");
         Denied::NoUser
     }
 
     /// Checks that a user who has just authenticated is not locked. The lock is not revealed to callers without the
     /// correct password.
-    fn unlocked(&self, user: &str) -> std::result::Result<Arc<str>, Denied> {
+    fn require_unlocked(&self, user: &str) -> std::result::Result<Arc<str>, Denied> {
         let is_locked = self.directory().user(user).is_some_and(|user| user.locked);
         if is_locked {
             Err(Denied::Locked)
@@ -163,19 +165,20 @@ impl Access {
     /// nodes. `None` while the cluster has no secret to derive it from, and once an administrator has been created.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.directory();
-        let secret = directory.secret().filter(|_| !directory.has_begun())?;
+        let secret = directory.secret().filter(|_| !directory.is_initialized())?;
         let code = domain::model::Md5::of(format!("set-up code of {secret}").as_bytes()).to_string();
         code.get(..12).map(str::to_owned)
     }
 
     /// True if `code` is the setup code.
     pub fn is_setup_code(&self, code: &str) -> bool {
-        self.setup_code().is_some_and(|right| tokens::equal(&right, code))
+        self.setup_code()
+            .is_some_and(|right| tokens::constant_time_eq(&right, code))
     }
 
     /// True once the cluster has had an administrator.
-    pub fn has_begun(&self) -> bool {
-        self.directory().has_begun()
+    pub fn is_initialized(&self) -> bool {
+        self.directory().is_initialized()
     }
 
     /// Verifies the current password of a user before a new one is set.
@@ -191,14 +194,14 @@ impl Access {
     }
 
     /// True if the settings of this node decide whether applications need a login, and not the cluster-wide switch.
-    pub fn logins_are_set(&self) -> bool {
+    pub fn is_auth_set_locally(&self) -> bool {
         self.settings.applications.is_some()
     }
 }
 
 impl<'a> Credentials<'a> {
     /// User and password, if both are given.
-    pub fn of_login(user: Option<&'a str>, password: Option<&'a str>) -> Option<(&'a str, &'a str)> {
+    pub fn user_and_password(user: Option<&'a str>, password: Option<&'a str>) -> Option<(&'a str, &'a str)> {
         user.filter(|user| !user.is_empty())
             .zip(password.filter(|password| !password.is_empty()))
     }

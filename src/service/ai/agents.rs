@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::store::{Document, Store, check_version, refused, while_others_change};
+use super::store::{Document, Store, check_version, rejection, retry_on_conflict};
 use crate::service::caller::Caller;
 use crate::service::naming::ServiceName;
-use crate::service::release::{Release, Released};
-use domain::access::{Action, Resource, Visible};
-use domain::ai::agent::{self, BadCard, Summary};
+use crate::service::release::{Release, ReleaseResult};
+use domain::access::{Action, Resource, VisibilityFilter};
+use domain::ai::agent::{self, InvalidAgentCard, Summary};
 use domain::ai::{Object, name_in_service, text};
 use domain::config::batch::Expected;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
 use engine::clock;
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
 /// An agent card as submitted by a client.
 #[derive(Clone, Debug)]
@@ -35,17 +35,17 @@ pub struct AgentRelease {
     pub is_by_client: bool,
 }
 
-fn bad_card(error: &BadCard) -> Error {
+fn bad_card(error: &InvalidAgentCard) -> Error {
     Error::Invalid(error.to_string())
 }
 
-fn no_agent(name: &str) -> Error {
-    refused(AiRefusal::NoAgent, format!("agent {name} not found"))
+fn agent_not_found(name: &str) -> Error {
+    rejection(AiRejection::NoAgent, format!("agent {name} not found"))
 }
 
-fn no_version(name: &str, version: &str) -> Error {
-    refused(
-        AiRefusal::NoAgentVersion,
+fn version_not_found(name: &str, version: &str) -> Error {
+    rejection(
+        AiRejection::NoAgentVersion,
         format!("agent {name} has no version {version}"),
     )
 }
@@ -61,14 +61,14 @@ impl Agents {
     ///
     /// # Errors
     /// The card is invalid, or an operator creates an agent that already exists; otherwise as for any release.
-    pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
-        let card = &self.checked(new, caller)?;
+    pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+        let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let release = match self.agent_summary(&new.namespace, name) {
                 Some(_) if !new.is_by_client => {
                     let text = format!("agent {name} already exists: update it instead");
-                    return Err(refused(AiRefusal::Exists, text));
+                    return Err(rejection(AiRejection::Exists, text));
                 }
                 Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
                 known => self.plan(new, card, known, caller)?,
@@ -82,18 +82,18 @@ impl Agents {
     ///
     /// # Errors
     /// The agent does not exist, or the version exists with different content; otherwise as [`Agents::release`].
-    pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
-        let card = &self.checked(new, caller)?;
+    pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+        let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let known = self
                 .agent_summary(&new.namespace, name)
-                .ok_or_else(|| no_agent(name))?;
+                .ok_or_else(|| agent_not_found(name))?;
             if let Ok(stored) = self.stored_card(&new.namespace, name, version)
                 && card.iter().any(|(field, value)| stored.get(field) != Some(value))
             {
                 let text = format!("agent {name} has different content for version {version} already");
-                return Err(refused(AiRefusal::AgentVersionExists, text));
+                return Err(rejection(AiRejection::AgentVersionExists, text));
             }
             let release = self.plan(new, card, Some(known), caller)?;
             self.store.releases.make(caller, release).await
@@ -102,7 +102,7 @@ impl Agents {
     }
 
     /// Validates the card and returns it in both formats.
-    fn checked(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
+    fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
         self.store.allow_change(
             caller,
             &new.namespace,
@@ -143,7 +143,7 @@ impl Agents {
             let text = format!(
                 "the card of another agent is already stored as {name}-{version}: choose a different version"
             );
-            return Err(refused(AiRefusal::AgentVersionExists, text));
+            return Err(rejection(AiRejection::AgentVersionExists, text));
         }
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
@@ -190,7 +190,7 @@ impl Agents {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
         let entry = self.store.configs.state.get(&key);
         let entry = entry.filter(|_| !self.is_card_of_another(namespace, name, version));
-        let entry = entry.ok_or_else(|| no_version(name, version))?;
+        let entry = entry.ok_or_else(|| version_not_found(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
             Error::Internal(format!(
                 "the card of agent {name} is not valid JSON: config {} was edited directly",
@@ -215,11 +215,11 @@ impl Agents {
         self.store.allow_read(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
-            .ok_or_else(|| no_agent(name))?;
+            .ok_or_else(|| agent_not_found(name))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version
             .or(summary.latest())
-            .ok_or_else(|| no_version(name, "latest"))?;
+            .ok_or_else(|| version_not_found(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
         let stored_type = text(&stored, "registrationType").unwrap_or("SERVICE").to_owned();
         // Nacos servers store a card in only one format.
@@ -242,7 +242,7 @@ impl Agents {
                     .map(|(name, value)| (name.to_owned(), value.to_owned()))
                     .collect(),
             });
-            agent::serve_from(&mut card, &endpoints.collect::<Vec<_>>());
+            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>());
         }
         card.insert("registrationType".to_owned(), stored_type.into());
         if summary.latest() == Some(version) {
@@ -256,7 +256,7 @@ impl Agents {
         &self,
         namespace: &NamespaceId,
         pattern: &Pattern,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         page: PageRequest,
     ) -> Page<Object> {
         let query = Query {
@@ -267,7 +267,7 @@ impl Agents {
         self.store
             .configs
             .state
-            .for_each(&query, &Visible::everything(), |entry| {
+            .for_each(&query, &VisibilityFilter::everything(), |entry| {
                 let summary = Summary::read(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
                 found.extend(
@@ -288,7 +288,7 @@ impl Agents {
         self.store.allow_read(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
-            .ok_or_else(|| no_agent(name))?;
+            .ok_or_else(|| agent_not_found(name))?;
         Ok(summary.0.get("versionDetails").cloned().unwrap_or_default())
     }
 
@@ -302,9 +302,9 @@ impl Agents {
         name: &str,
         version: Option<&str>,
         caller: &Caller,
-    ) -> Result<Released> {
+    ) -> Result<ReleaseResult> {
         self.store.allow_change(caller, namespace, name)?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let mut release = Release::of_ai(namespace, name);
             if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
                 let all = || summary.versions().map(str::to_owned).collect();

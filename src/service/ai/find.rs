@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::AiRegistry;
 use crate::service::search::SearchText;
-use domain::access::{Resource, Visible};
+use domain::access::{Resource, VisibilityFilter};
 use domain::ai::resource::Kind;
 use domain::ai::{Object, mcp, text};
 use domain::config::Pattern;
@@ -15,7 +15,7 @@ use domain::model::{NamespaceId, PageRequest};
 /// An entry of the AI registry in a list.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Found {
+pub struct AiSearchHit {
     kind: StoredKind,
     namespace_id: String,
     name: String,
@@ -36,12 +36,13 @@ impl AiRegistry {
         namespaces: &[NamespaceId],
         kinds: &[StoredKind],
         name: &SearchText,
-        visible: &Visible,
-    ) -> Vec<Found> {
+        visible: &VisibilityFilter,
+    ) -> Vec<AiSearchHit> {
         let mut found = Vec::new();
         for namespace in namespaces {
-            let is_wanted = |one: &str| name.finds(one) && visible.shows(&Resource::ai(namespace, Some(one)));
-            let entry = |kind, name: &str| Found {
+            let is_wanted =
+                |one: &str| name.matches(one) && visible.shows(&Resource::ai(namespace, Some(one)));
+            let entry = |kind, name: &str| AiSearchHit {
                 kind,
                 namespace_id: namespace.as_public_str().to_owned(),
                 name: name.to_owned(),
@@ -52,7 +53,7 @@ impl AiRegistry {
             };
             let summary = |kind, summary: &Object| {
                 let field = |name| text(summary, name).map(str::to_owned);
-                Found {
+                AiSearchHit {
                     id: field("id").filter(|_| kind == StoredKind::McpServer),
                     version: field("latestPublishedVersion"),
                     description: field("description").unwrap_or_default(),
@@ -89,7 +90,7 @@ impl AiRegistry {
                 found.extend(
                     all.iter()
                         .filter(|(name, _)| is_wanted(name))
-                        .map(|(name, resource)| Found {
+                        .map(|(name, resource)| AiSearchHit {
                             version: resource.latest().map(|latest| latest.version.to_string()),
                             description: resource.description.to_string(),
                             is_off: resource.is_disabled,

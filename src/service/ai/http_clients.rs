@@ -5,17 +5,17 @@
 //! the receiving node finds it. The node scans its registry, which contains the instances of all nodes, at most every
 //! two seconds.
 
+use super::client_endpoints::{CLIENT, ClientEndpoint, SERVER};
 use super::mcp::McpServers;
-use super::programs::{CLIENT, Place, SERVER};
-use super::store::refused;
+use super::store::rejection;
 use crate::service::caller::Caller;
-use crate::service::naming::{Leaving, NewInstance};
+use crate::service::naming::{Deregistration, NewInstance};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::INSTANCE_VERSION;
 use domain::model::NamespaceId;
 use domain::model::address;
 use domain::naming::{Kind, preserved};
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
 /// Interval at which clients are asked to send heartbeats, in milliseconds.
 pub const HEARTBEAT_MS: u64 = 5_000;
@@ -46,7 +46,7 @@ pub struct Registration {
 ///
 /// # Errors
 /// The ID is missing or invalid.
-pub fn check_client(id: Option<&str>) -> Result<&str> {
+pub fn validate_client_id(id: Option<&str>) -> Result<&str> {
     let is_right = |id: &&str| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b':' | b'-');
         !id.is_empty() && id.len() <= ID_MAX && id.bytes().all(is_plain)
@@ -65,16 +65,16 @@ impl McpServers {
     /// # Errors
     /// There is no such server, the address is invalid, or the client may not write the service; otherwise as
     /// [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
-    pub async fn serve(
+    pub async fn register_endpoint(
         &self,
         registration: &Registration,
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
         let (server, client) = (&*registration.server, &*registration.program);
-        let service = self.service_to_join(&registration.namespace, server, version, caller)?;
+        let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
-            (preserved::BEAT_TIMEOUT, UNHEALTHY_MS.to_string()),
+            (preserved::HEARTBEAT_TIMEOUT, UNHEALTHY_MS.to_string()),
             (preserved::DELETE_TIMEOUT, EXPIRE_MS.to_string()),
         ];
         let times = times.iter().map(|(name, ms)| (*name, ms.as_str()));
@@ -89,7 +89,7 @@ impl McpServers {
             ..NewInstance::default()
         };
         let (endpoint, instance) = new.check(self.store.registry.metadata_max())?;
-        let place = Place {
+        let place = ClientEndpoint {
             server: server.into(),
             service: service.clone(),
             endpoint: endpoint.clone(),
@@ -107,18 +107,18 @@ impl McpServers {
     /// # Errors
     /// The client may not write the service; otherwise as
     /// [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
-    pub async fn stop_serving(&self, registration: &Registration, caller: &Caller) -> Result<()> {
+    pub async fn deregister_endpoint(&self, registration: &Registration, caller: &Caller) -> Result<()> {
         let server = Resource::ai(&registration.namespace, Some(&registration.server));
         self.store.releases.allow(caller, server, Action::Write)?;
         let client = &registration.program;
-        for place in self.programs.places(&self.store.registry, client) {
+        for place in self.programs.endpoints(&self.store.registry, client) {
             let is_it = *place.server == *registration.server
                 && place.service.namespace_id() == registration.namespace
                 && address::same_host(&place.endpoint.ip, &registration.address)
                 && place.endpoint.port == registration.port;
             if is_it {
                 self.store.allow_service(caller, &place.service, Action::Write)?;
-                let leaving = Leaving {
+                let leaving = Deregistration {
                     endpoint: place.endpoint.clone(),
                     kind: Some(Kind::Ephemeral),
                 };
@@ -138,7 +138,7 @@ impl McpServers {
     /// # Errors
     /// The client has no endpoints, or one has expired. The client then registers all of them again.
     pub async fn heartbeat(&self, client: &str, caller: &Caller) -> Result<()> {
-        let mut places = self.programs.places(&self.store.registry, client);
+        let mut places = self.programs.endpoints(&self.store.registry, client);
         places.retain(|place| {
             self.store
                 .allow_service(caller, &place.service, Action::Write)
@@ -147,7 +147,7 @@ impl McpServers {
         let has_places = !places.is_empty();
         let mut is_whole = has_places;
         for place in places {
-            let beat = self.store.registry.beat(place.service, place.endpoint, None);
+            let beat = self.store.registry.heartbeat(place.service, place.endpoint, None);
             is_whole &= beat.await?.is_some();
         }
         if is_whole {
@@ -155,10 +155,10 @@ impl McpServers {
         }
         // A caller without permissions must not be able to evict another client's cached endpoints.
         if has_places {
-            self.programs.forget(client);
+            self.programs.evict(client);
         }
-        Err(refused(
-            AiRefusal::NoClient,
+        Err(rejection(
+            AiRejection::NoClient,
             "no endpoints are registered for this client: register all of them again".to_owned(),
         ))
     }
@@ -169,11 +169,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_of_programs_are_short_and_plain() {
-        assert_eq!(check_client(Some("10.0.0.1:a-b_C")).ok(), Some("10.0.0.1:a-b_C"));
+    fn client_ids_have_limited_length_and_charset() {
+        assert_eq!(
+            validate_client_id(Some("10.0.0.1:a-b_C")).ok(),
+            Some("10.0.0.1:a-b_C")
+        );
         let long = "x".repeat(ID_MAX + 1);
         for wrong in [None, Some(""), Some("a b"), Some("ä"), Some(&*long)] {
-            assert!(check_client(wrong).is_err(), "{wrong:?}");
+            assert!(validate_client_id(wrong).is_err(), "{wrong:?}");
         }
     }
 }

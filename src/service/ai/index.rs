@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::ai::mcp::{self, Summary};
 use domain::config::batch::Expected;
 use domain::config::{Entry, Pattern, Query};
@@ -20,12 +20,12 @@ const SUMMARY_BYTES_MAX: usize = 1 << 20;
 const DELETED_MAX: usize = 10_000;
 
 /// A stored MCP server.
-pub(super) struct Known {
+pub(super) struct IndexedMcpServer {
     pub(super) entry: Arc<Entry>,
     pub(super) summary: Summary,
 }
 
-impl Known {
+impl IndexedMcpServer {
     pub(super) fn id(&self) -> &str {
         mcp::id_of(self.entry.key.data_id()).unwrap_or_default()
     }
@@ -71,12 +71,12 @@ impl McpIndex {
             if let Event::ConfigChanged { key, .. } = event
                 && key.group() == mcp::SERVERS
             {
-                self.follow_version(key);
+                self.reindex_version(key);
             }
         }
         for event in events {
             match event {
-                Event::ConfigChanged { key, .. } if key.group() == mcp::VERSIONS => self.follow(key),
+                Event::ConfigChanged { key, .. } if key.group() == mcp::VERSIONS => self.reindex(key),
                 Event::Reloaded { .. } => self.reload(),
                 _ => {}
             }
@@ -85,7 +85,7 @@ impl McpIndex {
 
     fn reload(&self) {
         let mut names = Names {
-            changes: self.changes() + 1,
+            changes: self.change_count() + 1,
             ..Names::default()
         };
         // Namespaces that were never created can have configs too, and the state does not list them.
@@ -94,20 +94,21 @@ impl McpIndex {
                 group: Pattern::Exact(mcp::VERSIONS.into()),
                 ..Query::all(namespace)
             };
-            self.state.for_each(&query, &Visible::everything(), |entry| {
-                names.set(&entry.key, name_of(&entry))
-            });
+            self.state
+                .for_each(&query, &VisibilityFilter::everything(), |entry| {
+                    names.set(&entry.key, name_of(&entry))
+                });
         }
         *self.write() = names;
     }
 
-    fn follow(&self, key: &ConfigKey) {
+    fn reindex(&self, key: &ConfigKey) {
         let name = self.state.get(key).and_then(|entry| name_of(&entry));
         self.write().set(key, name);
     }
 
-    fn follow_version(&self, key: &ConfigKey) {
-        let deleted = mcp::version_in(key.data_id()).filter(|_| self.state.get(key).is_none());
+    fn reindex_version(&self, key: &ConfigKey) {
+        let deleted = mcp::parse_version_data_id(key.data_id()).filter(|_| self.state.get(key).is_none());
         let mut names = self.write();
         names.changes += 1;
         if let Some((id, version)) = deleted.filter(|_| names.deleted.len() < DELETED_MAX) {
@@ -120,7 +121,7 @@ impl McpIndex {
     }
 
     /// A counter that increases with each change of a server.
-    pub(super) fn changes(&self) -> u64 {
+    pub(super) fn change_count(&self) -> u64 {
         self.read().changes
     }
 
@@ -147,7 +148,7 @@ impl McpIndex {
     }
 
     /// The summary of a server, with the config in which it is stored.
-    pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<Known> {
+    pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<IndexedMcpServer> {
         let data_id = {
             let names = self.read();
             let from = (namespace.clone(), Box::from(name), Box::default());
@@ -158,16 +159,16 @@ impl McpIndex {
     }
 
     /// The summary of the server with this ID.
-    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<Known> {
+    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<IndexedMcpServer> {
         self.summary(namespace, &mcp::summary_id(id))
     }
 
-    fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<Known> {
+    fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<IndexedMcpServer> {
         let entry = self
             .state
             .get(&ConfigKey::new(namespace, mcp::VERSIONS, data_id))?;
         let summary = Summary::read(&entry.content)?;
-        Some(Known { entry, summary })
+        Some(IndexedMcpServer { entry, summary })
     }
 
     /// Name and Data ID of each server in a namespace whose name matches, sorted by name.

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::index::{Known, McpIndex};
-use super::programs::Programs;
-use super::store::{Store, key_of, refused};
+use super::client_endpoints::ClientEndpointCache;
+use super::index::{IndexedMcpServer, McpIndex};
+use super::store::{Store, key_of, rejection};
 use crate::service::caller::Caller;
-use domain::access::{Action, Resource, Visible};
+use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp::{self, ServiceRef, Summary};
 use domain::ai::{Object, text};
 use domain::config::Pattern;
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
 /// A server version before it is rendered. Its tools and resources may be megabytes in size.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ pub struct McpServers {
     /// The servers by name.
     pub(super) index: Arc<McpIndex>,
     /// Clients that register endpoints over HTTP.
-    pub(super) programs: Programs,
+    pub(super) programs: ClientEndpointCache,
 }
 
 /// The kind of client that reads a server.
@@ -81,26 +81,26 @@ pub enum Audience {
 }
 
 impl McpServers {
-    pub(super) fn known(&self, namespace: &NamespaceId, name: &str) -> Result<Known> {
+    pub(super) fn require_server(&self, namespace: &NamespaceId, name: &str) -> Result<IndexedMcpServer> {
         self.index
             .find(namespace, name)
-            .ok_or_else(|| no_server(namespace, name))
+            .ok_or_else(|| server_not_found(namespace, name))
     }
 
-    fn shown(
+    fn visible_server(
         &self,
         namespace: &NamespaceId,
         name: &str,
         audience: Audience,
         caller: &Caller,
-    ) -> Result<Known> {
+    ) -> Result<IndexedMcpServer> {
         if audience != Audience::Registry {
             self.store.allow_read(caller, namespace, name)?;
-            return self.known(namespace, name);
+            return self.require_server(namespace, name);
         }
         let known = self.index.find(namespace, name);
         let known = known.filter(|known| self.is_in_registry(namespace, &known.summary.0, caller));
-        known.ok_or_else(|| no_server(namespace, name))
+        known.ok_or_else(|| server_not_found(namespace, name))
     }
 
     /// Whether the server with this summary is visible to [`Audience::Registry`].
@@ -109,7 +109,7 @@ impl McpServers {
         summary.get(mcp::ENABLED) != Some(&Value::Bool(false))
             && self
                 .store
-                .shows(caller, namespace, name.unwrap_or_default(), is_public)
+                .is_visible(caller, namespace, name.unwrap_or_default(), is_public)
     }
 
     /// The fields shared by all versions of a server.
@@ -123,7 +123,7 @@ impl McpServers {
         audience: Audience,
         caller: &Caller,
     ) -> Result<Summary> {
-        Ok(self.shown(namespace, name, audience, caller)?.summary)
+        Ok(self.visible_server(namespace, name, audience, caller)?.summary)
     }
 
     /// The name of the server with this ID.
@@ -145,13 +145,13 @@ impl McpServers {
         audience: Audience,
         caller: &Caller,
     ) -> Result<ServerJson> {
-        let known = self.shown(namespace, name, audience, caller)?;
+        let known = self.visible_server(namespace, name, audience, caller)?;
         let (id, summary) = (known.id(), &known.summary);
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let draft = summary.draft().filter(|_| audience == Audience::Operators);
         let version = version.or(summary.latest()).or(draft).unwrap_or("latest");
         if audience != Audience::Operators && summary.hidden().any(|(hidden, _)| hidden == version) {
-            return Err(no_version(name, version));
+            return Err(version_not_found(name, version));
         }
         let mut server = self.stored(namespace, name, id, version)?;
         let parts = [
@@ -162,7 +162,7 @@ impl McpServers {
                 mcp::RESOURCES,
             ),
         ];
-        summary.show_in(&mut server, id, namespace, version);
+        summary.add_response_fields(&mut server, id, namespace, version);
         if !mcp::is_local(&server) {
             let failed = RefCell::new(None);
             let (back, front) = mcp::addresses(&server, |service| {
@@ -215,13 +215,14 @@ impl McpServers {
             .configs
             .state
             .get(&key)
-            .ok_or_else(|| no_version(name, version))?;
+            .ok_or_else(|| version_not_found(name, version))?;
         let mut server: Object = serde_json::from_slice(&stored.content).map_err(|_| unreadable(&key))?;
         // A server stored before 0.4 has its direct address only in the service of the original, so moving the copy's
         // references would lose it.
         let service = mcp::service_of(&server).and_then(|service| key_of(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);
-        if mcp::direct_address(&server).is_some() || !elsewhere.is_some_and(|service| self.is_made(&service))
+        if mcp::direct_address(&server).is_some()
+            || !elsewhere.is_some_and(|service| self.is_auto_created(&service))
         {
             mcp::move_to(&mut server, None, namespace);
         }
@@ -229,7 +230,7 @@ impl McpServers {
     }
 
     /// Whether the registry created this service for a direct address.
-    pub(super) fn is_made(&self, service: &ServiceKey) -> bool {
+    pub(super) fn is_auto_created(&self, service: &ServiceKey) -> bool {
         self.metadata(service, mcp::SERVICE_MARK)
             .is_some_and(|mark| mark == "true")
     }
@@ -277,7 +278,7 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         pattern: &Pattern,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         page: PageRequest,
     ) -> Page<Object> {
         let mut names = self.index.matching(namespace, pattern);
@@ -293,7 +294,7 @@ impl McpServers {
     /// # Errors
     /// The caller may not write the server or the service, the version does not exist, or the server is started locally
     /// by its clients.
-    pub fn service_to_join(
+    pub fn registration_service(
         &self,
         namespace: &NamespaceId,
         name: &str,
@@ -303,7 +304,7 @@ impl McpServers {
         self.store
             .releases
             .allow(caller, Resource::ai(namespace, Some(name)), Action::Write)?;
-        let known = self.known(namespace, name)?;
+        let known = self.require_server(namespace, name)?;
         let service = self.service(
             namespace,
             &known,
@@ -318,31 +319,36 @@ impl McpServers {
     /// # Errors
     /// There is no such server.
     pub fn services(&self, namespace: &NamespaceId, name: &str) -> Result<Vec<ServiceKey>> {
-        let known = self.known(namespace, name)?;
+        let known = self.require_server(namespace, name)?;
         let versions = known.summary.states();
         Ok(versions
             .filter_map(|(version, _)| self.service(namespace, &known, version).ok())
             .collect())
     }
 
-    fn service(&self, namespace: &NamespaceId, known: &Known, version: &str) -> Result<ServiceKey> {
+    fn service(
+        &self,
+        namespace: &NamespaceId,
+        known: &IndexedMcpServer,
+        version: &str,
+    ) -> Result<ServiceKey> {
         let name = known.summary.name();
         let service = mcp::service_of(&self.stored(namespace, name, known.id(), version)?);
         key_of(&service.ok_or_else(|| Error::Invalid(format!("MCP server {name} has no endpoint")))?)
     }
 }
 
-pub(super) fn no_server(namespace: &NamespaceId, name: &str) -> Error {
+pub(super) fn server_not_found(namespace: &NamespaceId, name: &str) -> Error {
     let namespace = namespace.as_public_str();
-    refused(
-        AiRefusal::NoServer,
+    rejection(
+        AiRejection::NoServer,
         format!("MCP server {name} not found in namespace {namespace}"),
     )
 }
 
-pub(super) fn no_version(name: &str, version: &str) -> Error {
-    refused(
-        AiRefusal::NoServerVersion,
+pub(super) fn version_not_found(name: &str, version: &str) -> Error {
+    rejection(
+        AiRejection::NoServerVersion,
         format!("MCP server {name} has no version {version}"),
     )
 }

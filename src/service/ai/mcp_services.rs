@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::mcp::McpServers;
-use super::resources::aside;
+use super::resources::run_blocking;
 use super::store::key_of;
 use crate::service::caller::Caller;
 use crate::service::failure_log::FailureLog;
@@ -16,29 +16,29 @@ use crate::service::naming::NewInstance;
 use domain::ai::{Object, mcp, text};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Filter, Instance, Kind, ServiceMetadata};
-use engine::error::{Error, NamingRefusal, Result};
+use engine::error::{Error, NamingRejection, Result};
 
 /// Interval at which the leader looks for changed versions.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Service metadata key for the address that was last assigned. While the version still has that address, operators may
 /// change the instances.
-const GIVEN: &str = "__rnacos.ai.mcp.address__";
+const ASSIGNED_ADDRESS_KEY: &str = "__rnacos.ai.mcp.address__";
 
 /// A service with the instance that it must have.
-pub(super) struct Direct(ServiceKey, Endpoint, Instance);
+pub(super) struct DirectEndpoint(ServiceKey, Endpoint, Instance);
 
 impl McpServers {
     /// Reconciles the services with the configs while this node is the leader. Runs until its task is cancelled.
-    pub async fn keep_services(self: Arc<Self>) {
+    pub async fn reconcile_services(self: Arc<Self>) {
         let failures = FailureLog::new("updating the services of MCP servers");
         let mut seen = None;
         loop {
-            let changes = self.index.changes();
+            let changes = self.index.change_count();
             // Give the committing request time to update the services first.
-            tokio::time::sleep(CHECK_EVERY).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
             let deleted = self
                 .index
-                .deleted(|namespace, name, version| self.unused(namespace, name, version));
+                .deleted(|namespace, name, version| self.orphaned_service(namespace, name, version));
             if !self.store.log.consensus().status().leads() {
                 seen = None;
                 continue;
@@ -48,31 +48,38 @@ impl McpServers {
             }
             let servers = Arc::clone(&self);
             let (caller, mut done) = (Caller::default(), Ok(()));
-            let missing = aside(move || servers.missing()).await.unwrap_or_else(|error| {
-                done = Err(error);
-                Vec::new()
-            });
+            let missing = run_blocking(move || servers.missing_endpoints())
+                .await
+                .unwrap_or_else(|error| {
+                    done = Err(error);
+                    Vec::new()
+                });
             for service in deleted {
                 done = done.and(self.delete_service(service, &caller).await);
             }
             for direct in missing {
-                done = done.and(self.serve_directly(direct, &caller).await);
+                done = done.and(self.create_direct_service(direct, &caller).await);
             }
             seen = failures.check(done).map(|()| changes);
         }
     }
 
     /// Registers the direct address of a version that was just committed.
-    pub(super) async fn serve_now(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) {
-        if let Ok(Some(direct)) = self.direct(namespace, server)
-            && let Err(error) = self.serve_directly(direct, caller).await
+    pub(super) async fn register_direct_endpoint(
+        &self,
+        namespace: &NamespaceId,
+        server: &Object,
+        caller: &Caller,
+    ) {
+        if let Ok(Some(direct)) = self.direct_endpoint(namespace, server)
+            && let Err(error) = self.create_direct_service(direct, caller).await
         {
             tracing::warn!(%error, "failed to register the endpoint of an MCP server; will retry");
         }
     }
 
     /// Deletes the services of versions that were just deleted.
-    pub(super) async fn end_now(
+    pub(super) async fn delete_version_services(
         &self,
         namespace: &NamespaceId,
         name: &str,
@@ -80,7 +87,7 @@ impl McpServers {
         caller: &Caller,
     ) {
         for version in versions {
-            if let Some(service) = self.unused(namespace, name, version)
+            if let Some(service) = self.orphaned_service(namespace, name, version)
                 && let Err(error) = self.delete_service(service, caller).await
             {
                 tracing::warn!(%error, "failed to delete the service of a deleted MCP server; will retry");
@@ -92,7 +99,11 @@ impl McpServers {
     ///
     /// # Errors
     /// The registry would reject the address.
-    pub(super) fn direct(&self, namespace: &NamespaceId, server: &Object) -> Result<Option<Direct>> {
+    pub(super) fn direct_endpoint(
+        &self,
+        namespace: &NamespaceId,
+        server: &Object,
+    ) -> Result<Option<DirectEndpoint>> {
         let Some((ip, port)) = mcp::direct_address(server) else {
             return Ok(None);
         };
@@ -109,16 +120,18 @@ impl McpServers {
             ..NewInstance::default()
         };
         let (endpoint, instance) = instance.check(self.store.registry.metadata_max())?;
-        Ok(Some(Direct(service, endpoint, instance)))
+        Ok(Some(DirectEndpoint(service, endpoint, instance)))
     }
 
     /// The direct addresses that are not yet registered in their services. Reads all versions.
-    fn missing(&self) -> Vec<Direct> {
+    fn missing_endpoints(&self) -> Vec<DirectEndpoint> {
         let mut found = Vec::new();
-        let followed = self.store.configs.state.follows();
+        let followed = self.store.configs.state.sync_task();
         for (namespace, name) in self.index.names() {
             // The instances of a read-only copy are written by the sync.
-            let is_copy = followed.as_ref().is_some_and(|task| task.owns(&namespace));
+            let is_copy = followed
+                .as_ref()
+                .is_some_and(|task| task.is_remote_owned(&namespace));
             let Some(known) = self.index.find(&namespace, &name).filter(|_| !is_copy) else {
                 continue;
             };
@@ -127,7 +140,7 @@ impl McpServers {
                 // An edited config can name another server.
                 let server = server
                     .filter(|it| text(it, "name") == Some(&name) && mcp::version_of(it) == Some(version));
-                match server.map_or(Ok(None), |server| self.direct(&namespace, &server)) {
+                match server.map_or(Ok(None), |server| self.direct_endpoint(&namespace, &server)) {
                     Ok(direct) => found.extend(direct),
                     Err(error) => {
                         tracing::warn!(%error, "a version of MCP server {name} is missing its endpoint")
@@ -135,16 +148,16 @@ impl McpServers {
                 }
             }
         }
-        found.retain(|Direct(service, endpoint, _)| {
-            self.metadata(service, GIVEN) != Some(endpoint.to_string())
+        found.retain(|DirectEndpoint(service, endpoint, _)| {
+            self.metadata(service, ASSIGNED_ADDRESS_KEY) != Some(endpoint.to_string())
         });
         found
     }
 
     /// Creates a service with one persistent instance. Nothing connects to the address, so it is never health-checked.
-    async fn serve_directly(
+    async fn create_direct_service(
         &self,
-        Direct(service, endpoint, instance): Direct,
+        DirectEndpoint(service, endpoint, instance): DirectEndpoint,
         caller: &Caller,
     ) -> Result<()> {
         let registry = &self.store.registry;
@@ -161,14 +174,14 @@ impl McpServers {
             .await
         {
             Err(Error::Naming {
-                refusal: NamingRefusal::ServiceExists,
+                refusal: NamingRejection::ServiceExists,
                 ..
             }) => {}
             created => created?,
         }
         let unchecked = ClusterMetadata {
             checker: r#"{"type":"NONE"}"#.into(),
-            ..crate::service::naming::lists::unset_cluster()
+            ..crate::service::naming::lists::default_cluster_metadata()
         };
         registry
             .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
@@ -185,13 +198,16 @@ impl McpServers {
                 .deregister_persistent(service.clone(), other, caller)
                 .await?;
         }
-        let others = set.metadata.iter().filter(|(name, _)| *name != GIVEN);
-        set.metadata = others.chain([(GIVEN, given.as_str())]).collect();
+        let others = set
+            .metadata
+            .iter()
+            .filter(|(name, _)| *name != ASSIGNED_ADDRESS_KEY);
+        set.metadata = others.chain([(ASSIGNED_ADDRESS_KEY, given.as_str())]).collect();
         registry.update_service(service, set, caller).await
     }
 
     /// The service of a deleted version, if the registry created it and no other version uses it.
-    fn unused(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
+    fn orphaned_service(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
         let service = own_service(namespace, name, version).ok()?;
         let is_listed = self
             .index
@@ -205,9 +221,9 @@ impl McpServers {
             .store
             .configs
             .state
-            .follows()
-            .is_some_and(|task| task.owns(namespace));
-        (self.is_made(&service) && !is_listed && !is_copy && !is_used()).then_some(service)
+            .sync_task()
+            .is_some_and(|task| task.is_remote_owned(namespace));
+        (self.is_auto_created(&service) && !is_listed && !is_copy && !is_used()).then_some(service)
     }
 
     async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
@@ -232,7 +248,7 @@ impl McpServers {
 
 /// The service that the registry creates for a version.
 fn own_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
-    let service = key_of(&mcp::made_service(namespace, name, version))?;
+    let service = key_of(&mcp::generated_service(namespace, name, version))?;
     // Colons in a version, or spaces in a name while name validation is off, can produce the service name of another
     // server.
     if mcp::owner_of(&service).as_deref() != Some(name) {

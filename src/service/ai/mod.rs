@@ -9,13 +9,13 @@
 //! Prompts and skills have a table of their own ([`resources`]).
 
 mod agents;
+mod client_endpoints;
 mod find;
 pub mod http_clients;
 pub mod index;
 mod mcp;
 mod mcp_changes;
 mod mcp_services;
-mod programs;
 pub mod resources;
 pub mod skills;
 mod store;
@@ -28,7 +28,7 @@ use serde_json::value::RawValue;
 pub use self::agents::{AgentRelease, Agents};
 use self::index::McpIndex;
 pub use self::mcp::{Audience, McpServers, ServerJson};
-pub use self::mcp_changes::{McpRelease, ReleaseAs};
+pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::resources::{AppliedResources, Resources};
 pub use self::store::{Store, namespace};
 use super::readiness::Readiness;
@@ -63,7 +63,7 @@ impl AiRegistry {
             mcp: Arc::new(McpServers {
                 store: store.clone(),
                 index,
-                programs: programs::Programs::default(),
+                programs: client_endpoints::ClientEndpointCache::default(),
             }),
             resources: Arc::new(Resources::new(store.clone(), applied)),
             store,

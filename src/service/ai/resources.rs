@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use super::store::{Store, while_others_change};
+use super::store::{Store, retry_on_conflict};
 use crate::service::caller::Caller;
 use crate::service::outcome::unreadable;
-use crate::service::release::{Release, Released};
+use crate::service::release::{Release, ReleaseResult};
 use domain::ai::resource::{
-    Contents, Key, Kind, Put, Resource, ResourceRefusal, Stored, TEXT_MAX, check_tags,
+    AiResourceError, Contents, Key, Kind, Put, Resource, StoredVersion, TEXT_MAX, check_tags,
 };
 use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
@@ -95,19 +95,25 @@ impl AppliedResources {
     /// See [`Resources::content`].
     fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         let found = self.state.resource_content(key, version);
-        found.map_err(unreadable)?.ok_or_else(|| missing(key))
+        found.map_err(unreadable)?.ok_or_else(|| resource_not_found(key))
     }
 
     /// A version of a skill. Must be called where blocking is allowed.
     pub(super) fn skill(&self, key: &Key, version: &str) -> Result<Skill> {
-        let skill = Skill::of_packed(&self.content(key, version)?);
+        let skill = Skill::from_packed(&self.content(key, version)?);
         skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
     /// Sets the description of a skill to that of the version that clients receive after the change. Must be called
     /// where blocking is allowed.
-    pub(super) fn described(&self, key: &Key, before: &Resource, mut after: Resource) -> Resource {
-        let [old, new] = [before, &after].map(|it| it.described().map(|stored| stored.version.clone()));
+    pub(super) fn with_current_description(
+        &self,
+        key: &Key,
+        before: &Resource,
+        mut after: Resource,
+    ) -> Resource {
+        let [old, new] =
+            [before, &after].map(|it| it.description_version().map(|stored| stored.version.clone()));
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
             match self.skill(key, &version) {
                 Ok(skill) => after.description = skill.description.into(),
@@ -125,18 +131,18 @@ impl AppliedResources {
 }
 
 /// The error for a rejected change.
-pub(super) fn refusal(refusal: ResourceRefusal) -> Error {
+pub(super) fn rejection_error(refusal: AiResourceError) -> Error {
     match refusal {
         refusal if refusal.is_missing() => Error::NotFound(refusal.to_string()),
         refusal if refusal.is_conflict() => Error::Ai {
-            refusal: engine::error::AiRefusal::Exists,
+            refusal: engine::error::AiRejection::Exists,
             text: refusal.to_string(),
         },
         refusal => Error::Invalid(refusal.to_string()),
     }
 }
 
-fn missing(key: &Key) -> Error {
+fn resource_not_found(key: &Key) -> Error {
     Error::NotFound(format!("{} {} not found", key.kind.as_str(), key.name))
 }
 
@@ -154,7 +160,7 @@ pub fn check_text(name: &str, text: &str) -> Result<()> {
 }
 
 /// Runs long work on the blocking thread pool.
-pub(super) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+pub(super) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| Error::Internal(error.to_string()))
 }
@@ -190,11 +196,11 @@ impl Resources {
     /// The caller may not read the resource, or it does not exist.
     pub fn get(&self, key: &Key, caller: &Caller) -> Result<Arc<Resource>> {
         self.store.allow_read(caller, &key.namespace, &key.name)?;
-        self.found(key)
+        self.require_resource(key)
     }
 
-    pub(super) fn found(&self, key: &Key) -> Result<Arc<Resource>> {
-        self.applied.find(key).ok_or_else(|| missing(key))
+    pub(super) fn require_resource(&self, key: &Key) -> Result<Arc<Resource>> {
+        self.applied.find(key).ok_or_else(|| resource_not_found(key))
     }
 
     /// Resolves the version that a client requests by number, by label, or by default. A public skill needs no
@@ -202,13 +208,13 @@ impl Resources {
     ///
     /// # Errors
     /// As [`Resources::get`].
-    pub fn selected(
+    pub fn resolve_version(
         &self,
         key: &Key,
         version: Option<&str>,
         label: Option<&str>,
         caller: &Caller,
-    ) -> Result<Stored> {
+    ) -> Result<StoredVersion> {
         let public = self
             .applied
             .find(key)
@@ -243,17 +249,17 @@ impl Resources {
     pub async fn change<T>(
         &self,
         key: &Key,
-        change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), ResourceRefusal>,
+        change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), AiResourceError>,
         caller: &Caller,
-    ) -> Result<(T, Released)> {
+    ) -> Result<(T, ReleaseResult)> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         let change = &change;
-        while_others_change(|| async move {
-            let before = self.found(key)?;
+        retry_on_conflict(|| async move {
+            let before = self.require_resource(key)?;
             let mut after = Resource::clone(&before);
-            let (value, contents) = change(&mut after).map_err(refusal)?;
+            let (value, contents) = change(&mut after).map_err(rejection_error)?;
             let (applied, named, old) = (Arc::clone(&self.applied), key.clone(), Arc::clone(&before));
-            let after = aside(move || applied.described(&named, &old, after)).await?;
+            let after = run_blocking(move || applied.with_current_description(&named, &old, after)).await?;
             Ok((
                 value,
                 self.put(key, &before, Some(after), contents, caller).await?,
@@ -266,9 +272,9 @@ impl Resources {
     ///
     /// # Errors
     /// As for any release.
-    pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<Released> {
+    pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<ReleaseResult> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
             self.put(key, &before, None, Vec::new(), caller).await
         })
@@ -283,18 +289,18 @@ impl Resources {
         after: Option<Resource>,
         contents: Contents,
         caller: &Caller,
-    ) -> Result<Released> {
+    ) -> Result<ReleaseResult> {
         let (expected, releases) = (before.revision, &self.store.releases);
         if contents.is_empty() && after.as_ref().map_or(expected == 0, |after| after == before) {
             return releases.make(caller, Release::default()).await;
         }
-        self.store.log.needs_level(LEVEL_3, "prompts and skills need")?;
+        self.store.log.require_level(LEVEL_3, "prompts and skills need")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "the limit of {RESOURCES_MAX} prompts and skills is reached"
             )));
         }
-        check_tags(after.as_ref().map_or(&[], |after| &after.tags)).map_err(refusal)?;
+        check_tags(after.as_ref().map_or(&[], |after| &after.tags)).map_err(rejection_error)?;
         let put = Put {
             key: key.clone(),
             expected,

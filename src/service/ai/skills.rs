@@ -6,14 +6,16 @@ use bytes::Bytes;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{Resources, aside, check_text, refusal};
-use super::store::while_others_change;
+use super::resources::{Resources, check_text, rejection_error, run_blocking};
+use super::store::retry_on_conflict;
 use crate::service::caller::Caller;
-use crate::service::release::Released;
+use crate::service::release::ReleaseResult;
 use domain::ai::copy::VersionCopy;
 use domain::ai::prompt::Prompt;
-use domain::ai::resource::{Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, Stored};
-use domain::ai::skill::{self, BadSkill, Skill};
+use domain::ai::resource::{
+    AiResourceError, Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, StoredVersion,
+};
+use domain::ai::skill::{self, InvalidSkill, Skill};
 use domain::ai::version::{LENGTH_MAX, Version};
 use domain::model::{Md5, NamespaceId};
 use engine::clock;
@@ -72,9 +74,9 @@ pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
     })
 }
 
-fn bad_skill(error: BadSkill) -> Error {
+fn bad_skill(error: InvalidSkill) -> Error {
     match error {
-        BadSkill::TooLarge => Error::TooLarge(error.to_string()),
+        InvalidSkill::TooLarge => Error::TooLarge(error.to_string()),
         error => Error::Invalid(error.to_string()),
     }
 }
@@ -90,7 +92,10 @@ impl Body {
             Body::Prompt(prompt) => prompt.write().map_err(bad_prompt)?,
             Body::Skill(skill) => {
                 let skill = Arc::clone(skill);
-                aside(move || skill.pack()).await?.map_err(bad_skill)?.into()
+                run_blocking(move || skill.pack())
+                    .await?
+                    .map_err(bad_skill)?
+                    .into()
             }
         };
         Ok(Content {
@@ -106,7 +111,7 @@ impl Body {
     fn describe(&self, resource: &mut Resource, version: &str) {
         if let Body::Skill(skill) = self
             && resource
-                .described()
+                .description_version()
                 .is_some_and(|stored| *stored.version == *version)
         {
             resource.description = skill.description.as_str().into();
@@ -118,7 +123,8 @@ impl Body {
 fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
     let requested = requested.map(|text| {
         let version = Version::parse_short(text);
-        version.ok_or_else(|| refusal(ResourceRefusal::Version(text.chars().take(LENGTH_MAX).collect())))
+        version
+            .ok_or_else(|| rejection_error(AiResourceError::Version(text.chars().take(LENGTH_MAX).collect())))
     });
     match (skill.version.clone(), requested.transpose()?) {
         (Ok(Some(version)), _) | (_, Some(version)) => Ok(Some(version)),
@@ -137,11 +143,11 @@ impl Resources {
         body: &Body,
         new: &NewVersion,
         caller: &Caller,
-    ) -> Result<((Stored, bool), Released)> {
+    ) -> Result<((StoredVersion, bool), ReleaseResult)> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         check_text("commitMsg", &new.message)?;
         check_text("description", new.description.as_deref().unwrap_or_default())?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
             check_latest(key, &before, new.latest.as_deref())?;
             let mut after = Resource::clone(&before);
@@ -165,7 +171,7 @@ impl Resources {
             // This also applies if the newest version is offline: the same content must not reappear under another
             // number.
             if let Some(newest) = before.newest().filter(|_| new.publishes && !has_number)
-                && (content.md5 == newest.md5 || self.is_like(key, &newest.version, body).await?)
+                && (content.md5 == newest.md5 || self.has_same_files(key, &newest.version, body).await?)
             {
                 body.describe(&mut after, &newest.version);
                 let released = self
@@ -174,16 +180,18 @@ impl Resources {
                 return Ok(((newest.clone(), false), released));
             }
             let (version, contents) = after
-                .make_draft(version.as_deref(), new.overwrites, content)
-                .map_err(refusal)?;
+                .create_draft(version.as_deref(), new.overwrites, content)
+                .map_err(rejection_error)?;
             if new.publishes {
-                after.submit(Some(&version), clock::wall_ms()).map_err(refusal)?;
+                after
+                    .submit(Some(&version), clock::wall_ms())
+                    .map_err(rejection_error)?;
             }
             body.describe(&mut after, &version);
             let made = after
                 .version(&version)
                 .cloned()
-                .ok_or(refusal(ResourceRefusal::NoDraft))?;
+                .ok_or(rejection_error(AiResourceError::NoDraft))?;
             let mut released = self.put(key, &before, Some(after), contents, caller).await?;
             if let (Body::Skill(skill), None) = (body, &new.version)
                 && let Err(invalid) = &skill.version
@@ -198,17 +206,17 @@ impl Resources {
     }
 
     /// Whether a stored skill has the same files as `body`, regardless of how they were archived.
-    async fn is_like(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
+    async fn has_same_files(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
         let Body::Skill(skill) = body else {
             return Ok(false);
         };
         let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
         let (key, version) = (key.clone(), version.to_owned());
         // A new version repairs a skill whose newest one cannot be read.
-        aside(move || {
+        run_blocking(move || {
             applied
                 .skill(&key, &version)
-                .is_ok_and(|stored| stored.is_like(&skill))
+                .is_ok_and(|stored| stored.has_same_contents_and_modes(&skill))
         })
         .await
     }
@@ -223,16 +231,18 @@ impl Resources {
         body: &Body,
         message: &str,
         caller: &Caller,
-    ) -> Result<Released> {
+    ) -> Result<ReleaseResult> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         check_text("commitMsg", message)?;
-        while_others_change(|| async move {
-            let before = self.found(key)?;
-            let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
+        retry_on_conflict(|| async move {
+            let before = self.require_resource(key)?;
+            let draft = before
+                .draft()
+                .ok_or_else(|| rejection_error(AiResourceError::NoDraft))?;
             let content = body.content(message, caller).await?;
             let mut after = Resource::clone(&before);
             body.describe(&mut after, &draft.version);
-            let contents = after.change_draft(content).map_err(refusal)?;
+            let contents = after.change_draft(content).map_err(rejection_error)?;
             self.put(key, &before, Some(after), contents, caller).await
         })
         .await
@@ -256,7 +266,7 @@ impl Resources {
                 })))
             }
         };
-        aside(read).await?
+        run_blocking(read).await?
     }
 
     /// Lists the fields that differ from a version in a remote registry; `None` if that version does not exist locally.
@@ -274,18 +284,25 @@ impl Resources {
     ///
     /// # Errors
     /// The version is invalid, or would be a second draft; otherwise as for any release.
-    pub async fn take(&self, copy: VersionCopy, overwrites: bool, caller: &Caller) -> Result<Released> {
+    pub async fn import_version(
+        &self,
+        copy: VersionCopy,
+        overwrites: bool,
+        caller: &Caller,
+    ) -> Result<ReleaseResult> {
         let key = &key_of(&copy)?;
-        let copy = &aside(move || copy.check().map(|()| copy))
+        let copy = &run_blocking(move || copy.check().map(|()| copy))
             .await?
             .map_err(Error::Invalid)?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
             let mut after = Resource::clone(&before);
             if !overwrites && before.version(&copy.version).is_some() {
-                return Err(refusal(ResourceRefusal::Exists(copy.version.as_str().into())));
+                return Err(rejection_error(AiResourceError::Exists(
+                    copy.version.as_str().into(),
+                )));
             }
-            let contents = after.take(copy, overwrites).map_err(refusal)?;
+            let contents = after.take(copy, overwrites).map_err(rejection_error)?;
             self.put(key, &before, Some(after), contents, caller).await
         })
         .await
@@ -301,7 +318,9 @@ impl Resources {
                 "too many skills are being unpacked concurrently: nothing was done, try again".to_owned(),
             ));
         };
-        aside(move || skill::unpack(&packed)).await?.map_err(bad_skill)
+        run_blocking(move || skill::unpack(&packed))
+            .await?
+            .map_err(bad_skill)
     }
 
     /// The files of a version of a skill. Must be called where blocking is allowed.
@@ -324,7 +343,7 @@ impl Resources {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn prompt_json(&self, key: &Key, stored: &Stored) -> Result<Value> {
+    pub fn prompt_json(&self, key: &Key, stored: &StoredVersion) -> Result<Value> {
         let prompt = self.prompt(key, &stored.version)?;
         Ok(serde_json::json!({
             "promptKey": key.name,
@@ -340,7 +359,7 @@ impl Resources {
     ///
     /// # Errors
     /// The skill cannot be read.
-    pub fn skill_digest(&self, key: &Key, stored: &Stored) -> Result<String> {
+    pub fn skill_digest(&self, key: &Key, stored: &StoredVersion) -> Result<String> {
         let known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(digest) = known.get(&stored.md5.0) {
             return Ok(digest.clone());

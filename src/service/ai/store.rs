@@ -10,13 +10,13 @@ use crate::service::caller::Caller;
 use crate::service::config::{Configs, Name, NewConfig};
 use crate::service::log::ReplicatedLog;
 use crate::service::naming::{ServiceName, ServiceRegistry};
-use crate::service::release::{Release, Released, Releases};
+use crate::service::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, ServiceRef};
-use domain::config::Variant;
+use domain::config::VersionSelector;
 use domain::config::batch::Expected;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
 /// Maximum number of attempts when a change conflicts with concurrent changes.
 const ATTEMPTS: usize = 5;
@@ -64,7 +64,7 @@ impl Store {
     }
 
     /// Whether the caller may read a resource, which may have the scope `PUBLIC`.
-    pub fn shows(&self, caller: &Caller, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
+    pub fn is_visible(&self, caller: &Caller, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
         (is_public && self.is_public) || self.allow_read(caller, namespace, name).is_ok()
     }
 
@@ -102,16 +102,19 @@ impl Store {
     /// Adds the removal of a config to a release, if there is such a config.
     pub(super) fn remove(&self, release: &mut Release, key: ConfigKey, expected: Expected, caller: &Caller) {
         if self.configs.state.get(&key).is_some() {
-            release.remove(self.configs.removal(key, &Variant::Formal, caller), expected);
+            release.remove(
+                self.configs.removal(key, &VersionSelector::Formal, caller),
+                expected,
+            );
         }
     }
 
     /// Commits a release that deletes versions. They may not fit into one log entry, so the summary must be last.
-    pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<Released> {
-        if !caller.routing.is_now() {
+    pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
+        if !caller.routing.is_immediate() {
             return self.releases.make(caller, release).await;
         }
-        let mut released = Released::default();
+        let mut released = ReleaseResult::default();
         for part in release.into_parts() {
             released = self.releases.make(caller, part).await?;
         }
@@ -140,7 +143,7 @@ pub(super) fn key_of(service: &ServiceRef) -> Result<ServiceKey> {
 }
 
 /// Builds an AI registry rejection error.
-pub(super) fn refused(refusal: AiRefusal, text: String) -> Error {
+pub(super) fn rejection(refusal: AiRejection, text: String) -> Error {
     Error::Ai { refusal, text }
 }
 
@@ -157,7 +160,7 @@ pub(super) fn check_version(version: &str) -> Result<()> {
 }
 
 /// Retries a change that conflicts with concurrent changes.
-pub(super) async fn while_others_change<T, F: Future<Output = Result<T>>>(
+pub(super) async fn retry_on_conflict<T, F: Future<Output = Result<T>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T> {
     for _ in 1..ATTEMPTS {

@@ -6,13 +6,13 @@ use std::ops::ControlFlow;
 
 use super::resources::Resources;
 use crate::service::caller::Caller;
-use crate::service::config::undo::{Effect, TakenBack, Uses};
+use crate::service::config::undo::{ReasonUses, UndoEffect, UndoItem};
 use crate::service::outcome::unreadable;
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::resource::{Key, Kind, Put, Resource, State};
 use domain::config::has_reason;
-use domain::kinds::{Action, Subject};
+use domain::kinds::{Action, AuditSubject};
 use domain::model::NamespaceId;
 use domain::state::Record;
 use engine::clock;
@@ -27,8 +27,8 @@ impl Resources {
         &self,
         namespace: Option<&NamespaceId>,
         reason: &str,
-    ) -> Result<Uses> {
-        let mut found = Uses::new();
+    ) -> Result<ReasonUses> {
+        let mut found = ReasonUses::new();
         self.for_each_change(namespace, |_, record| {
             if record.release != 0 && has_reason(&record.reason, reason) {
                 let release = (record.release, record.at_ms, record.user.clone());
@@ -44,7 +44,7 @@ impl Resources {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<Vec<(TakenBack, Option<Release>)>> {
+    ) -> Result<Vec<(UndoItem, Option<Release>)>> {
         let mut changed: BTreeMap<Key, Vec<Record>> = BTreeMap::new();
         self.for_each_change(namespace, |key, record| {
             if ids.contains(&record.release) {
@@ -55,11 +55,11 @@ impl Resources {
         for (key, changes) in changed {
             self.store.allow_read(caller, &key.namespace, &key.name)?;
             let before = self.applied.find(&key).unwrap_or_default();
-            let (action, after) = match reverse(&before, &changes) {
-                Ok(after) => (Effect::Change, Some(after)),
+            let (action, after) = match revert(&before, &changes) {
+                Ok(after) => (UndoEffect::Change, Some(after)),
                 Err(effect) => (effect, None),
             };
-            let change = TakenBack {
+            let change = UndoItem {
                 namespace_id: key.namespace.as_public_str().to_owned(),
                 group_name: key.kind.as_str().to_owned(),
                 data_id: key.name.to_string(),
@@ -68,7 +68,7 @@ impl Resources {
                 action,
             };
             let put = after.map(|after| Put {
-                resource: Some(self.applied.described(&key, &before, after)),
+                resource: Some(self.applied.with_current_description(&key, &before, after)),
                 key,
                 expected: before.revision,
                 contents: Vec::new(),
@@ -109,13 +109,13 @@ fn key_in(record: &Record) -> Option<Key> {
     };
     Some(Key {
         kind,
-        namespace: NamespaceId::new(Subject::of(action, &record.target).namespace?),
+        namespace: NamespaceId::new(AuditSubject::of(action, &record.target).namespace?),
         name: record.target.split_once('/')?.1.into(),
     })
 }
 
 /// Returns the resource with these changes reverted, newest first, or the reason why it is left unchanged.
-fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, Effect> {
+fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());
     for change in changes {
         let Some(VersionChange {
@@ -123,23 +123,23 @@ fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, 
             state: Some(state),
         }) = &change.version_change()
         else {
-            return Err(Effect::Final);
+            return Err(UndoEffect::Final);
         };
         // A version that was deleted and recreated is a different version.
         let same = back
             .version(version)
             .filter(|stored| stored.created_ms <= change.at_ms);
         let turned = match (state, same.map(|stored| stored.state)) {
-            (State::Draft, _) => return Err(Effect::Final),
+            (State::Draft, _) => return Err(UndoEffect::Final),
             // Clients that request its label would get no version, or a different one than before the release.
             (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
-                return Err(Effect::Keep);
+                return Err(UndoEffect::Keep);
             }
             (State::Online, Some(State::Online)) => back.take_offline(version, now_ms),
             (State::Offline, Some(State::Offline)) => back.publish(version, now_ms),
-            _ => return Err(Effect::Keep),
+            _ => return Err(UndoEffect::Keep),
         };
-        turned.map_err(|_changed_since| Effect::Keep)?;
+        turned.map_err(|_changed_since| UndoEffect::Keep)?;
     }
     Ok(back)
 }

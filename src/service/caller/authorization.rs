@@ -31,7 +31,7 @@ impl LoginRequirement {
     pub fn applies(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
-            LoginRequirement::WithAdministrator => directory.has_begun(),
+            LoginRequirement::WithAdministrator => directory.is_initialized(),
             LoginRequirement::BySwitch => directory.requires_logins(),
             LoginRequirement::Always => true,
         }
@@ -91,7 +91,10 @@ impl Authorization {
             Identity::Nobody => Err(Denied::NoUser),
             Identity::Program(program) if program.is_locked(now) => Err(Denied::Locked),
             Identity::Program(_) => Ok(()),
-            Identity::Token(name) => match (self.directory.token_named(name), now.token_named(name)) {
+            Identity::Token(name) => match (
+                self.directory.token_by_user_name(name),
+                now.token_by_user_name(name),
+            ) {
                 (Some(before), Some(after)) if before == after => Ok(()),
                 _ => Err(TokenError::Expired.into()),
             },
@@ -251,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn unrelated_changes_do_not_affect_a_write() {
+    fn unrelated_changes_do_not_affect_write() {
         for edit in [
             create("ann"),
             permission("test:*:*", true),
@@ -263,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_revocation_denies_a_write() {
+    fn every_kind_of_revocation_denies_write() {
         let delete = || Edit::DeleteUser("bob".into());
         for edits in [
             vec![delete()],

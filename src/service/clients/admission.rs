@@ -14,19 +14,19 @@ use std::time::Duration;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::busiest::{Busiest, Tally};
+use super::busiest::{ClientCounterKey, ClientRequestStats};
+use domain::overload::{AdmissionController, AdmissionDecision, Limit, LoadLevel, ThrottleReason, WAIT_MAX};
 pub use domain::overload::{COST_BYTES, Client, Request};
-use domain::overload::{Gate, Limit, Reason, Strain, Verdict, WAIT_MAX};
-use engine::addresses::{Addresses, Held};
+use engine::addresses::{ConnectionsByAddress, CountedConnection};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
 /// Maximum number of queued requests per connection. Additional ones are rejected immediately, unless they are exempt.
-const WAITING_MAX: usize = 64;
+const QUEUED_PER_CONNECTION_MAX: usize = 64;
 /// Maximum total size of all queued requests, in bytes. Additional ones are rejected immediately, unless they are
 /// exempt.
-const WAITING_BYTES_MAX: usize = 128 << 20;
+const QUEUED_BYTES_MAX: usize = 128 << 20;
 /// Memory overhead of a queued request, excluding its body, in bytes.
 const REQUEST_BYTES: usize = 4 << 10;
 /// A request that is admitted this long after [`WAIT_MAX`] is rejected, because its client may already be retrying it.
@@ -34,12 +34,12 @@ const LATE_MAX: Duration = Duration::from_millis(250);
 /// Maximum number of health checks, and of other exempt requests, per connection per second. Additional ones are
 /// treated as ordinary requests.
 const PROBES_MAX: u32 = 10;
-const LIFELINES_MAX: u32 = 1_000;
+const EXEMPT_REQUESTS_MAX: u32 = 1_000;
 
 /// Requests that are exempt from throttling, because delaying them would expire live clients or keep departed ones
 /// listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lifeline {
+pub enum ExemptRequest {
     /// A health check or a metrics query.
     Probe,
     /// An instance heartbeat or deregistration, or a lock renewal or release. It waits for earlier writes on its
@@ -49,22 +49,22 @@ pub enum Lifeline {
 
 /// A request that is awaiting admission.
 #[derive(Clone, Copy, Debug)]
-pub struct Arrival<'a> {
+pub struct PendingRequest<'a> {
     /// The client and kind of the request.
     pub request: Request<'a>,
     /// `None` for an ordinary request.
-    pub lifeline: Option<Lifeline>,
+    pub lifeline: Option<ExemptRequest>,
     /// Size of the request body.
     pub bytes: usize,
     /// Handle to the counters of the client.
-    pub tally: Tally,
+    pub tally: ClientCounterKey,
 }
 
 /// The admission state of one connection.
 #[derive(Debug)]
-pub struct Seat {
+pub struct ConnectionSlot {
     /// Counts the connection toward the total of its address.
-    pub held: Held,
+    pub held: CountedConnection,
     /// The current second, and the numbers of probes and of other exempt requests in that second.
     lifelines: Mutex<(u64, [u32; 2])>,
     /// Number of requests that are queued or hold the permit, and of writes among them.
@@ -76,7 +76,7 @@ pub struct Seat {
 
 /// Permit to start a request. Requests that are queued behind it wait until it is dropped.
 #[derive(Debug, Default)]
-pub struct Turn<'a> {
+pub struct AdmissionPermit<'a> {
     /// Time for which the request has waited.
     pub waited: Duration,
     /// True if the permit must be held until the request completes. Otherwise it is dropped once the request has
@@ -87,7 +87,7 @@ pub struct Turn<'a> {
 
 /// Numbers of delayed and rejected requests, in the order of [`REASONS`].
 #[derive(Debug, Default)]
-pub(super) struct Counts {
+pub(super) struct ThrottleCounts {
     pub(super) delayed: [AtomicU64; 4],
     pub(super) shed: [AtomicU64; 3],
 }
@@ -99,19 +99,19 @@ const OBSERVED: usize = 3;
 /// Admission control for this node.
 #[derive(Debug)]
 pub struct Admission {
-    gate: Mutex<Gate>,
+    gate: Mutex<AdmissionController>,
     /// Copies of the gate's state that can be read without the lock.
     is_needed: AtomicBool,
     has_pressure: AtomicBool,
     started: Instant,
     waiting_bytes: AtomicUsize,
-    addresses: Arc<Addresses>,
-    busiest: Arc<Busiest>,
-    counts: Arc<Counts>,
+    addresses: Arc<ConnectionsByAddress>,
+    busiest: Arc<ClientRequestStats>,
+    counts: Arc<ThrottleCounts>,
 }
 
 impl Admission {
-    pub(super) fn new(busiest: Arc<Busiest>, counts: Arc<Counts>) -> Admission {
+    pub(super) fn new(busiest: Arc<ClientRequestStats>, counts: Arc<ThrottleCounts>) -> Admission {
         Admission {
             gate: Mutex::default(),
             is_needed: AtomicBool::new(false),
@@ -125,9 +125,9 @@ impl Admission {
     }
 
     /// Creates the admission state of a new connection.
-    pub fn seat(&self, address: std::net::IpAddr) -> Seat {
-        Seat {
-            held: self.addresses.hold(address),
+    pub fn connection_slot(&self, address: std::net::IpAddr) -> ConnectionSlot {
+        ConnectionSlot {
+            held: self.addresses.track(address),
             lifelines: Mutex::default(),
             queued: AtomicUsize::new(0),
             queued_writes: AtomicUsize::new(0),
@@ -135,7 +135,7 @@ impl Admission {
         }
     }
 
-    /// False if every request may start immediately, unless its connection [is busy](Seat::is_busy).
+    /// False if every request may start immediately, unless its connection [is busy](ConnectionSlot::is_busy).
     pub fn is_needed(&self) -> bool {
         self.is_needed.load(Relaxed)
     }
@@ -149,34 +149,38 @@ impl Admission {
     ///
     /// # Errors
     /// The address has too many connections. The connection must be closed.
-    pub fn check_connection(&self, seat: &Seat, tally: impl FnOnce() -> Tally) -> Result<()> {
+    pub fn check_connection(
+        &self,
+        seat: &ConnectionSlot,
+        tally: impl FnOnce() -> ClientCounterKey,
+    ) -> Result<()> {
         if !self.is_needed() {
             return Ok(());
         }
-        let (address, place) = (seat.held.address(), seat.held.place());
+        let (address, place) = (seat.held.address(), seat.held.rank());
         let verdict = self.gate().decide_connection(address, place);
-        if verdict != Verdict::Go {
-            self.note(verdict, tally());
+        if verdict != AdmissionDecision::Go {
+            self.record_verdict(verdict, tally());
         }
-        let Verdict::Refuse(reason @ Reason::Limit(number)) = verdict else {
+        let AdmissionDecision::Refuse(reason @ ThrottleReason::Limit(number)) = verdict else {
             return Ok(());
         };
-        self.count_refusal(reason);
+        self.count_rejection(reason);
         Err(Error::Overloaded(format!(
             "this address has more connections than limit {number} allows: close some connections"
         )))
     }
 
     /// True if the request is treated as exempt, because its connection has not exceeded the quota for this second.
-    pub fn takes_lifeline(&self, seat: &Seat, lifeline: Lifeline) -> bool {
+    pub fn try_exempt(&self, seat: &ConnectionSlot, lifeline: ExemptRequest) -> bool {
         let second = self.since_start(clock::now()).as_secs();
         let mut counted = seat.lifelines.lock().unwrap_or_else(PoisonError::into_inner);
         if counted.0 != second {
             *counted = (second, [0; 2]);
         }
         let (count, max) = match (lifeline, &mut counted.1) {
-            (Lifeline::Probe, [probes, _]) => (probes, PROBES_MAX),
-            (Lifeline::Upkeep, [_, others]) => (others, LIFELINES_MAX),
+            (ExemptRequest::Probe, [probes, _]) => (probes, PROBES_MAX),
+            (ExemptRequest::Upkeep, [_, others]) => (others, EXEMPT_REQUESTS_MAX),
         };
         *count = count.saturating_add(1);
         *count <= max
@@ -186,39 +190,45 @@ impl Admission {
     ///
     /// # Errors
     /// The request is rejected and must not be executed.
-    pub async fn enter<'a>(&'a self, seat: &'a Seat, arrival: &Arrival<'_>) -> Result<Turn<'a>> {
+    pub async fn admit<'a>(
+        &'a self,
+        seat: &'a ConnectionSlot,
+        arrival: &PendingRequest<'_>,
+    ) -> Result<AdmissionPermit<'a>> {
         let arrived = clock::now();
         match arrival.lifeline {
             None => {}
-            Some(Lifeline::Upkeep) if seat.queued_writes.load(Acquire) > 0 => {
+            Some(ExemptRequest::Upkeep) if seat.queued_writes.load(Acquire) > 0 => {
                 let queued = Queued::new(self, seat, arrival);
                 let kept = unconstrained(seat.turn.lock()).await;
-                return Ok(Turn::after(arrived, false, kept, queued));
+                return Ok(AdmissionPermit::after(arrived, false, kept, queued));
             }
-            Some(_) => return Ok(Turn::default()),
+            Some(_) => return Ok(AdmissionPermit::default()),
         }
         let verdict = self.gate().decide(&arrival.request, self.since_start(arrived));
-        self.note(verdict, arrival.tally);
+        self.record_verdict(verdict, arrival.tally);
         let (wait, reason) = match verdict {
-            Verdict::Go | Verdict::Observed(_) if !seat.is_busy() => return Ok(Turn::default()),
-            Verdict::Go | Verdict::Observed(_) => (Some(Duration::ZERO), None),
-            Verdict::Wait(wait, reason) => (Some(wait), Some(reason)),
-            Verdict::Refuse(reason) => (None, Some(reason)),
+            AdmissionDecision::Go | AdmissionDecision::Observed(_) if !seat.is_busy() => {
+                return Ok(AdmissionPermit::default());
+            }
+            AdmissionDecision::Go | AdmissionDecision::Observed(_) => (Some(Duration::ZERO), None),
+            AdmissionDecision::Wait(wait, reason) => (Some(wait), Some(reason)),
+            AdmissionDecision::Refuse(reason) => (None, Some(reason)),
         };
         let turn = self.wait(seat, arrival, arrived, wait).await;
-        turn.ok_or_else(|| self.refusal(reason))
+        turn.ok_or_else(|| self.rejection_error(reason))
     }
 
     /// Waits for the permit and for the given delay. Without a delay, the request is rejected.
     async fn wait<'a>(
         &'a self,
-        seat: &'a Seat,
-        arrival: &Arrival<'_>,
+        seat: &'a ConnectionSlot,
+        arrival: &PendingRequest<'_>,
         arrived: Instant,
         wait: Option<Duration>,
-    ) -> Option<Turn<'a>> {
-        let has_room = seat.queued.load(Acquire) < WAITING_MAX
-            && self.waiting_bytes.load(Relaxed) + arrival.bytes < WAITING_BYTES_MAX;
+    ) -> Option<AdmissionPermit<'a>> {
+        let has_room = seat.queued.load(Acquire) < QUEUED_PER_CONNECTION_MAX
+            && self.waiting_bytes.load(Relaxed) + arrival.bytes < QUEUED_BYTES_MAX;
         let queued = has_room.then(|| Queued::new(self, seat, arrival))?;
         let Some(wait) = wait else {
             // A client that is rejected immediately would retry immediately.
@@ -233,11 +243,12 @@ impl Admission {
             sleep_until(arrived + wait).await;
         }
         let lasts = arrival.request.is_write && !wait.is_zero();
-        Some(Turn::after(arrived, lasts, kept, queued)).filter(|turn| turn.waited <= WAIT_MAX + LATE_MAX)
+        Some(AdmissionPermit::after(arrived, lasts, kept, queued))
+            .filter(|turn| turn.waited <= WAIT_MAX + LATE_MAX)
     }
 
     /// Charges a client for a cost that is only known from the response.
-    pub fn charge(&self, client: Client, tally: Tally, cost: usize) {
+    pub fn charge(&self, client: Client, tally: ClientCounterKey, cost: usize) {
         if cost == 0 {
             return;
         }
@@ -249,7 +260,7 @@ impl Admission {
     }
 
     /// Records a load measurement of this node.
-    pub(super) fn tick(&self, strain: Strain) {
+    pub(super) fn tick(&self, strain: LoadLevel) {
         let now = self.since_start(clock::now());
         self.change(|gate| gate.tick(now, strain));
     }
@@ -271,34 +282,36 @@ impl Admission {
         }
     }
 
-    fn change(&self, change: impl FnOnce(&mut Gate)) {
+    fn change(&self, change: impl FnOnce(&mut AdmissionController)) {
         let mut gate = self.gate();
         change(&mut gate);
         self.is_needed.store(gate.is_needed(), Relaxed);
         self.has_pressure.store(gate.has_pressure(), Relaxed);
     }
 
-    fn note(&self, verdict: Verdict, tally: Tally) {
+    fn record_verdict(&self, verdict: AdmissionDecision, tally: ClientCounterKey) {
         let (position, reason) = match verdict {
-            Verdict::Go => return,
-            Verdict::Observed(number) => (OBSERVED, Reason::Limit(number)),
-            Verdict::Wait(_, reason) | Verdict::Refuse(reason) => (position(reason), reason),
+            AdmissionDecision::Go => return,
+            AdmissionDecision::Observed(number) => (OBSERVED, ThrottleReason::Limit(number)),
+            AdmissionDecision::Wait(_, reason) | AdmissionDecision::Refuse(reason) => {
+                (position(reason), reason)
+            }
         };
         self.counts.delayed[position].fetch_add(1, Relaxed);
         self.busiest
-            .note_delay(tally, reason, position == OBSERVED, clock::now());
+            .record_delay(tally, reason, position == OBSERVED, clock::now());
     }
 
-    fn count_refusal(&self, reason: Reason) {
+    fn count_rejection(&self, reason: ThrottleReason) {
         self.counts.shed[position(reason)].fetch_add(1, Relaxed);
     }
 
     /// Without a reason, the request timed out only because it was queued behind others.
-    fn refusal(&self, reason: Option<Reason>) -> Error {
-        let by_limit = Some(Reason::Limit(0)).filter(|_| !self.has_pressure());
-        self.count_refusal(reason.or(by_limit).unwrap_or(Reason::Pressure));
+    fn rejection_error(&self, reason: Option<ThrottleReason>) -> Error {
+        let by_limit = Some(ThrottleReason::Limit(0)).filter(|_| !self.has_pressure());
+        self.count_rejection(reason.or(by_limit).unwrap_or(ThrottleReason::Pressure));
         Error::Overloaded(match reason {
-            Some(Reason::Limit(number)) => {
+            Some(ThrottleReason::Limit(number)) => {
                 format!("this client exceeds limit {number}: nothing was done, try again later")
             }
             _ => {
@@ -311,33 +324,33 @@ impl Admission {
         now.saturating_duration_since(self.started)
     }
 
-    fn gate(&self) -> MutexGuard<'_, Gate> {
+    fn gate(&self) -> MutexGuard<'_, AdmissionController> {
         self.gate.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn position(reason: Reason) -> usize {
+fn position(reason: ThrottleReason) -> usize {
     match reason {
-        Reason::Pressure => 0,
-        Reason::Limit(_) => 1,
+        ThrottleReason::Pressure => 0,
+        ThrottleReason::Limit(_) => 1,
     }
 }
 
-impl Seat {
+impl ConnectionSlot {
     /// True while requests are queued on this connection. Later ones must then queue behind them.
     pub fn is_busy(&self) -> bool {
         self.queued.load(Acquire) > 0
     }
 }
 
-impl<'a> Turn<'a> {
+impl<'a> AdmissionPermit<'a> {
     fn after(
         arrived: Instant,
         lasts: bool,
         kept: tokio::sync::MutexGuard<'a, ()>,
         queued: Queued<'a>,
-    ) -> Turn<'a> {
-        Turn {
+    ) -> AdmissionPermit<'a> {
+        AdmissionPermit {
             waited: clock::now().saturating_duration_since(arrived),
             lasts,
             _kept: Some((kept, queued)),
@@ -350,7 +363,7 @@ impl<'a> Turn<'a> {
 struct Queued<'a>([(&'a AtomicUsize, usize); 3]);
 
 impl<'a> Queued<'a> {
-    fn new(admission: &'a Admission, seat: &'a Seat, arrival: &Arrival<'_>) -> Queued<'a> {
+    fn new(admission: &'a Admission, seat: &'a ConnectionSlot, arrival: &PendingRequest<'_>) -> Queued<'a> {
         let counted = [
             (&seat.queued, 1),
             (&seat.queued_writes, usize::from(arrival.request.is_write)),

@@ -12,15 +12,15 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::Clients;
-use crate::service::questions::Question;
-use domain::overload::{Reason, WRITE_COST};
+use crate::service::peer_queries::PeerQuery;
+use domain::overload::{ThrottleReason, WRITE_COST};
 use engine::clock;
 
 /// Number of complete minutes that are counted, in addition to the current one.
 const MINUTES: usize = 5;
 
 /// Number of shards, each with its own lock, to reduce contention.
-const PARTS: usize = 16;
+const SHARDS: usize = 16;
 
 /// Maximum number of clients per shard. At the limit, the half with the lowest cost is evicted.
 const CLIENTS_MAX: usize = 640;
@@ -36,17 +36,17 @@ const LISTED_MAX: usize = 100;
 
 /// Request rate per second, over a complete minute, at which a client is logged. SDKs normally send a few requests per
 /// minute.
-const LOGGED_FROM: f64 = 500.0;
+const LOG_THRESHOLD_PER_SECOND: f64 = 500.0;
 
 /// Interval at which the same client is logged again.
-const LOGGED_EVERY: Duration = Duration::from_secs(3_600);
+const LOG_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Length of a counting bucket.
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// A request to be counted, with the details of its client.
 #[derive(Clone, Copy, Debug)]
-pub struct Counted<'a> {
+pub struct CountedRequest<'a> {
     /// Remote address of the connection, or the one that a trusted proxy reports.
     pub from: IpAddr,
     /// Name and version of the SDK, as sent by the client.
@@ -61,7 +61,7 @@ pub struct Counted<'a> {
 
 /// Handle to the counters of a client, for recording later details of its request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Tally(u64);
+pub struct ClientCounterKey(u64);
 
 /// Request statistics of a client over the last few minutes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -95,7 +95,7 @@ pub struct BusyClient {
 /// The busiest clients of all nodes.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct BusiestEverywhere {
+pub struct ClusterBusiestClients {
     /// IDs of members that did not respond.
     pub silent: Vec<u64>,
     /// Clients, highest cost first.
@@ -104,10 +104,10 @@ pub struct BusiestEverywhere {
 
 /// Per-client request counters of this node.
 #[derive(Debug)]
-pub struct Busiest {
+pub struct ClientRequestStats {
     started: Instant,
     hasher: RandomState,
-    parts: [Mutex<HashMap<u64, Row>>; PARTS],
+    parts: [Mutex<HashMap<u64, Row>>; SHARDS],
 }
 
 #[derive(Debug)]
@@ -118,7 +118,7 @@ struct Row {
     /// Ring buffer of per-minute counts, indexed by the minute number modulo the length.
     counts: [Minute; MINUTES + 1],
     /// The reason for the last delay, and whether the limit was observe-only.
-    delayed_by: Option<(Reason, bool)>,
+    delayed_by: Option<(ThrottleReason, bool)>,
     /// Number of the last minute with a request.
     minute: u64,
     kinds: [((&'static str, &'static str), u32); KINDS],
@@ -139,7 +139,7 @@ impl Row {
         }
         let passed = minute - self.minute;
         for old in self.minute + 1..=self.minute + passed.min(self.counts.len() as u64) {
-            if let Some(count) = self.counts.get_mut(place(old)) {
+            if let Some(count) = self.counts.get_mut(bucket_index(old)) {
                 *count = Minute::default();
             }
         }
@@ -154,7 +154,7 @@ impl Row {
 
     fn at(&mut self, minute: u64) -> &mut Minute {
         self.advance(minute);
-        &mut self.counts[place(minute)]
+        &mut self.counts[bucket_index(minute)]
     }
 
     fn count(&mut self, minute: u64, asked: (&'static str, &'static str), cost: u32) {
@@ -179,14 +179,14 @@ impl Row {
 
     /// Requests of the last complete minute.
     fn last_minute(&self) -> u64 {
-        let before = self.minute.checked_sub(1).map(place);
+        let before = self.minute.checked_sub(1).map(bucket_index);
         before
             .and_then(|place| self.counts.get(place))
             .map_or(0, |count| u64::from(count.requests))
     }
 
     /// The most frequent kind of request, and a lower bound on its count.
-    fn mostly(&self) -> (String, u64) {
+    fn most_frequent_kind(&self) -> (String, u64) {
         let most = self.kinds.iter().max_by_key(|(_, count)| *count);
         most.map_or_else(
             || (String::new(), 0),
@@ -195,7 +195,7 @@ impl Row {
     }
 
     fn summary(&self, requests: u64, seconds: f64) -> BusyClient {
-        let (mostly, of_these) = self.mostly();
+        let (mostly, of_these) = self.most_frequent_kind();
         let delayed = self.sum(|count| count.delayed);
         let delayed_by = match self.delayed_by.filter(|_| delayed > 0) {
             Some((reason, true)) => format!("{reason} (observed)"),
@@ -226,14 +226,14 @@ impl Row {
     }
 }
 
-fn place(minute: u64) -> usize {
+fn bucket_index(minute: u64) -> usize {
     usize::try_from(minute % (MINUTES as u64 + 1)).unwrap_or(0)
 }
 
-impl Busiest {
+impl ClientRequestStats {
     /// Creates the counters, with `started` as the time origin.
-    pub fn new(started: Instant) -> Busiest {
-        Busiest {
+    pub fn new(started: Instant) -> ClientRequestStats {
+        ClientRequestStats {
             started,
             hasher: RandomState::default(),
             parts: Default::default(),
@@ -244,13 +244,13 @@ impl Busiest {
         now.saturating_duration_since(self.started).as_secs() / 60
     }
 
-    fn part(part: &Mutex<HashMap<u64, Row>>) -> MutexGuard<'_, HashMap<u64, Row>> {
+    fn lock_shard(part: &Mutex<HashMap<u64, Row>>) -> MutexGuard<'_, HashMap<u64, Row>> {
         part.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Counts a request.
-    pub fn count(&self, request: &Counted<'_>, now: Instant) -> Tally {
-        let Counted {
+    pub fn count(&self, request: &CountedRequest<'_>, now: Instant) -> ClientCounterKey {
+        let CountedRequest {
             from,
             client,
             application,
@@ -258,16 +258,16 @@ impl Busiest {
             is_write,
         } = *request;
         let cost = if is_write { WRITE_COST } else { 1 };
-        let (client, application) = (cut(client), cut(application));
+        let (client, application) = (truncate(client), truncate(application));
         let key = self.hasher.hash_one((from, client, application));
         let minute = self.minute(now);
-        let mut rows = self.part_of(key);
+        let mut rows = self.shard_of(key);
         if let Some(row) = rows.get_mut(&key) {
             row.count(minute, asked, cost);
-            return Tally(key);
+            return ClientCounterKey(key);
         }
         if rows.len() >= CLIENTS_MAX {
-            forget_half(&mut rows, minute);
+            evict_half(&mut rows, minute);
         }
         let mut row = Row {
             from,
@@ -280,28 +280,34 @@ impl Busiest {
         };
         row.count(minute, asked, cost);
         rows.insert(key, row);
-        Tally(key)
+        ClientCounterKey(key)
     }
 
     /// Adds to the cost of a request that was counted.
-    pub(super) fn charge(&self, Tally(key): Tally, cost: u32, now: Instant) {
-        if let Some(row) = self.part_of(key).get_mut(&key) {
+    pub(super) fn charge(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
+        if let Some(row) = self.shard_of(key).get_mut(&key) {
             let count = row.at(self.minute(now));
             count.cost = count.cost.saturating_add(cost);
         }
     }
 
     /// Records that a counted request is delayed or rejected.
-    pub(super) fn note_delay(&self, Tally(key): Tally, reason: Reason, is_observed: bool, now: Instant) {
-        if let Some(row) = self.part_of(key).get_mut(&key) {
+    pub(super) fn record_delay(
+        &self,
+        ClientCounterKey(key): ClientCounterKey,
+        reason: ThrottleReason,
+        is_observed: bool,
+        now: Instant,
+    ) {
+        if let Some(row) = self.shard_of(key).get_mut(&key) {
             row.delayed_by = Some((reason, is_observed));
             let count = row.at(self.minute(now));
             count.delayed = count.delayed.saturating_add(1);
         }
     }
 
-    fn part_of(&self, key: u64) -> MutexGuard<'_, HashMap<u64, Row>> {
-        Busiest::part(&self.parts[usize::try_from(key % PARTS as u64).unwrap_or(0)])
+    fn shard_of(&self, key: u64) -> MutexGuard<'_, HashMap<u64, Row>> {
+        ClientRequestStats::lock_shard(&self.parts[usize::try_from(key % SHARDS as u64).unwrap_or(0)])
     }
 
     /// The busiest clients, highest cost first. Clients without a request in the counting window are evicted.
@@ -310,7 +316,7 @@ impl Busiest {
         let seconds = self.seconds(now);
         let mut all = Vec::new();
         for part in &self.parts {
-            let mut rows = Busiest::part(part);
+            let mut rows = ClientRequestStats::lock_shard(part);
             rows.retain(|_, row| {
                 row.advance(minute);
                 row.cost() > 0
@@ -328,7 +334,7 @@ impl Busiest {
     fn last_minute(&self, now: Instant, mut look: impl FnMut(&Row, u64)) {
         let minute = self.minute(now);
         for part in &self.parts {
-            for row in Busiest::part(part).values_mut() {
+            for row in ClientRequestStats::lock_shard(part).values_mut() {
                 row.advance(minute);
                 look(row, row.last_minute());
             }
@@ -348,7 +354,7 @@ impl Busiest {
     }
 
     /// Requests per second of the busiest client during the last complete minute.
-    pub(in crate::service) fn most_per_second(&self, now: Instant) -> f64 {
+    pub(in crate::service) fn max_per_second(&self, now: Instant) -> f64 {
         let mut most = 0;
         self.last_minute(now, |_, requests| most = most.max(requests));
         most as f64 / MINUTE.as_secs_f64()
@@ -363,7 +369,7 @@ impl Busiest {
 }
 
 /// Evicts the half of the clients with the lowest cost.
-fn forget_half(rows: &mut HashMap<u64, Row>, minute: u64) {
+fn evict_half(rows: &mut HashMap<u64, Row>, minute: u64) {
     let mut sums: Vec<u64> = rows
         .values_mut()
         .map(|row| {
@@ -396,13 +402,13 @@ fn busiest_first(clients: &mut Vec<BusyClient>) {
     clients.truncate(LISTED_MAX);
 }
 
-fn cut(text: &str) -> &str {
+fn truncate(text: &str) -> &str {
     text.get(..text.floor_char_boundary(TEXT_BYTES_MAX))
         .unwrap_or_default()
 }
 
 /// Merges the counts that several nodes report for the same client.
-fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
+fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
     let mut all: HashMap<(String, String, String), BusyClient> = HashMap::new();
     for mut client in lists.flatten() {
         // Nodes that run older versions do not report a cost.
@@ -436,7 +442,7 @@ fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
 
 impl Clients {
     /// The busiest clients of this node.
-    pub(in crate::service) fn busiest_here(&self) -> Vec<BusyClient> {
+    pub(in crate::service) fn local_busiest(&self) -> Vec<BusyClient> {
         self.busiest.list(clock::now())
     }
 
@@ -446,8 +452,8 @@ impl Clients {
         loop {
             tokio::time::sleep(MINUTE).await;
             let now = clock::now();
-            logged.retain(|_, at| now.saturating_duration_since(*at) < LOGGED_EVERY);
-            for client in self.busiest.busier_than(LOGGED_FROM, now) {
+            logged.retain(|_, at| now.saturating_duration_since(*at) < LOG_INTERVAL);
+            for client in self.busiest.busier_than(LOG_THRESHOLD_PER_SECOND, now) {
                 let BusyClient {
                     address,
                     client: sdk,
@@ -469,17 +475,17 @@ impl Clients {
     }
 
     /// The clients that caused the most load during the last few minutes, across all nodes.
-    pub async fn busiest_everywhere(&self) -> BusiestEverywhere {
-        let (mut lists, mut silent) = (vec![self.busiest_here()], Vec::new());
-        for (member, clients) in self.others.ask(&Question::Busiest {}).await {
+    pub async fn cluster_busiest(&self) -> ClusterBusiestClients {
+        let (mut lists, mut silent) = (vec![self.local_busiest()], Vec::new());
+        for (member, clients) in self.others.query(&PeerQuery::Busiest {}).await {
             match clients {
                 Some(clients) => lists.push(clients),
                 None => silent.push(member.id.0),
             }
         }
-        BusiestEverywhere {
+        ClusterBusiestClients {
             silent,
-            clients: together(lists.into_iter()),
+            clients: merge(lists.into_iter()),
         }
     }
 }
@@ -491,10 +497,10 @@ mod tests {
     use super::*;
 
     const READ: (&str, &str) = ("GET", "/v1/cs/configs");
-    const BEAT: (&str, &str) = ("PUT", "/v1/ns/instance/beat");
+    const HEARTBEAT: (&str, &str) = ("PUT", "/v1/ns/instance/beat");
 
-    fn request(last: u8, client: &str) -> Counted<'_> {
-        Counted {
+    fn request(last: u8, client: &str) -> CountedRequest<'_> {
+        CountedRequest {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
             application: "shop",
@@ -508,16 +514,16 @@ mod tests {
     }
 
     #[test]
-    fn the_busiest_client_of_the_last_minutes_is_first() {
+    fn busiest_recent_client_is_listed_first() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..300 {
             busiest.count(&request(1, "Go"), after(start, 10));
         }
         for second in 0..100 {
             busiest.count(&request(2, "Go"), after(start, 200 + second));
-            let beat = Counted {
-                asked: BEAT,
+            let beat = CountedRequest {
+                asked: HEARTBEAT,
                 ..request(2, "Go")
             };
             busiest.count(&beat, after(start, 200 + second));
@@ -538,17 +544,22 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_ranked_by_what_their_requests_cost() {
+    fn clients_are_ranked_by_request_cost() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..4 {
             busiest.count(&request(1, "reads"), start);
         }
-        let write = Counted {
+        let write = CountedRequest {
             is_write: true,
             ..request(2, "writes")
         };
-        busiest.note_delay(busiest.count(&write, start), Reason::Limit(2), true, start);
+        busiest.record_delay(
+            busiest.count(&write, start),
+            ThrottleReason::Limit(2),
+            true,
+            start,
+        );
         busiest.charge(busiest.count(&request(3, "exports"), start), 99, start);
         let list = busiest.list(start);
         let shown = list
@@ -565,23 +576,27 @@ mod tests {
     #[test]
     fn memory_is_bounded_and_busy_clients_stay() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..50 {
             busiest.count(&request(1, "busy"), start);
         }
-        for number in 0..5 * PARTS * CLIENTS_MAX {
+        for number in 0..5 * SHARDS * CLIENTS_MAX {
             busiest.count(&request(2, &number.to_string()), start);
         }
-        let kept: usize = busiest.parts.iter().map(|part| Busiest::part(part).len()).sum();
-        assert!(kept <= PARTS * CLIENTS_MAX, "{kept}");
+        let kept: usize = busiest
+            .parts
+            .iter()
+            .map(|part| ClientRequestStats::lock_shard(part).len())
+            .sum();
+        assert!(kept <= SHARDS * CLIENTS_MAX, "{kept}");
         let list = busiest.list(start);
         assert_eq!((list.len(), list[0].requests), (LISTED_MAX, 50));
     }
 
     #[test]
-    fn a_busy_client_is_named_after_a_complete_minute() {
+    fn busy_client_is_reported_after_complete_minute() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..600 {
             busiest.count(&request(1, "busy"), start);
         }
@@ -594,21 +609,21 @@ mod tests {
         };
         assert_eq!(names(after(start, 59)), []);
         assert_eq!(names(after(start, 60)), [("busy".to_owned(), 10.0)]);
-        assert!((busiest.most_per_second(after(start, 60)) - 10.0).abs() < 1e-9);
+        assert!((busiest.max_per_second(after(start, 60)) - 10.0).abs() < 1e-9);
         assert_eq!(names(after(start, 120)), []);
     }
 
     #[test]
-    fn counts_of_several_nodes_are_added_up() {
+    fn counts_are_summed_across_nodes() {
         let start = clock::now();
-        let nodes = [Busiest::new(start), Busiest::new(start)];
+        let nodes = [ClientRequestStats::new(start), ClientRequestStats::new(start)];
         for node in &nodes {
             for _ in 0..3 {
                 node.count(&request(1, "Go"), start);
             }
             node.count(&request(2, "Java"), start);
         }
-        let all = together(nodes.iter().map(|node| node.list(start)));
+        let all = merge(nodes.iter().map(|node| node.list(start)));
         let counts: Vec<_> = all
             .iter()
             .map(|client| (client.client.as_str(), client.requests))

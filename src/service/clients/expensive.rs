@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::admission::{Counts, EXPENSIVE};
+use super::admission::{EXPENSIVE, ThrottleCounts};
 use engine::error::{Error, Result};
 
 /// Memory that is reserved for a search, a list or an export, in bytes.
@@ -24,44 +24,44 @@ pub const SKILL_BYTES: usize = 64 << 20;
 /// Memory budget for all expensive reads, in bytes. One address may use three quarters of it.
 const BYTES_MAX: usize = 256 << 20;
 /// Maximum number of queued reads. One address may account for a quarter of them. Additional ones are rejected.
-const WAITING_MAX: usize = 4_096;
+const QUEUED_MAX: usize = 4_096;
 /// Timeout for a queued read. These reads come from users and tools, which have longer timeouts than SDKs.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Limiter for the expensive reads of this node.
 #[derive(Debug)]
-pub struct Expensive {
+pub struct ExpensiveReadLimiter {
     /// Number of slots that one address may use. One more is reserved for other addresses.
     places: usize,
     state: Mutex<State>,
-    counts: Arc<Counts>,
+    counts: Arc<ThrottleCounts>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    all: Amount,
+    all: ReadUsage,
     /// Contains only addresses that hold a slot or memory.
-    held: HashMap<IpAddr, Amount>,
-    waiting: VecDeque<(IpAddr, usize, oneshot::Sender<Room>)>,
+    held: HashMap<IpAddr, ReadUsage>,
+    waiting: VecDeque<(IpAddr, usize, oneshot::Sender<ExpensiveReadPermit>)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Amount {
+struct ReadUsage {
     places: usize,
     bytes: usize,
 }
 
 /// The slot and memory that one read holds. Released on drop.
 #[derive(Debug)]
-pub struct Room {
-    of: Arc<Expensive>,
+pub struct ExpensiveReadPermit {
+    of: Arc<ExpensiveReadLimiter>,
     address: IpAddr,
-    amount: Amount,
+    amount: ReadUsage,
 }
 
-impl Expensive {
-    pub(super) fn new(processors: usize, counts: Arc<Counts>) -> Expensive {
-        Expensive {
+impl ExpensiveReadLimiter {
+    pub(super) fn new(processors: usize, counts: Arc<ThrottleCounts>) -> ExpensiveReadLimiter {
+        ExpensiveReadLimiter {
             places: processors.max(2),
             state: Mutex::default(),
             counts,
@@ -72,11 +72,11 @@ impl Expensive {
     ///
     /// # Errors
     /// The queue is full, or the wait timed out.
-    pub async fn enter(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<Room> {
+    pub async fn acquire(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<ExpensiveReadPermit> {
         let (grant, mut granted) = oneshot::channel();
         self.change(|state| {
             let of_address = state.waiting.iter().filter(|(other, ..)| *other == address);
-            if state.waiting.len() < WAITING_MAX && of_address.count() < WAITING_MAX / 4 {
+            if state.waiting.len() < QUEUED_MAX && of_address.count() < QUEUED_MAX / 4 {
                 state.waiting.push_back((address, bytes, grant));
             }
         });
@@ -103,9 +103,9 @@ impl Expensive {
         state.waiting.retain(|(.., grant)| !grant.is_closed());
         change(&mut state);
         while let Some((address, bytes, grant)) = self.next(&state).and_then(|at| state.waiting.remove(at)) {
-            let (of, amount) = (Arc::clone(self), Amount { places: 1, bytes });
-            state.exchange(address, Amount::default(), amount);
-            granted.push((grant, Room { of, address, amount }));
+            let (of, amount) = (Arc::clone(self), ReadUsage { places: 1, bytes });
+            state.replace_usage(address, ReadUsage::default(), amount);
+            granted.push((grant, ExpensiveReadPermit { of, address, amount }));
         }
         // IMPORTANT: an unclaimed permit is dropped, which takes the lock.
         drop(state);
@@ -139,31 +139,31 @@ impl Expensive {
 }
 
 impl State {
-    fn exchange(&mut self, address: IpAddr, old: Amount, new: Amount) {
+    fn replace_usage(&mut self, address: IpAddr, old: ReadUsage, new: ReadUsage) {
         let held = self.held.entry(address).or_default();
         for sum in [&mut self.all, &mut *held] {
             sum.places = sum.places + new.places - old.places;
             sum.bytes = sum.bytes + new.bytes - old.bytes;
         }
-        if *held == Amount::default() {
+        if *held == ReadUsage::default() {
             self.held.remove(&address);
         }
     }
 }
 
-impl Room {
+impl ExpensiveReadPermit {
     /// Releases the slot and keeps only `bytes` of memory. Call this once the response is built, or when it is
     /// streamed.
-    pub fn keep(&mut self, bytes: usize) {
-        let (address, new) = (self.address, Amount { places: 0, bytes });
+    pub fn shrink_to(&mut self, bytes: usize) {
+        let (address, new) = (self.address, ReadUsage { places: 0, bytes });
         let old = std::mem::replace(&mut self.amount, new);
-        self.of.change(|state| state.exchange(address, old, new));
+        self.of.change(|state| state.replace_usage(address, old, new));
     }
 }
 
-impl Drop for Room {
+impl Drop for ExpensiveReadPermit {
     fn drop(&mut self) {
-        self.keep(0);
+        self.shrink_to(0);
     }
 }
 
@@ -179,19 +179,23 @@ mod tests {
         IpAddr::from([10, 0, 0, last])
     }
 
-    fn at_once(expensive: &Arc<Expensive>, last: u8, bytes: usize) -> Option<Room> {
-        expensive.enter(address(last), bytes).now_or_never()?.ok()
+    fn try_acquire(
+        expensive: &Arc<ExpensiveReadLimiter>,
+        last: u8,
+        bytes: usize,
+    ) -> Option<ExpensiveReadPermit> {
+        expensive.acquire(address(last), bytes).now_or_never()?.ok()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_holds_least_is_next() {
-        let expensive = Arc::new(Expensive::new(2, Arc::default()));
-        let mut greedy: Vec<_> = std::iter::from_fn(|| at_once(&expensive, 1, LIST_BYTES)).collect();
+    async fn address_with_least_usage_goes_next() {
+        let expensive = Arc::new(ExpensiveReadLimiter::new(2, Arc::default()));
+        let mut greedy: Vec<_> = std::iter::from_fn(|| try_acquire(&expensive, 1, LIST_BYTES)).collect();
         assert_eq!(greedy.len(), 2);
-        let _other = at_once(&expensive, 2, LIST_BYTES).expect("a place is left for others");
+        let _other = try_acquire(&expensive, 2, LIST_BYTES).expect("a place is left for others");
         let (mut earlier, mut later) = (
-            pin!(expensive.enter(address(1), LIST_BYTES)),
-            pin!(expensive.enter(address(3), LIST_BYTES)),
+            pin!(expensive.acquire(address(1), LIST_BYTES)),
+            pin!(expensive.acquire(address(3), LIST_BYTES)),
         );
         assert!(earlier.as_mut().now_or_never().is_none() && later.as_mut().now_or_never().is_none());
         greedy.pop();
@@ -200,11 +204,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_that_nobody_takes_keep_their_bytes_and_no_place() {
-        let expensive = Arc::new(Expensive::new(2, Arc::default()));
+    async fn unread_responses_hold_memory_but_no_slot() {
+        let expensive = Arc::new(ExpensiveReadLimiter::new(2, Arc::default()));
         let unread = |last| {
-            let mut room = at_once(&expensive, last, SKILL_BYTES)?;
-            room.keep(SKILL_BYTES);
+            let mut room = try_acquire(&expensive, last, SKILL_BYTES)?;
+            room.shrink_to(SKILL_BYTES);
             Some(room)
         };
         let greedy: Vec<_> = std::iter::from_fn(|| unread(1)).collect();
@@ -212,6 +216,6 @@ mod tests {
         assert_eq!((greedy.len(), others.len()), (3, 1));
         drop((greedy, others));
         let state = expensive.state();
-        assert!(state.all == Amount::default() && state.held.is_empty() && state.waiting.is_empty());
+        assert!(state.all == ReadUsage::default() && state.held.is_empty() && state.waiting.is_empty());
     }
 }

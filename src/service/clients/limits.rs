@@ -48,7 +48,7 @@ impl Limits {
             Some((number, limit.unwrap_or_default()))
         });
         let now_ms = clock::wall_ms();
-        stored.filter(|(_, limit)| !limit.has_ended(now_ms)).collect()
+        stored.filter(|(_, limit)| !limit.has_expired(now_ms)).collect()
     }
 
     /// Adds a limit under the lowest free number, and returns that number.
@@ -57,10 +57,11 @@ impl Limits {
     /// The limit is invalid, or there are too many; otherwise as for any write.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.needs_level(LEVEL_4, "limits need")?;
+        self.log.require_level(LEVEL_4, "limits need")?;
         for _ in 0..ATTEMPTS_MAX {
-            let mut places = (1..=LIMITS_MAX).map(|number| (number, self.documents.seen::<Limit>(&number)));
-            let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_ended(clock::wall_ms()));
+            let mut places =
+                (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));
+            let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_expired(clock::wall_ms()));
             let Some((number, seen)) = places.find(|(_, seen)| seen.value().is_ok_and(is_over)) else {
                 return Err(Error::Invalid(format!(
                     "the maximum of {LIMITS_MAX} limits is reached: remove one first"
@@ -71,7 +72,7 @@ impl Limits {
                 return Ok(number);
             }
         }
-        Err(documents::contended())
+        Err(documents::contention_error())
     }
 
     /// A warning if the user of a limit does not exist or is an administrator.
@@ -84,7 +85,7 @@ impl Limits {
     /// # Errors
     /// There is no limit with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
-        let removal = |seen: &document::Seen| match seen.exists() {
+        let removal = |seen: &document::DocumentSnapshot| match seen.exists() {
             true => Ok(None),
             false => Err(Error::NotFound(format!("limit {number} not found"))),
         };

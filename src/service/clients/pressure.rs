@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::time::sleep_until;
 
 use super::Clients;
-use domain::overload::Strain;
+use domain::overload::LoadLevel;
 use engine::clock;
 
 /// Maximum number of concurrent unary gRPC requests across all clients, not counting queued ones. Above this limit,
@@ -21,37 +21,43 @@ use engine::clock;
 pub const REQUESTS_MAX: u64 = 32_768;
 
 /// Sampling intervals under normal load and under overload.
-const CALM_EVERY: Duration = Duration::from_millis(100);
-const PRESSED_EVERY: Duration = Duration::from_millis(50);
+const NORMAL_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+const OVERLOAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Overload thresholds: timer lag, and number of tasks per worker in the global queue.
-const OVER_FROM: (Duration, usize) = (Duration::from_millis(20), 512);
+const OVERLOAD_THRESHOLD: (Duration, usize) = (Duration::from_millis(20), 512);
 /// Thresholds at which work starts to queue. They are low, because a publish waits for a worker several times.
-const TIGHT_FROM: (Duration, usize) = (Duration::from_millis(8), 32);
+const QUEUEING_THRESHOLD: (Duration, usize) = (Duration::from_millis(8), 32);
 /// Worker utilization above which queued work counts as overload, and below which the workers count as idle. A node
 /// that gets only a fraction of a CPU is saturated long before its workers look busy.
-const BUSY_FROM: f64 = 0.5;
-const IDLE_BELOW: f64 = 0.2;
+const BUSY_UTILIZATION: f64 = 0.5;
+const IDLE_UTILIZATION: f64 = 0.2;
 
 impl Clients {
     /// Samples the load of this node, and applies changes of the stored limits. Runs until its task is cancelled.
     pub async fn watch_pressure(&self) {
-        let (mut measured, mut worked, mut busy) = (clock::now(), worked_by_a_worker(), 0.0);
+        let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
         loop {
             let had_pressure = self.admission.has_pressure();
-            let due = measured + if had_pressure { PRESSED_EVERY } else { CALM_EVERY };
+            let due = measured
+                + if had_pressure {
+                    OVERLOAD_SAMPLE_INTERVAL
+                } else {
+                    NORMAL_SAMPLE_INTERVAL
+                };
             sleep_until(due).await;
-            let (now, worked_now) = (clock::now(), worked_by_a_worker());
+            let (now, worked_now) = (clock::now(), busy_time_per_worker());
             // Workers report their busy time in bursts, so a single interval is noisy.
             let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
             busy = 0.6 * busy + 0.4 * part.min(2.0);
             (measured, worked) = (now, worked_now);
-            let (late, queued) = (now.saturating_duration_since(due), queued_for_a_worker());
-            let waits = |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_FROM;
+            let (late, queued) = (now.saturating_duration_since(due), queued_tasks_per_worker());
+            let waits =
+                |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_UTILIZATION;
             self.admission.tick(match () {
-                () if waits(OVER_FROM) || self.is_nearly_full() => Strain::Over,
-                () if waits(TIGHT_FROM) => Strain::Tight,
-                () if busy < IDLE_BELOW => Strain::Idle,
-                () => Strain::Busy,
+                () if waits(OVERLOAD_THRESHOLD) || self.is_nearly_full() => LoadLevel::Over,
+                () if waits(QUEUEING_THRESHOLD) => LoadLevel::Tight,
+                () if busy < IDLE_UTILIZATION => LoadLevel::Idle,
+                () => LoadLevel::Busy,
             });
             self.limits.enforce();
         }
@@ -64,13 +70,13 @@ impl Clients {
     }
 }
 
-fn queued_for_a_worker() -> usize {
+fn queued_tasks_per_worker() -> usize {
     let runtime = Handle::current().metrics();
     runtime.global_queue_depth() / runtime.num_workers()
 }
 
 /// Mean busy time per worker since startup.
-fn worked_by_a_worker() -> Duration {
+fn busy_time_per_worker() -> Duration {
     let runtime = Handle::current().metrics();
     let workers = 0..runtime.num_workers();
     let all: Duration = workers

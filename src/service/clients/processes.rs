@@ -12,7 +12,7 @@ use super::ConnectedClient;
 
 /// The connections of one process open within this window, in milliseconds. An application connects on first use of an
 /// SDK, so the second connection may follow a few seconds after the first.
-const TOGETHER_MS: i64 = 10_000;
+const SAME_PROCESS_WINDOW_MS: i64 = 10_000;
 
 /// Label in which SDKs state the purpose of a connection: `config`, `naming` or `lock`.
 const MODULE: &str = "module";
@@ -60,17 +60,17 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     for ((ip, sdk), mut connections) in alike {
         connections.sort_by_key(|(_, client)| client.registered_ms);
         for (application, connections) in by_application(connections) {
-            let groups = if most_of_a_module(&connections) == 1 {
+            let groups = if max_connections_per_module(&connections) == 1 {
                 // With one connection per module, even a reopened connection belongs to this process.
                 vec![connections]
             } else {
-                begun_together(connections)
+                split_by_connect_time(connections)
             };
             found.extend(groups.into_iter().map(|connections| Process {
                 ip: ip.clone(),
                 application: application.clone(),
                 sdk: sdk.clone(),
-                count: most_of_a_module(&connections),
+                count: max_connections_per_module(&connections),
                 begun_ms: connections.first().map_or(0, |(_, client)| client.registered_ms),
                 connections,
             }));
@@ -80,7 +80,7 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
 }
 
 /// Groups connections for a list, in which each process must appear exactly once.
-pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
+pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for one in processes(connections) {
         alike
@@ -88,12 +88,12 @@ pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
             .or_default()
             .push(one);
     }
-    alike.into_values().flat_map(with_halves_joined).collect()
+    alike.into_values().flat_map(merge_unnamed_groups).collect()
 }
 
 /// If several Python applications start together at one address, their config connections have application names, and
 /// their naming connections form one unnamed group. Merges them all into one group that lists each application.
-fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
+fn merge_unnamed_groups(all: Vec<Process>) -> Vec<Process> {
     let (mut nameless, others): (Vec<_>, Vec<_>) = all
         .into_iter()
         .partition(|one| one.application.is_empty() && one.is_only_for("naming"));
@@ -101,12 +101,13 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
     let mut found = Vec::new();
     for one in others {
         // The unnamed groups are sorted by time.
-        let first = nameless.partition_point(|group| group.newest_ms() < one.begun_ms - TOGETHER_MS);
+        let first =
+            nameless.partition_point(|group| group.newest_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
         let is_half = !one.application.is_empty()
             && one.is_only_for("config")
             && nameless
                 .get(first)
-                .is_some_and(|group| group.begun_ms <= one.begun_ms + TOGETHER_MS);
+                .is_some_and(|group| group.begun_ms <= one.begun_ms + SAME_PROCESS_WINDOW_MS);
         match halves.get_mut(first) {
             Some(named) if is_half => named.push(one),
             _ => found.push(one),
@@ -118,7 +119,7 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
         let connections = named.into_iter().flat_map(|one| one.connections);
         group.connections.extend(connections);
         group.connections.sort_by_key(|(_, client)| client.registered_ms);
-        group.count = most_of_a_module(&group.connections);
+        group.count = max_connections_per_module(&group.connections);
         group.begun_ms = group
             .connections
             .first()
@@ -129,7 +130,7 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
 }
 
 /// A connection that reports its application name.
-struct Named {
+struct NamedConnection {
     at_ms: i64,
     application: String,
     /// Equal for connections with the same application if no other one connected between them.
@@ -140,25 +141,25 @@ struct Named {
 /// config connections, but not on naming connections. An unnamed connection is therefore assigned to the only
 /// application if there is one connection per module, or else to the only application that connected at the same time.
 fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {
-    let mut named: Vec<Named> = Vec::new();
+    let mut named: Vec<NamedConnection> = Vec::new();
     for (_, client) in &connections {
         let application = application_of(client);
         if !application.is_empty() {
             let run = named
                 .last()
                 .map_or(0, |last| last.run + usize::from(last.application != application));
-            named.push(Named {
+            named.push(NamedConnection {
                 at_ms: client.registered_ms,
                 application: application.to_owned(),
                 run,
             });
         }
     }
-    let of_all = only(&named).filter(|_| most_of_a_module(&connections) == 1);
+    let of_all = common_application(&named).filter(|_| max_connections_per_module(&connections) == 1);
     let beside = |at_ms: i64| {
-        let first = named.partition_point(|one| one.at_ms < at_ms - TOGETHER_MS);
-        let end = named.partition_point(|one| one.at_ms <= at_ms + TOGETHER_MS);
-        only(named.get(first..end)?)
+        let first = named.partition_point(|one| one.at_ms < at_ms - SAME_PROCESS_WINDOW_MS);
+        let end = named.partition_point(|one| one.at_ms <= at_ms + SAME_PROCESS_WINDOW_MS);
+        common_application(named.get(first..end)?)
     };
     let mut found: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for (node, client) in connections {
@@ -177,7 +178,7 @@ fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, 
 }
 
 /// The application of these connections if they all have the same.
-fn only(named: &[Named]) -> Option<&str> {
+fn common_application(named: &[NamedConnection]) -> Option<&str> {
     let (first, last) = (named.first()?, named.last()?);
     (first.run == last.run).then_some(&first.application)
 }
@@ -197,7 +198,7 @@ fn module_of(client: &ConnectedClient) -> &str {
 }
 
 /// A process has one connection for each module, so this is the number of processes.
-fn most_of_a_module(connections: &[(u64, ConnectedClient)]) -> usize {
+fn max_connections_per_module(connections: &[(u64, ConnectedClient)]) -> usize {
     let mut counts = BTreeMap::new();
     for (_, client) in connections {
         *counts.entry(module_of(client)).or_insert(0) += 1;
@@ -206,13 +207,13 @@ fn most_of_a_module(connections: &[(u64, ConnectedClient)]) -> usize {
 }
 
 /// Splits connections, oldest first, wherever there is a long gap between connection times.
-fn begun_together(connections: Vec<(u64, ConnectedClient)>) -> Vec<Vec<(u64, ConnectedClient)>> {
+fn split_by_connect_time(connections: Vec<(u64, ConnectedClient)>) -> Vec<Vec<(u64, ConnectedClient)>> {
     let mut groups: Vec<Vec<(u64, ConnectedClient)>> = Vec::new();
     let mut last_ms = i64::MIN;
     for connection in connections {
         let begun_ms = connection.1.registered_ms;
         match groups.last_mut() {
-            Some(group) if begun_ms - last_ms <= TOGETHER_MS => group.push(connection),
+            Some(group) if begun_ms - last_ms <= SAME_PROCESS_WINDOW_MS => group.push(connection),
             _ => groups.push(vec![connection]),
         }
         last_ms = begun_ms;
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_that_began_together_are_one_process() {
+    fn connections_opened_together_form_one_process() {
         let found = processes(vec![
             connection("a", "10.0.0.1", "naming", 0),
             connection("b", "10.0.0.1", "config", 900),
@@ -270,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_without_a_name_belongs_to_the_application_beside_it() {
+    fn unnamed_connection_joins_adjacent_application() {
         let mut connections = vec![
             connection("a", "10.0.0.1", "naming", 0),
             named(connection("b", "10.0.0.1", "config", 60_000), "order"),
@@ -292,8 +293,8 @@ mod tests {
     }
 
     #[test]
-    fn applications_that_start_together_and_name_only_one_connection_are_one_group() {
-        let found = listed(vec![
+    fn partly_named_applications_started_together_form_one_group() {
+        let found = group_for_listing(vec![
             named(connection("a", "10.0.0.1", "config", 0), "payment"),
             named(connection("b", "10.0.0.1", "config", 10), "order"),
             connection("c", "10.0.0.1", "naming", 20),
@@ -308,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_told_apart_stays_together() {
+    fn indistinguishable_processes_form_one_group() {
         let found = processes(vec![
             connection("a", "10.0.0.1", "naming", 0),
             connection("b", "10.0.0.1", "naming", 10),

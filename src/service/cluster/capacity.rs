@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::expiry::Notice;
-use engine::capacity::{Capacity, Share, Watched};
-use engine::discovery::{Discovery, WIDE_BYTES};
+use super::notices::Notice;
+use engine::capacity::{Capacity, LimitUsage, WatchKind};
+use engine::discovery::{Discovery, OVERSIZED_LIST_BYTES};
 use engine::metrics::{Grpc, Page, names, process};
 
 /// Reads the usage of each limit from the component that enforces it.
@@ -21,12 +21,12 @@ pub struct Gauges {
 
 impl Gauges {
     /// The current usage of each limit.
-    pub fn shares(&self) -> Vec<Share> {
-        let (capacity, figures) = (&self.capacity, self.discovery.figures());
+    pub fn usage(&self) -> Vec<LimitUsage> {
+        let (capacity, figures) = (&self.capacity, self.discovery.stats());
         let usage = process::usage().filter(|_| capacity.memory_bytes() > 0);
         let memory = usage.map(|usage| {
-            Share::new(
-                Share::MEMORY,
+            LimitUsage::new(
+                LimitUsage::MEMORY,
                 usage.memory_bytes as usize,
                 capacity.memory_bytes(),
             )
@@ -36,41 +36,45 @@ impl Gauges {
             .open
             .load(Relaxed)
             .saturating_sub(self.grpc.peers.load(Relaxed));
-        let kinds = [Watched::Configs, Watched::Services];
+        let kinds = [WatchKind::Configs, WatchKind::Services];
         let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
         // The budget counts as full as soon as either of the two kinds is rejected.
         let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
         let registry_bytes = figures.registry_bytes;
         let shares = [
-            Share::new(
-                Share::CONNECTIONS,
+            LimitUsage::new(
+                LimitUsage::CONNECTIONS,
                 connections as usize,
-                capacity.connections_possible(),
+                capacity.effective_connections_max(),
             ),
-            Share::new(
-                Share::REGISTRY,
+            LimitUsage::new(
+                LimitUsage::REGISTRY,
                 registry_bytes,
                 registry_bytes + figures.room_bytes,
             ),
-            Share::new(
-                Share::LISTENERS,
+            LimitUsage::new(
+                LimitUsage::LISTENERS,
                 watch_bytes,
                 watch_bytes + for_configs.min(for_services),
             ),
-            Share::new(Share::ANSWERS, figures.answer_bytes, capacity.answer_bytes_max()),
+            LimitUsage::new(
+                LimitUsage::ANSWERS,
+                figures.answer_bytes,
+                capacity.response_cache_bytes_max(),
+            ),
         ];
         memory.into_iter().chain(shares).collect()
     }
 
     /// A notice for each service whose list is too large for some SDKs, or nearly so.
-    pub(super) fn wide_services(&self) -> impl Iterator<Item = Notice> {
-        self.discovery.wide_services().into_iter().map(|(service, _)| Notice {
+    pub(super) fn oversized_services(&self) -> impl Iterator<Item = Notice> {
+        self.discovery.oversized_services().into_iter().map(|(service, _)| Notice {
             sentence: format!(
                 "the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 \
                  MiB: see docs/operations.md, \"Large services and configs\"",
                 service.grouped(),
                 service.namespace_id().as_public_str(),
-                WIDE_BYTES >> 20
+                OVERSIZED_LIST_BYTES >> 20
             ),
             is_problem: false,
             is_of_node: false,
@@ -79,8 +83,8 @@ impl Gauges {
 
     /// Adds the metrics.
     pub(super) fn render(&self, page: &mut Page) {
-        page.head(&names::NAMING_WIDE_LIST);
-        for (service, bytes) in self.discovery.wide_services() {
+        page.header(&names::NAMING_WIDE_LIST);
+        for (service, bytes) in self.discovery.oversized_services() {
             let namespace = service.namespace_id();
             let labels = [
                 ("namespace", namespace.as_public_str()),
@@ -88,8 +92,8 @@ impl Gauges {
             ];
             page.count(&names::NAMING_WIDE_LIST, &labels, bytes as u64);
         }
-        for share in self.shares() {
-            page.number(&names::CAPACITY_USED, &[("of", &share.of)], share.part());
+        for share in self.usage() {
+            page.number(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
         }
     }
 }

@@ -8,19 +8,19 @@ use raft::{Change, Member, NodeId, RoleKind, Space};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use super::silences::Silence;
-use crate::service::questions::{Question, call_member};
-use engine::capacity::{Share, lost_node_notice};
+use super::outages::MemberOutage;
+use crate::service::peer_queries::{PeerQuery, call_member};
+use engine::capacity::{LimitUsage, lost_node_notice};
 use engine::clock;
 use engine::cluster::{Call, CallReply};
 use engine::error::{Error, Result};
 use engine::metrics::process;
 
 /// Timeout for a membership change.
-const CHANGE_WITHIN: Duration = Duration::from_secs(10);
+const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A member with more unapplied entries than this is still catching up.
-const BEHIND_MAX: u64 = 10_000;
+const APPLY_LAG_MAX: u64 = 10_000;
 
 /// A member's self-reported state. For an unresponsive member, only the ID and address are known.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -65,12 +65,12 @@ pub struct MemberState {
     /// Notices that require operator action.
     pub notices: Vec<String>,
     /// State of the data directory. Versions before 0.4 do not report it.
-    pub folder: Option<FolderState>,
+    pub folder: Option<DataDirState>,
     /// Usage of each limit. Versions before 0.4 do not report it.
-    pub shares: Vec<Share>,
+    pub shares: Vec<LimitUsage>,
     /// Periods during which the querying node had no connection to this member, oldest first. Filled in by the querying
     /// node.
-    pub silences: Vec<Silence>,
+    pub silences: Vec<MemberOutage>,
 }
 
 /// The role that a member reports.
@@ -110,7 +110,7 @@ pub enum MemberSpace {
 /// The state of a member's data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct FolderState {
+pub struct DataDirState {
     /// True if the member counts toward the quorum, and is not far behind the leader.
     pub counts: bool,
     /// A message for each damaged file.
@@ -124,8 +124,8 @@ pub struct FolderState {
 impl Cluster {
     /// All members, sorted by ID.
     pub async fn members(&self) -> Vec<MemberState> {
-        let mut members = vec![self.member_here()];
-        for (member, state) in self.others.ask::<MemberState>(&Question::Member {}).await {
+        let mut members = vec![self.local_member_state()];
+        for (member, state) in self.others.query::<MemberState>(&PeerQuery::Member {}).await {
             members.push(MemberState {
                 is_reachable: state.is_some(),
                 id: member.id.0,
@@ -145,7 +145,7 @@ impl Cluster {
     }
 
     /// The state of this node.
-    pub(in crate::service) fn member_here(&self) -> MemberState {
+    pub(in crate::service) fn local_member_state(&self) -> MemberState {
         let status = self.log.consensus().status();
         let id = status.identity.id;
         let own = status.raft.configuration.members.get(&id);
@@ -173,23 +173,23 @@ impl Cluster {
             stored_bytes: self.state.stored_bytes(),
             memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
-            load: process::machine().load_share,
+            load: process::machine_load().load_share,
             uptime_s: self.node.started.elapsed().as_secs(),
             notices: self.notices.all().iter().map(|notice| notice.of(id.0)).collect(),
-            folder: Some(self.folder_here()),
-            shares: self.notices.gauges.shares(),
+            folder: Some(self.local_data_dir_state()),
+            shares: self.notices.gauges.usage(),
             silences: Vec::new(),
         }
     }
 
-    fn folder_here(&self) -> FolderState {
+    fn local_data_dir_state(&self) -> DataDirState {
         let status = self.log.consensus().status();
         let raft = &status.raft;
         let is_sound = raft.suspicion.is_none() && raft.conflict.is_none() && status.failure.is_none();
         let is_current = raft.leader.is_some()
-            && raft.committed.0 <= raft.applied.0 + BEHIND_MAX
+            && raft.committed.0 <= raft.applied.0 + APPLY_LAG_MAX
             && !self.readiness.is_lagging();
-        FolderState {
+        DataDirState {
             counts: is_sound && is_current && status.space == Space::Ample,
             damage: self.state.verifier().verdict().damage(),
             excess_index: self.node.writer.excess_index.load(Acquire),
@@ -229,27 +229,27 @@ impl Cluster {
                 .map(drop)
                 .map_err(|refusal| Error::Unavailable(refusal.to_string()));
         }
-        self.have_leader_do(&Call::Change(change)).await
+        self.call_leader(&Call::Change(change)).await
     }
 
     /// Transfers leadership to a member.
     ///
     /// # Errors
     /// As [`Cluster::remove_member`].
-    pub async fn make_leader(&self, id: u64) -> Result<()> {
+    pub async fn transfer_leadership(&self, id: u64) -> Result<()> {
         let to = Some(NodeId(id));
         if self.log.consensus().status().leads() {
             let handed = self
                 .log
                 .consensus()
-                .transfer(to, clock::now() + CHANGE_WITHIN)
+                .transfer(to, clock::now() + MEMBERSHIP_CHANGE_TIMEOUT)
                 .await;
             return handed.map_err(|refusal| Error::Unavailable(refusal.to_string()));
         }
-        self.have_leader_do(&Call::Transfer(to)).await
+        self.call_leader(&Call::Transfer(to)).await
     }
 
-    async fn have_leader_do(&self, call: &Call) -> Result<()> {
+    async fn call_leader(&self, call: &Call) -> Result<()> {
         let status = self.log.consensus().status();
         let leader = status
             .raft
@@ -257,7 +257,7 @@ impl Cluster {
             .and_then(|leader| status.raft.configuration.members.get(&leader));
         let leader: &Member =
             leader.ok_or_else(|| Error::Unavailable("the cluster has no leader".to_owned()))?;
-        match call_member(&self.others.credentials, leader, call, CHANGE_WITHIN).await {
+        match call_member(&self.others.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
             Some(CallReply::Done(_)) => Ok(()),
             Some(CallReply::Refused(refused)) => Err(Error::Invalid(refused.sentence)),
             _ => Err(Error::Unavailable(
@@ -280,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn role_and_space_are_words_and_an_unknown_one_is_empty() {
+    fn role_and_space_serialize_as_names_and_unknown_as_empty() {
         for (sent, shown) in [(["leader", "low"], ["leader", "low"]), (["", "new"], ["", ""])] {
             let sent = serde_json::json!({"role": sent[0], "space": sent[1]});
             let member: MemberState = serde_json::from_value(sent).expect("readable");

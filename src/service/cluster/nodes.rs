@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use crate::service::clients::is_address;
-use crate::service::questions::Question;
+use crate::service::peer_queries::PeerQuery;
 use domain::model::address;
 use engine::clock;
 use engine::error::{Error, Result};
@@ -52,21 +52,21 @@ impl Node {
 }
 
 /// Default offset from the HTTP port to the peer port.
-const PORT_DISTANCE: u16 = 1_000;
+const PEER_PORT_OFFSET: u16 = 1_000;
 
 impl Cluster {
     /// All members with their loads, sorted by ID.
     pub async fn nodes(&self) -> Vec<Node> {
         let mut nodes: Vec<_> = self
             .others
-            .ask(&Question::Load {})
+            .query(&PeerQuery::Load {})
             .await
             .into_iter()
             .map(|(member, load): (_, Option<Load>)| Node {
                 id: member.id.0,
                 address: match &load {
                     Some(load) => load.address.clone(),
-                    None => usual_address(&member.address),
+                    None => default_http_address(&member.address),
                 },
                 load,
             })
@@ -88,11 +88,11 @@ impl Cluster {
         }
         let asked = self
             .others
-            .ask_those::<Load>(&Question::Load {}, |member| member.id.0 == id)
+            .query_selected::<Load>(&PeerQuery::Load {}, |member| member.id.0 == id)
             .await;
         match asked.into_iter().next() {
             Some((_, Some(load))) => load.address,
-            Some((member, None)) => usual_address(&member.address),
+            Some((member, None)) => default_http_address(&member.address),
             None => self.node.address(),
         }
     }
@@ -112,8 +112,8 @@ impl Cluster {
                 done &= self.clients.move_all_but(keep, to.as_deref()).is_ok();
                 continue;
             }
-            let question = Question::KeepClients { keep, to };
-            let asked = self.others.ask_one::<usize>(from, &question).await;
+            let question = PeerQuery::KeepClients { keep, to };
+            let asked = self.others.query_one::<usize>(from, &question).await;
             done &= asked.is_some();
         }
         done
@@ -123,11 +123,12 @@ impl Cluster {
     ///
     /// # Errors
     /// There is no such member, or this node is not the leader.
-    pub async fn hand_leadership_to(&self, address: &str) -> Result<()> {
+    pub async fn transfer_leadership_to_address(&self, address: &str) -> Result<()> {
         let status = self.log.consensus().status();
         let members = &status.raft.configuration.members;
         let is_meant = |member: &&Member| {
-            address::same(&member.address, address) || address::same(&usual_address(&member.address), address)
+            address::same(&member.address, address)
+                || address::same(&default_http_address(&member.address), address)
         };
         let member = members.values().find(is_meant).ok_or_else(|| {
             let addresses: Vec<_> = members.values().map(|member| member.address.as_str()).collect();
@@ -145,7 +146,7 @@ impl Cluster {
     }
 
     pub(in crate::service) fn load(&self) -> Load {
-        let machine = engine::metrics::process::machine();
+        let machine = engine::metrics::process::machine_load();
         Load {
             address: self.node.address(),
             clients: self.clients.count(),
@@ -191,12 +192,12 @@ fn moves(nodes: &[Node], factor: f64) -> Vec<Move> {
         .collect()
 }
 
-fn usual_address(peer: &str) -> String {
+fn default_http_address(peer: &str) -> String {
     let parts = peer
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
     match parts {
-        Some((host, port)) => format!("{host}:{}", port.saturating_sub(PORT_DISTANCE)),
+        Some((host, port)) => format!("{host}:{}", port.saturating_sub(PEER_PORT_OFFSET)),
         None => peer.to_owned(),
     }
 }
@@ -206,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_go_from_the_fullest_to_the_emptiest() {
+    fn clients_move_from_most_to_least_loaded_node() {
         let found = |counts: &[Option<usize>], factor| {
             let nodes: Vec<_> = (1..)
                 .zip(counts)
@@ -234,9 +235,9 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_answer_is_shown_where_it_usually_is() {
-        assert_eq!(usual_address("10.0.0.1:9848"), "10.0.0.1:8848");
-        assert_eq!(usual_address("[::1]:9848"), "[::1]:8848");
-        assert_eq!(usual_address("nonsense"), "nonsense");
+    fn unresponsive_member_is_shown_at_default_address() {
+        assert_eq!(default_http_address("10.0.0.1:9848"), "10.0.0.1:8848");
+        assert_eq!(default_http_address("[::1]:9848"), "[::1]:8848");
+        assert_eq!(default_http_address("nonsense"), "nonsense");
     }
 }

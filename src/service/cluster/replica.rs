@@ -80,7 +80,7 @@ impl Cluster {
         }
     }
 
-    pub(in crate::service) fn replica_page(&self, page: &mut Page) {
+    pub(in crate::service) fn render_replica_metrics(&self, page: &mut Page) {
         let present = self.readiness.state();
         for state in ReplicaState::ALL {
             page.count(

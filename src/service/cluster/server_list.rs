@@ -12,18 +12,18 @@ use raft::Member;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use crate::service::questions::Question;
+use crate::service::peer_queries::PeerQuery;
 use engine::clock;
 use engine::error::{Error, Result};
 
 /// Interval at which this node checks whether a query is due.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Query interval while nothing changes. A node may have restarted with a new address too quickly for the restart to be
 /// noticed.
-const ASK_EVERY: Duration = Duration::from_secs(30);
+const QUERY_INTERVAL: Duration = Duration::from_secs(30);
 /// A member that has just connected may still be starting. The query is retried for this long until the member
 /// responds.
-const INSIST_FOR: Duration = Duration::from_secs(5);
+const RETRY_PERIOD: Duration = Duration::from_secs(5);
 
 /// The client-facing addresses known to this node.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl ServerList {
 
     /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
     /// gaps.
-    fn learn(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
+    fn merge_response(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
         let mut known = self.others();
         known.retain(|old| others.iter().any(|member| old.is_of(member)));
         for new in answer {
@@ -119,7 +119,7 @@ impl Cluster {
     }
 
     /// Queries members for their addresses when they connect, and periodically. Runs until its task is cancelled.
-    pub async fn learn_client_addresses(&self) {
+    pub async fn poll_client_addresses(&self) {
         if self.server_list.own.is_none() {
             return;
         }
@@ -139,24 +139,24 @@ impl Cluster {
                 (connected, changed_at, asks_all_at) = (living, now, now);
             }
             if asks_all_at <= now {
-                (waited_for, asks_all_at) = (connected.clone(), now + ASK_EVERY);
-            } else if changed_at + INSIST_FOR <= now {
+                (waited_for, asks_all_at) = (connected.clone(), now + QUERY_INTERVAL);
+            } else if changed_at + RETRY_PERIOD <= now {
                 waited_for.clear();
             }
             if !waited_for.is_empty() {
                 let is_asked = |member: &Member| waited_for.contains(&member.id.0);
                 let answers = self
                     .others
-                    .ask_those(&Question::ClientAddresses {}, is_asked)
+                    .query_selected(&PeerQuery::ClientAddresses {}, is_asked)
                     .await;
                 for (member, answer) in answers {
                     if let Some(answer) = answer {
                         waited_for.remove(&member.id.0);
-                        self.server_list.learn(&member, answer, &others);
+                        self.server_list.merge_response(&member, answer, &others);
                     }
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 }

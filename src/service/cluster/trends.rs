@@ -10,18 +10,18 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use crate::service::questions::Question;
+use crate::service::peer_queries::PeerQuery;
 use engine::clock;
 use engine::metrics::process;
 
 /// Interval between two points of the last hour.
-const EVERY: Duration = Duration::from_secs(10);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// Number of points for an hour.
-const HOUR: usize = 360;
+const POINTS_PER_HOUR: usize = 360;
 /// Number of 10-second points that are averaged into one point of the daily series.
-const TOGETHER: usize = 30;
+const DOWNSAMPLE_FACTOR: usize = 30;
 /// Number of points for a day.
-const DAY: usize = 288;
+const POINTS_PER_DAY: usize = 288;
 
 /// Load of a node during an interval. Rates are per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -60,10 +60,10 @@ struct Totals {
 
 /// Stored points of this node.
 #[derive(Debug, Default)]
-pub struct Trends(Mutex<Kept>);
+pub struct Trends(Mutex<TrendSeries>);
 
 #[derive(Debug, Default)]
-struct Kept {
+struct TrendSeries {
     hour: VecDeque<Point>,
     day: VecDeque<Point>,
     /// Number of points added since the last point of the daily series.
@@ -71,25 +71,25 @@ struct Kept {
 }
 
 impl Trends {
-    fn kept(&self) -> MutexGuard<'_, Kept> {
+    fn series(&self) -> MutexGuard<'_, TrendSeries> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Points of the last day or hour, oldest first.
     pub(in crate::service) fn points(&self, day: bool) -> Vec<Point> {
-        let kept = self.kept();
+        let kept = self.series();
         let points = if day { &kept.day } else { &kept.hour };
         points.iter().copied().collect()
     }
 
     fn add(&self, point: Point) {
-        let mut kept = self.kept();
-        push(&mut kept.hour, point, HOUR);
+        let mut kept = self.series();
+        push(&mut kept.hour, point, POINTS_PER_HOUR);
         kept.since += 1;
-        if kept.since == TOGETHER {
+        if kept.since == DOWNSAMPLE_FACTOR {
             kept.since = 0;
-            let last: Vec<Point> = kept.hour.iter().rev().take(TOGETHER).copied().collect();
-            push(&mut kept.day, mean(&last), DAY);
+            let last: Vec<Point> = kept.hour.iter().rev().take(DOWNSAMPLE_FACTOR).copied().collect();
+            push(&mut kept.day, mean(&last), POINTS_PER_DAY);
         }
     }
 }
@@ -119,7 +119,7 @@ fn mean(points: &[Point]) -> Point {
 
 /// Points of a node.
 #[derive(Clone, Debug, Serialize)]
-pub struct OfNode {
+pub struct NodeTrend {
     /// ID of the node.
     pub node: u64,
     /// Points, oldest first; `None` if the node did not respond.
@@ -131,12 +131,12 @@ impl Cluster {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn keep_trends(&self) {
+    pub async fn sample_trends(&self) {
         let mut before = self.totals();
         loop {
-            tokio::time::sleep(EVERY).await;
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
             let now = self.totals();
-            let seconds = EVERY.as_secs_f64();
+            let seconds = SAMPLE_INTERVAL.as_secs_f64();
             let rate = |now: u64, before: u64| now.saturating_sub(before) as f64 / seconds;
             self.trends.add(Point {
                 at_ms: clock::wall_ms(),
@@ -155,24 +155,24 @@ impl Cluster {
 
     fn totals(&self) -> Totals {
         Totals {
-            http: self.metrics.http.answered_in_all(),
-            grpc: self.metrics.grpc.answered_in_all(),
+            http: self.metrics.http.total_requests(),
+            grpc: self.metrics.grpc.total_requests(),
             pushes: self.metrics.grpc.pushes.sent.load(Relaxed),
-            errors: self.metrics.http.failed_in_all(),
+            errors: self.metrics.http.total_server_errors(),
             changes: self.log.consensus().applied().0,
             cpu_s: process::usage().map_or(0.0, |usage| usage.cpu_s),
         }
     }
 
     /// Load of every node during the last day or hour.
-    pub async fn trends_everywhere(&self, day: bool) -> Vec<OfNode> {
+    pub async fn cluster_trends(&self, day: bool) -> Vec<NodeTrend> {
         let here = self.log.consensus().status().identity.id.0;
-        let mut all = vec![OfNode {
+        let mut all = vec![NodeTrend {
             node: here,
             points: Some(self.trends.points(day)),
         }];
-        let others = self.others.ask::<Vec<Point>>(&Question::Trends { day }).await;
-        all.extend(others.into_iter().map(|(member, points)| OfNode {
+        let others = self.others.query::<Vec<Point>>(&PeerQuery::Trends { day }).await;
+        all.extend(others.into_iter().map(|(member, points)| NodeTrend {
             node: member.id.0,
             points,
         }));
@@ -186,9 +186,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_hour_is_kept_closely_and_a_day_in_means() {
+    fn hour_keeps_samples_and_day_keeps_averages() {
         let trends = Trends::default();
-        for number in 0..(HOUR + TOGETHER) as i64 {
+        for number in 0..(POINTS_PER_HOUR + DOWNSAMPLE_FACTOR) as i64 {
             trends.add(Point {
                 at_ms: number,
                 http: number as f64,
@@ -196,8 +196,11 @@ mod tests {
             });
         }
         let (hour, day) = (trends.points(false), trends.points(true));
-        assert_eq!((hour.len(), hour[0].at_ms), (HOUR, TOGETHER as i64));
-        assert_eq!(day.len(), HOUR / TOGETHER + 1);
+        assert_eq!(
+            (hour.len(), hour[0].at_ms),
+            (POINTS_PER_HOUR, DOWNSAMPLE_FACTOR as i64)
+        );
+        assert_eq!(day.len(), POINTS_PER_HOUR / DOWNSAMPLE_FACTOR + 1);
         assert_eq!((day[0].at_ms, day[0].http), (29, 14.5));
     }
 }

@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::listen::{Listened, Truth};
+use super::listen::{ConfigStateSource, ListenedConfig};
 use super::request::NewConfig;
-use domain::config::HeldVersion;
+use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{Bug, has};
 use engine::push::ConfigWatcher;
@@ -39,12 +39,16 @@ pub(super) fn removal(key: &mut ConfigKey) {
 
 /// Changes a listen request over gRPC as if the client had the current versions ([`Bug::ListenBlind`]).
 #[inline]
-pub(super) fn listen(truth: &impl Truth, watcher: &ConfigWatcher, entries: &mut [Listened]) {
+pub(super) fn listen(
+    truth: &impl ConfigStateSource,
+    watcher: &ConfigWatcher,
+    entries: &mut [ListenedConfig],
+) {
     if !has(Bug::ListenBlind) {
         return;
     }
     for entry in entries {
         let current = watcher.as_client(|client| truth.md5(&entry.key, client));
-        entry.seen = current.map_or(HeldVersion::Nothing, HeldVersion::Md5);
+        entry.seen = current.map_or(ClientConfigVersion::Nothing, ClientConfigVersion::Md5);
     }
 }

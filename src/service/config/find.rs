@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Configs;
 use crate::service::search::SearchText;
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::ai::owner::is_storage;
 use domain::config::{Entry, Query, has_searchable_content};
 use domain::model::{NamespaceId, Page, PageRequest};
@@ -18,7 +18,7 @@ const LINE_MAX: usize = 160;
 
 /// Results are pruned when there are more than twice as many as this, or as the requested page and those before it
 /// contain.
-const KEPT_MIN: usize = 64;
+const PRUNE_THRESHOLD_MIN: usize = 64;
 
 /// Search criteria. Empty strings match all configs.
 #[derive(Clone, Debug)]
@@ -79,14 +79,15 @@ pub struct Line {
 }
 
 impl Search {
-    fn finds(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> bool {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
-        names.iter().any(|name| self.name.finds(name))
+        names.iter().any(|name| self.name.matches(name))
             && !(self.without_ai && is_storage(key.group(), &entry.attributes))
             && (self.group.is_empty() || key.group() == self.group)
             && (self.tag.is_empty() || entry.attributes.tags.iter().any(|tag| **tag == *self.tag))
-            && (self.content.is_blank() || has_searchable_content(key) && self.content.finds(&entry.content))
+            && (self.content.is_blank()
+                || has_searchable_content(key) && self.content.matches(&entry.content))
     }
 }
 
@@ -101,7 +102,7 @@ impl Configs {
         namespaces: &[NamespaceId],
         search: &Search,
         page: PageRequest,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> Result<Page<Hit>> {
         let order = |one: &Arc<Entry>, other: &Arc<Entry>| search.order.compare(one, other);
         let wanted = page.offset().saturating_add(page.size);
@@ -112,13 +113,13 @@ impl Configs {
                 ..Query::all(namespace.clone())
             };
             self.state.for_each(&query, visible, |entry| {
-                if !search.finds(&entry) {
+                if !search.matches(&entry) {
                     return;
                 }
                 total += 1;
                 found.push(entry);
                 // Configs that cannot be on the page are dropped early, while they are still in the CPU cache.
-                if found.len() / 2 > wanted.max(KEPT_MIN) {
+                if found.len() / 2 > wanted.max(PRUNE_THRESHOLD_MIN) {
                     found.select_nth_unstable_by(wanted, order);
                     found.truncate(wanted);
                 }
@@ -133,7 +134,7 @@ impl Configs {
     fn hit(&self, entry: Arc<Entry>, looked_for: &SearchText) -> Result<Hit> {
         let detail = self.detail(&entry.key)?;
         Ok(Hit {
-            line: line_with(&entry.content, looked_for),
+            line: first_matching_line(&entry.content, looked_for),
             variants: self.state.grays(&entry.key).as_slice().len(),
             entry,
             user: detail.map(|detail| detail.user).unwrap_or_default(),
@@ -141,7 +142,7 @@ impl Configs {
     }
 }
 
-fn line_with(content: &[u8], looked_for: &SearchText) -> Option<Line> {
+fn first_matching_line(content: &[u8], looked_for: &SearchText) -> Option<Line> {
     let content = String::from_utf8_lossy(content);
     let found = looked_for.first_in(&content)?.start;
     let before = content.get(..found)?;
@@ -165,15 +166,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_match_is_shown_with_its_line() {
+    fn match_is_shown_with_its_line() {
         let content = format!(
             "a: 1\n  url: 10.2.0.9\n{}needle{}",
             "x".repeat(500),
             "y".repeat(500)
         );
         let line_with = |text: &str| {
-            let text = SearchText::part(text).expect("a short text");
-            line_with(content.as_bytes(), &text)
+            let text = SearchText::substring(text).expect("a short text");
+            first_matching_line(content.as_bytes(), &text)
         };
         let url = line_with("URL: 10.2").expect("a match");
         assert_eq!((url.number, &*url.text), (2, "url: 10.2.0.9"));

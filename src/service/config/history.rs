@@ -9,7 +9,7 @@ use domain::state::Reader;
 use engine::error::Result;
 
 /// Number of history rows that are read at a time.
-const HISTORY_AT_ONCE: usize = 100;
+const HISTORY_BATCH_SIZE: usize = 100;
 
 /// Earlier versions of configs.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ impl Histories {
     pub fn before(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
         let page = |number| PageRequest {
             number,
-            size: HISTORY_AT_ONCE,
+            size: HISTORY_BATCH_SIZE,
         };
         let mut is_next = false;
         for number in 1.. {
@@ -44,7 +44,7 @@ impl Histories {
                 }
                 is_next = row.id == id;
             }
-            if rows.items.len() < HISTORY_AT_ONCE {
+            if rows.items.len() < HISTORY_BATCH_SIZE {
                 break;
             }
         }

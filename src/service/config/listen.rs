@@ -32,12 +32,12 @@ use super::Configs;
 use super::Name;
 use crate::service::freshness::Moment;
 use domain::access::Denied;
-use domain::config::{Client, HeldVersion, Selected};
+use domain::config::{Client, ClientConfigVersion, SelectedVersion};
 use domain::model::{ConfigKey, Md5};
 use engine::clock;
 use engine::consensus::ReadError;
 use engine::error::{Error, Result};
-use engine::push::{ConfigPush, Slot, Which};
+use engine::push::{ConfigPush, ItemSelection, Slot};
 use engine::shutdown::Shutdown;
 
 /// Maximum number of configs in a request.
@@ -45,19 +45,19 @@ pub const LISTENED_MAX: usize = 10_000;
 
 /// Delay before an overloaded server returns its error, in milliseconds. It is jittered, because many clients retry
 /// immediately after an error.
-const REFUSAL_AFTER_MS: std::ops::Range<u64> = 1_000..3_000;
+const REJECTION_DELAY_MS: std::ops::Range<u64> = 1_000..3_000;
 
 /// Interval at which a poll checks whether the client has been granted permission for a changed config.
-const RIGHTS_EVERY: Duration = Duration::from_secs(1);
+const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns whether the client may currently read a config.
 pub type MayRead<'a> = &'a (dyn Fn(&ConfigKey) -> bool + Send + Sync);
 
 /// The configs that a client listens to.
 #[derive(Clone, Debug, Default)]
-pub struct Listen {
+pub struct ListenRequest {
     /// The configs, in the order of the request.
-    pub entries: Vec<Listened>,
+    pub entries: Vec<ListenedConfig>,
     /// Address of the client, which determines the beta version that it sees.
     pub ip: String,
     /// Tag of the client, which determines the tag version that it sees.
@@ -66,18 +66,18 @@ pub struct Listen {
 
 /// A config that a client listens to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listened {
+pub struct ListenedConfig {
     /// The config.
     pub key: ConfigKey,
     /// The version that the client has.
-    pub seen: HeldVersion,
+    pub seen: ClientConfigVersion,
     /// The client's spelling of the namespace.
-    pub spelling: Spelling,
+    pub spelling: ClientNamespaceSpelling,
 }
 
 /// A client's spelling of a namespace. The client uses it as a cache key, so responses must echo it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Spelling {
+pub enum ClientNamespaceSpelling {
     /// The client sent no namespace, which means the default one.
     Absent,
     /// The same as the server's.
@@ -86,37 +86,37 @@ pub enum Spelling {
     Other(Box<str>),
 }
 
-impl Listened {
+impl ListenedConfig {
     /// Validates the name of a config that a client listens to.
     ///
     /// # Errors
     /// The name is invalid.
-    pub fn new(name: &Name<'_>, seen: HeldVersion) -> Result<Listened> {
+    pub fn new(name: &Name<'_>, seen: ClientConfigVersion) -> Result<ListenedConfig> {
         let key = name.key()?;
         let spelling = match name.namespace {
-            None => Spelling::Absent,
-            Some(namespace) if namespace == key.namespace() => Spelling::Same,
-            Some(namespace) => Spelling::Other(namespace.into()),
+            None => ClientNamespaceSpelling::Absent,
+            Some(namespace) if namespace == key.namespace() => ClientNamespaceSpelling::Same,
+            Some(namespace) => ClientNamespaceSpelling::Other(namespace.into()),
         };
-        Ok(Listened { key, seen, spelling })
+        Ok(ListenedConfig { key, seen, spelling })
     }
 
     /// The namespace in the client's spelling; `None` if it sent none.
     pub fn namespace(&self) -> Option<&str> {
         match &self.spelling {
-            Spelling::Absent => None,
+            ClientNamespaceSpelling::Absent => None,
             other => Some(other.as_sent(&self.key)),
         }
     }
 }
 
-impl Spelling {
+impl ClientNamespaceSpelling {
     /// The namespace of this key in this spelling; empty if the client sent none.
     pub fn as_sent<'a>(&'a self, key: &'a ConfigKey) -> &'a str {
         match self {
-            Spelling::Absent => "",
-            Spelling::Same => key.namespace(),
-            Spelling::Other(spelling) => spelling,
+            ClientNamespaceSpelling::Absent => "",
+            ClientNamespaceSpelling::Same => key.namespace(),
+            ClientNamespaceSpelling::Other(spelling) => spelling,
         }
     }
 }
@@ -134,10 +134,10 @@ impl Configs {
     /// Dropping the future removes the client's watches.
     pub async fn poll(
         &self,
-        listen: Listen,
+        listen: ListenRequest,
         hold: Option<Duration>,
         may_read: MayRead<'_>,
-    ) -> Result<Vec<Listened>> {
+    ) -> Result<Vec<ListenedConfig>> {
         match hold {
             None => compare_once(self, listen, clock::now() + self.log.write_timeout(), may_read).await,
             Some(hold) => {
@@ -149,7 +149,7 @@ impl Configs {
 }
 
 /// The state that clients are compared with. There are two implementations: the server, and a scripted one for tests.
-pub(in crate::service) trait Truth: Sync {
+pub(in crate::service) trait ConfigStateSource: Sync {
     /// MD5 of the version that this client currently sees on this node.
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
 
@@ -164,11 +164,11 @@ pub(in crate::service) trait Truth: Sync {
     ) -> impl Future<Output = std::result::Result<(), ReadError>> + Send;
 }
 
-impl Truth for Configs {
+impl ConfigStateSource for Configs {
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5> {
         self.state.select(key, client).map(|selected| match selected {
-            Selected::Formal(entry) => entry.md5,
-            Selected::Gray(gray) => gray.md5,
+            SelectedVersion::Formal(entry) => entry.md5,
+            SelectedVersion::Gray(gray) => gray.md5,
         })
     }
 
@@ -184,29 +184,29 @@ impl Truth for Configs {
 
 /// Compares the configs once, without registering the client.
 async fn compare_once(
-    truth: &impl Truth,
-    mut listen: Listen,
+    truth: &impl ConfigStateSource,
+    mut listen: ListenRequest,
     deadline: Instant,
     may_read: MayRead<'_>,
-) -> Result<Vec<Listened>> {
+) -> Result<Vec<ListenedConfig>> {
     let asked = truth.moment();
-    let mut differing = differing(truth, &listen, &Which::All, may_read)?;
+    let mut differing = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
     if !differing.readable.is_empty() {
         truth.caught_up(asked, deadline).await?;
-        differing = self::differing(truth, &listen, &Which::All, may_read)?;
+        differing = self::changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
     }
     Ok(take(&mut listen, &differing.readable))
 }
 
 /// Registers the client, compares, and waits for changes. The order is explained at the top of this file.
 async fn wait(
-    truth: &impl Truth,
+    truth: &impl ConfigStateSource,
     push: &Arc<ConfigPush>,
     stopping: &Shutdown,
-    mut listen: Listen,
+    mut listen: ListenRequest,
     deadline: Instant,
     may_read: MayRead<'_>,
-) -> Result<Vec<Listened>> {
+) -> Result<Vec<ListenedConfig>> {
     let asked = truth.moment();
     let keys = listen
         .entries
@@ -215,15 +215,15 @@ async fn wait(
     let Ok(watch) = push.watch(&listen.ip, listen.tag.as_deref(), keys) else {
         push.metrics.refused.fetch_add(1, Relaxed);
         drop(listen);
-        return Err(refuse_later(stopping).await);
+        return Err(reject_after_delay(stopping).await);
     };
     let stop = stopping.begun();
     tokio::pin!(stop);
-    let (mut which, mut since, mut is_fresh) = (Which::All, None, false);
+    let (mut which, mut since, mut is_fresh) = (ItemSelection::All, None, false);
     // Changed configs that the client may not read.
     let mut withheld = BTreeSet::new();
     loop {
-        let mut found = differing(truth, &listen, &which, may_read)?;
+        let mut found = changed_entries(truth, &listen, &which, may_read)?;
         if !found.readable.is_empty() && !is_fresh {
             tokio::select! {
                 biased;
@@ -232,7 +232,7 @@ async fn wait(
             }
             is_fresh = true;
             // Changes that were applied in the meantime are included. Their pending marks will then find no difference.
-            found = differing(truth, &listen, &Which::All, may_read)?;
+            found = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
         }
         if !found.readable.is_empty() {
             if let Some(since) = since {
@@ -250,8 +250,8 @@ async fn wait(
             () = &mut stop => return Ok(Vec::new()),
             due = watch.watcher().due() => (which, since) = (due.which, Some(due.since)),
             () = tokio::time::sleep_until(deadline) => return Ok(Vec::new()),
-            () = tokio::time::sleep(RIGHTS_EVERY), if !withheld.is_empty() => {
-                which = Which::Some(std::mem::take(&mut withheld));
+            () = tokio::time::sleep(PERMISSION_CHECK_INTERVAL), if !withheld.is_empty() => {
+                which = ItemSelection::Some(std::mem::take(&mut withheld));
             }
         }
     }
@@ -259,7 +259,7 @@ async fn wait(
 
 /// Positions of the entries that differ from what the client has. The slots of a poll are equal to these positions.
 #[derive(Debug, Default)]
-struct Differing {
+struct ChangedEntries {
     /// Entries that the client may read.
     readable: Vec<usize>,
     /// Entries that the client may not read.
@@ -268,18 +268,18 @@ struct Differing {
 
 /// # Errors
 /// `Denied`: a config has changed, and the client may read none of those that it listens to.
-fn differing(
-    truth: &impl Truth,
-    listen: &Listen,
-    which: &Which<Slot>,
+fn changed_entries(
+    truth: &impl ConfigStateSource,
+    listen: &ListenRequest,
+    which: &ItemSelection<Slot>,
     may_read: MayRead<'_>,
-) -> Result<Differing> {
+) -> Result<ChangedEntries> {
     let client = Client {
         ip: &listen.ip,
         tag: listen.tag.as_deref(),
         labels: None,
     };
-    let mut found = Differing::default();
+    let mut found = ChangedEntries::default();
     let mut look = |at: usize| {
         let entry = listen.entries.get(at);
         let Some(entry) = entry.filter(|entry| !entry.seen.is(truth.md5(&entry.key, &client))) else {
@@ -291,8 +291,8 @@ fn differing(
         }
     };
     match which {
-        Which::All => (0..listen.entries.len()).for_each(&mut look),
-        Which::Some(slots) => slots.iter().for_each(|slot| look(slot.0)),
+        ItemSelection::All => (0..listen.entries.len()).for_each(&mut look),
+        ItemSelection::Some(slots) => slots.iter().for_each(|slot| look(slot.0)),
     }
     let is_refused = !found.withheld.is_empty()
         && found.readable.is_empty()
@@ -304,7 +304,7 @@ fn differing(
 }
 
 /// The entries at these positions, which must be in ascending order.
-fn take(listen: &mut Listen, positions: &[usize]) -> Vec<Listened> {
+fn take(listen: &mut ListenRequest, positions: &[usize]) -> Vec<ListenedConfig> {
     let mut wanted = positions.iter().peekable();
     let entries = std::mem::take(&mut listen.entries).into_iter().enumerate();
     entries
@@ -312,8 +312,8 @@ fn take(listen: &mut Listen, positions: &[usize]) -> Vec<Listened> {
         .collect()
 }
 
-async fn refuse_later(stopping: &Shutdown) -> Error {
-    let pause = Duration::from_millis(rand::random_range(REFUSAL_AFTER_MS));
+async fn reject_after_delay(stopping: &Shutdown) -> Error {
+    let pause = Duration::from_millis(rand::random_range(REJECTION_DELAY_MS));
     tokio::select! {
         () = stopping.begun() => {}
         () = tokio::time::sleep(pause) => {}

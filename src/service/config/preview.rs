@@ -7,14 +7,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Configs, Listeners};
-use crate::service::questions::Question;
-use domain::access::{Resource, Visible};
+use crate::service::peer_queries::PeerQuery;
+use domain::access::{Resource, VisibilityFilter};
 use domain::config::{Entry, GrayRule, History, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_terms};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 
 /// Maximum number of addresses returned for the clients that would see a gray version.
-const NAMED_MAX: usize = 20;
+const ADDRESSES_MAX: usize = 20;
 
 /// A config that differs between two namespaces.
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ pub struct Difference {
 /// The listeners of a config, and those of them that would see a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Reach {
+pub struct GrayRuleMatches {
     /// Number of listeners.
     pub listening: usize,
     /// Number of clients that match the rule.
@@ -42,11 +42,11 @@ impl Configs {
     pub fn compare(
         &self,
         from: &NamespaceId,
-        seen_from: &Visible,
+        seen_from: &VisibilityFilter,
         to: &NamespaceId,
-        seen_to: &Visible,
+        seen_to: &VisibilityFilter,
     ) -> (Vec<Difference>, usize) {
-        let all = |namespace: &NamespaceId, visible: &Visible| {
+        let all = |namespace: &NamespaceId, visible: &VisibilityFilter| {
             let mut found = BTreeMap::new();
             self.state
                 .for_each(&Query::all(namespace.clone()), visible, |entry| {
@@ -79,7 +79,11 @@ impl Configs {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn deleted_configs(&self, namespaces: &[NamespaceId], visible: &Visible) -> Result<Vec<History>> {
+    pub fn deleted_configs(
+        &self,
+        namespaces: &[NamespaceId],
+        visible: &VisibilityFilter,
+    ) -> Result<Vec<History>> {
         let wanted = |key: &ConfigKey| {
             let mut namespaces = namespaces.iter();
             namespaces.any(|namespace| namespace.as_str() == key.namespace())
@@ -87,7 +91,7 @@ impl Configs {
         };
         let mut gone = self
             .state
-            .deleted(wanted)
+            .deleted_configs(wanted)
             .map_err(crate::service::outcome::unreadable)?;
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
@@ -99,34 +103,39 @@ impl Listeners {
     ///
     /// # Errors
     /// The rule is invalid.
-    pub async fn reach(&self, key: &ConfigKey, kind: &str, expression: &str) -> Result<Reach> {
-        let mut all = self.reach_here(key, kind, expression)?;
-        let question = Question::Reach {
+    pub async fn gray_rule_matches(
+        &self,
+        key: &ConfigKey,
+        kind: &str,
+        expression: &str,
+    ) -> Result<GrayRuleMatches> {
+        let mut all = self.local_gray_rule_matches(key, kind, expression)?;
+        let question = PeerQuery::Reach {
             namespace: key.namespace().to_owned(),
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
             kind: kind.to_owned(),
             expression: expression.to_owned(),
         };
-        for (_, answer) in self.others.ask::<Reach>(&question).await {
+        for (_, answer) in self.others.query::<GrayRuleMatches>(&question).await {
             let there = answer.unwrap_or_default();
             all.listening += there.listening;
             all.reached += there.reached;
             all.addresses.extend(there.addresses);
         }
-        while all.addresses.len() > NAMED_MAX {
+        while all.addresses.len() > ADDRESSES_MAX {
             all.addresses.pop_last();
         }
         Ok(all)
     }
 
-    /// Handles [`Question::Reach`].
-    pub(in crate::service) fn reach_here(
+    /// Handles [`PeerQuery::Reach`].
+    pub(in crate::service) fn local_gray_rule_matches(
         &self,
         key: &ConfigKey,
         kind: &str,
         expression: &str,
-    ) -> Result<Reach> {
+    ) -> Result<GrayRuleMatches> {
         let kind = RuleKind::from_name(kind);
         let version = match kind {
             RuleKind::LabelTerms => label_terms::version_of(expression),
@@ -140,10 +149,10 @@ impl Listeners {
         };
         rule.check().map_err(crate::service::release::gray_error)?;
         let (listening, addresses) = self.push.matching(key, &rule);
-        Ok(Reach {
+        Ok(GrayRuleMatches {
             listening,
             reached: addresses.len(),
-            addresses: addresses.into_iter().take(NAMED_MAX).collect(),
+            addresses: addresses.into_iter().take(ADDRESSES_MAX).collect(),
         })
     }
 }

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use crate::service::bugs;
-use domain::config::{GrayRule, RULE_VERSION, RuleKind, Variant};
-use domain::model::validate::{self, Invalid};
+use domain::config::{GrayRule, RULE_VERSION, RuleKind, VersionSelector};
+use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
@@ -48,7 +48,7 @@ impl<'a> Name<'a> {
     /// # Errors
     /// A part contains characters that are not allowed, or is too long.
     pub fn check_characters(&self) -> Result<()> {
-        let illegal = |invalid: Invalid| Error::Illegal(invalid.to_string());
+        let illegal = |invalid: ValidationError| Error::Illegal(invalid.to_string());
         self.namespace
             .map_or(Ok(()), validate::namespace_id)
             .map_err(illegal)?;
@@ -138,21 +138,21 @@ impl<'a> NewConfig<'a> {
             encrypted_data_key: self.encrypted_data_key.unwrap_or_default(),
         };
         let limits = if self.is_copy {
-            &validate::COPIED
+            &validate::COPY_LIMITS
         } else {
-            &validate::PUBLISHED
+            &validate::PUBLISH_LIMITS
         };
         validate::attributes(&attributes, limits).map_err(invalid)
     }
 
     /// The version that the request publishes.
-    pub(super) fn variant(&self) -> Variant {
+    pub(super) fn variant(&self) -> VersionSelector {
         let given = |text: Option<&'a str>| text.filter(|text| !text.trim().is_empty());
         match (self.gray, given(self.beta_ips), given(self.tag)) {
             (Some(gray), ..) => gray.variant(),
-            (None, Some(ips), _) => Variant::beta(ips),
-            (None, None, Some(tag)) => Variant::tag(tag),
-            (None, None, None) => Variant::Formal,
+            (None, Some(ips), _) => VersionSelector::beta(ips),
+            (None, None, Some(tag)) => VersionSelector::tag(tag),
+            (None, None, None) => VersionSelector::Formal,
         }
     }
 }
@@ -173,13 +173,13 @@ pub struct NewGray<'a> {
 }
 
 impl NewGray<'_> {
-    pub(super) fn variant(&self) -> Variant {
+    pub(super) fn variant(&self) -> VersionSelector {
         let kind = RuleKind::from_name(self.kind);
         let version = match kind {
             RuleKind::LabelTerms => self.version,
             _ => RULE_VERSION,
         };
-        Variant::Gray {
+        VersionSelector::Gray {
             name: self.name.into(),
             rule: GrayRule {
                 kind,
@@ -191,7 +191,7 @@ impl NewGray<'_> {
     }
 }
 
-pub(super) fn invalid(invalid: Invalid) -> Error {
+pub(super) fn invalid(invalid: ValidationError) -> Error {
     Error::Invalid(invalid.to_string())
 }
 
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_checked_in_the_order_of_the_java_server() {
+    fn names_are_validated_in_java_server_order() {
         let wrong = |name: Name<'_>| name.key().unwrap_err();
         // Illegal characters are reported first, even if another part is missing.
         assert!(matches!(wrong(name(None, None, Some("a b"))), Error::Illegal(_)));

@@ -13,18 +13,18 @@ use serde::Serialize;
 use super::Configs;
 use super::{Name, NewConfig};
 use crate::service::caller::Caller;
-use crate::service::release::{Publication, Release, Released};
-use domain::access::{Action, Resource, Visible};
+use crate::service::release::{Publication, Release, ReleaseResult};
+use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp;
-use domain::archive::{About, Archive, Form, Writer};
+use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
 use domain::config::batch::Expected;
 use domain::config::{ConfigId, Entry, Query};
 use domain::kinds::Copier;
-use domain::model::{ConfigKey, NamespaceId, new_names};
+use domain::model::{ConfigKey, NamespaceId, reserved_names};
 use engine::error::{Error, Result};
 
 /// Number of configs that are written concurrently.
-const AT_ONCE: usize = 64;
+const WRITE_CONCURRENCY: usize = 64;
 
 /// How existing configs are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ pub struct ImportItem {
 
 /// Result of an import.
 #[derive(Debug, Default)]
-pub struct Transferred {
+pub struct TransferResult {
     /// Number of configs that were written or, in a dry run, would be.
     pub written: usize,
     /// Configs that were skipped because they exist, or because the import aborted before them.
@@ -98,7 +98,7 @@ pub struct Transferred {
     /// Configs that were written, or would be, although their content has a syntax error.
     pub warned: Vec<ImportItem>,
     /// The proposal that contains the configs, if the caller requested one.
-    pub released: Released,
+    pub released: ReleaseResult,
     /// Other resources in the source namespaces, each with the reason why it is not copied.
     pub not_copied: Vec<String>,
     /// The steps of the proposal, while they are being collected.
@@ -106,10 +106,10 @@ pub struct Transferred {
 }
 
 /// A config to write, with its content.
-type Item = (About, String);
+type Item = (ConfigDescriptor, String);
 
 /// Result for one config.
-enum Came {
+enum ItemOutcome {
     /// Written, with an optional syntax warning.
     Written(Option<String>),
     Planned(&'static str, Option<String>),
@@ -124,7 +124,13 @@ impl Configs {
     ///
     /// # Errors
     /// The writer fails, or the tables cannot be read.
-    pub fn export(&self, query: &Query, visible: &Visible, form: Form, into: impl Write) -> io::Result<()> {
+    pub fn export(
+        &self,
+        query: &Query,
+        visible: &VisibilityFilter,
+        form: ManifestFormat,
+        into: impl Write,
+    ) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
         self.state
             .try_for_each(query, visible, |entry| add(&mut writer, &entry))?;
@@ -135,7 +141,7 @@ impl Configs {
     ///
     /// # Errors
     /// Two of them have the same name in different namespaces, which the format cannot represent.
-    pub fn check_exported(&self, ids: &[ConfigId]) -> Result<()> {
+    pub fn check_exportable(&self, ids: &[ConfigId]) -> Result<()> {
         let mut names = HashSet::new();
         for entry in ids.iter().filter_map(|id| self.state.by_id(*id)) {
             let name = (entry.key.group().to_owned(), entry.key.data_id().to_owned());
@@ -153,7 +159,7 @@ impl Configs {
     ///
     /// # Errors
     /// As [`Configs::export`].
-    pub fn export_ids(&self, ids: &[ConfigId], form: Form, into: impl Write) -> io::Result<()> {
+    pub fn export_ids(&self, ids: &[ConfigId], form: ManifestFormat, into: impl Write) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
         for entry in ids.iter().filter_map(|id| self.state.by_id(*id)) {
             add(&mut writer, &entry)?;
@@ -165,19 +171,19 @@ impl Configs {
     ///
     /// # Errors
     /// The namespace does not exist. Errors for individual configs are part of the result.
-    pub async fn import(&self, archive: Archive, target: &Target) -> Result<Transferred> {
+    pub async fn import(&self, archive: Archive, target: &Target) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
         let configs = archive.configs();
         let names: Vec<_> = configs.iter().map(|(_, about)| about).collect();
-        let mut result = Transferred {
+        let mut result = TransferResult {
             unrecognized: archive.unrecognized().to_vec(),
-            ..Transferred::default()
+            ..TransferResult::default()
         };
-        let end = self.end(&names, target, &mut result);
+        let end = self.count_to_write(&names, target, &mut result);
         let mut archive = Some(archive);
         let bytes_max = self.settings.content_bytes_max;
-        for begin in (0..end).step_by(AT_ONCE) {
-            let places = begin..end.min(begin + AT_ONCE);
+        for begin in (0..end).step_by(WRITE_CONCURRENCY) {
+            let places = begin..end.min(begin + WRITE_CONCURRENCY);
             let Some(mut opened) = archive.take() else { break };
             // Contents are unpacked on a thread that may block.
             let read = tokio::task::spawn_blocking(move || {
@@ -188,7 +194,7 @@ impl Configs {
             archive = Some(opened);
             let some = names.iter().skip(begin).zip(read);
             let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();
-            self.write_some(some.into_iter(), target, &mut result).await;
+            self.write_batch(some.into_iter(), target, &mut result).await;
         }
         self.finish(result, target).await
     }
@@ -201,7 +207,7 @@ impl Configs {
         &self,
         wanted: &[(ConfigId, Option<String>, Option<String>)],
         target: &Target,
-    ) -> Result<Transferred> {
+    ) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
         let (mut items, mut sources) = (Vec::new(), BTreeSet::new());
         for (id, group, data_id) in wanted {
@@ -211,7 +217,7 @@ impl Configs {
             self.releases
                 .allow(&target.caller, Resource::config(&entry.key), Action::Read)?;
             sources.insert(entry.key.namespace_id());
-            let mut about = about(&entry);
+            let mut about = archive_metadata(&entry);
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
             about.data_id = given(data_id).unwrap_or(about.data_id);
@@ -226,16 +232,16 @@ impl Configs {
         }
         let names: Vec<_> = items.iter().map(|(about, _)| about.clone()).collect();
         let names: Vec<_> = names.iter().collect();
-        let mut result = Transferred {
+        let mut result = TransferResult {
             not_copied: self.not_cloned(sources).await?,
-            ..Transferred::default()
+            ..TransferResult::default()
         };
-        let end = self.end(&names, target, &mut result);
+        let end = self.count_to_write(&names, target, &mut result);
         let mut items = items.into_iter();
-        for part in names.get(..end).unwrap_or_default().chunks(AT_ONCE) {
+        for part in names.get(..end).unwrap_or_default().chunks(WRITE_CONCURRENCY) {
             let next = part.iter().zip(items.by_ref());
             let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
-            self.write_some(next.into_iter(), target, &mut result).await;
+            self.write_batch(next.into_iter(), target, &mut result).await;
         }
         self.finish(result, target).await
     }
@@ -245,9 +251,9 @@ impl Configs {
         let counted = tokio::task::spawn_blocking(move || {
             let mut named = BTreeSet::new();
             for source in sources {
-                let counts = namespaces.holdings(&source)?;
+                let counts = namespaces.resource_counts(&source)?;
                 let found = Copier::Clone
-                    .named()
+                    .skipped_kinds()
                     .filter(|(kind, _)| counts.get(kind) > Some(&0));
                 named.extend(found.map(|(kind, why)| format!("{}: {why}", kind.name())));
             }
@@ -259,15 +265,20 @@ impl Configs {
     }
 
     /// Opens the proposal, if the caller requested one.
-    async fn finish(&self, mut result: Transferred, target: &Target) -> Result<Transferred> {
+    async fn finish(&self, mut result: TransferResult, target: &Target) -> Result<TransferResult> {
         let (caller, proposed) = (&target.caller, std::mem::take(&mut result.proposed));
         result.released = self.releases.make(caller, proposed).await?;
         Ok(result)
     }
 
     /// Number of configs to write: all, unless the policy is to stop at the first existing one.
-    fn end(&self, names: &[&About], target: &Target, result: &mut Transferred) -> usize {
-        let exists = |about: &&About| self.state.get(&key(about, target)).is_some();
+    fn count_to_write(
+        &self,
+        names: &[&ConfigDescriptor],
+        target: &Target,
+        result: &mut TransferResult,
+    ) -> usize {
+        let exists = |about: &&ConfigDescriptor| self.state.get(&key(about, target)).is_some();
         if target.policy != Policy::Abort {
             return names.len();
         }
@@ -280,48 +291,48 @@ impl Configs {
         first
     }
 
-    async fn write_some<'a>(
+    async fn write_batch<'a>(
         &self,
-        some: impl Iterator<Item = (&'a About, std::result::Result<Item, String>)>,
+        some: impl Iterator<Item = (&'a ConfigDescriptor, std::result::Result<Item, String>)>,
         target: &Target,
-        result: &mut Transferred,
+        result: &mut TransferResult,
     ) {
         let written = some.map(|(about, item)| async move {
             let came = match item {
                 Ok(item) => self.write_one(item, target).await,
-                Err(reason) => Came::Refused(reason),
+                Err(reason) => ItemOutcome::Refused(reason),
             };
             (about, came)
         });
         for (about, came) in join_all(written).await {
             match came {
-                Came::Written(warning) => {
+                ItemOutcome::Written(warning) => {
                     result.written += 1;
                     result
                         .warned
                         .extend(warning.map(|warning| item(about, Some(warning))));
                 }
-                Came::Planned(what, warning) => {
+                ItemOutcome::Planned(what, warning) => {
                     result.written += 1;
                     result.planned.push(item(about, Some(what.to_owned())));
                     result
                         .warned
                         .extend(warning.map(|warning| item(about, Some(warning))));
                 }
-                Came::Proposed(publication, expected) => {
+                ItemOutcome::Proposed(publication, expected) => {
                     result.planned.push(item(about, Some("propose".to_owned())));
                     result.proposed.publish(publication, expected);
                 }
-                Came::Exists => result.skipped.push(item(about, None)),
-                Came::Refused(reason) => result.failed.push(item(about, Some(reason))),
+                ItemOutcome::Exists => result.skipped.push(item(about, None)),
+                ItemOutcome::Refused(reason) => result.failed.push(item(about, Some(reason))),
             }
         }
     }
 
-    async fn write_one(&self, (about, content): Item, target: &Target) -> Came {
+    async fn write_one(&self, (about, content): Item, target: &Target) -> ItemOutcome {
         let old = self.state.get(&key(&about, target));
         if target.policy != Policy::Overwrite && old.is_some() {
-            return Came::Exists;
+            return ItemOutcome::Exists;
         }
         let content = mcp::moved(&about.group, &content, None, &target.namespace).unwrap_or(content);
         let what = match &old {
@@ -345,20 +356,20 @@ impl Configs {
         };
         let publication = match self.prepare(new, &target.caller) {
             Ok(publication) => publication,
-            Err(error) => return Came::Refused(error.to_string()),
+            Err(error) => return ItemOutcome::Refused(error.to_string()),
         };
         let routing = &target.caller.routing;
         if routing.proposal.is_some() {
-            return Came::Proposed(
+            return ItemOutcome::Proposed(
                 publication,
                 old.map_or(Expected::Nothing, |old| Expected::Content(old.md5)),
             );
         }
         match self.publish(publication, &target.caller).await {
-            Ok(warning) if routing.is_dry_run => Came::Planned(what, warning),
-            Ok(warning) => Came::Written(warning),
-            Err(Error::CasMismatch) => Came::Exists,
-            Err(error) => Came::Refused(error.to_string()),
+            Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
+            Ok(warning) => ItemOutcome::Written(warning),
+            Err(Error::CasMismatch) => ItemOutcome::Exists,
+            Err(error) => ItemOutcome::Refused(error.to_string()),
         }
     }
 }
@@ -366,26 +377,26 @@ impl Configs {
 /// Adds a config to an archive. A config whose name denotes a directory is skipped, because it would be extracted
 /// outside the target directory.
 fn add(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
-    let is_folder = [entry.key.group(), entry.key.data_id()].map(new_names::is_folder);
+    let is_folder = [entry.key.group(), entry.key.data_id()].map(reserved_names::is_dot_segment);
     if is_folder.contains(&true) {
         return Ok(());
     }
-    writer.add(&about(entry), &entry.content)
+    writer.add(&archive_metadata(entry), &entry.content)
 }
 
-fn about(entry: &Entry) -> About {
-    About {
+fn archive_metadata(entry: &Entry) -> ConfigDescriptor {
+    ConfigDescriptor {
         group: entry.key.group().to_owned(),
         data_id: entry.key.data_id().to_owned(),
         attributes: entry.attributes.as_ref().clone(),
     }
 }
 
-fn key(about: &About, target: &Target) -> ConfigKey {
+fn key(about: &ConfigDescriptor, target: &Target) -> ConfigKey {
     ConfigKey::new(&target.namespace, &about.group, &about.data_id)
 }
 
-fn item(about: &About, message: Option<String>) -> ImportItem {
+fn item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem {
     ImportItem {
         data_id: about.data_id.clone(),
         group: about.group.clone(),

@@ -13,23 +13,23 @@ use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::ai::owner::owner;
 use domain::ai::{Object, mcp};
-use domain::config::batch::{Expected, StepRefusal};
-use domain::config::{Entry, History, HistoryId, Operation, Variant, has_reason};
+use domain::config::batch::{BatchStepError, Expected};
+use domain::config::{Entry, History, HistoryId, Operation, VersionSelector, has_reason};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
 
 /// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
 /// publish configs one at a time.
-const PAUSE_MS: i64 = 2_000;
+const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
 /// Changes with the same reason, by log index: the release ID, its time and its author.
-pub(in crate::service) type Uses = BTreeMap<u64, (u64, i64, String)>;
+pub(in crate::service) type ReasonUses = BTreeMap<u64, (u64, i64, String)>;
 
 /// A config version, prompt or skill that the release changed.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct TakenBack {
+pub struct UndoItem {
     pub(in crate::service) namespace_id: String,
     /// Group of the config, or `prompt` or `skill`.
     pub(in crate::service) group_name: String,
@@ -38,13 +38,13 @@ pub struct TakenBack {
     pub(in crate::service) gray_name: String,
     /// Whether it is a prompt or a skill.
     pub(in crate::service) is_resource: bool,
-    pub(in crate::service) action: Effect,
+    pub(in crate::service) action: UndoEffect,
 }
 
 /// What the undo does to a version.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::service) enum Effect {
+pub(in crate::service) enum UndoEffect {
     Create,
     Change,
     Remove,
@@ -56,7 +56,7 @@ pub(in crate::service) enum Effect {
 }
 
 /// The changes that a release has made to one version of a config.
-struct Changed {
+struct VersionChanges {
     /// The first change. It contains the content before the release, unless it created the version.
     first: Option<History>,
     /// The change of another release that follows the row that is read next.
@@ -74,7 +74,7 @@ impl Configs {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<(Release, Vec<TakenBack>)> {
+    ) -> Result<(Release, Vec<UndoItem>)> {
         let mut all = self.changed_by(namespace, ids)?;
         all.retain(|_, changed| {
             let first = changed.first.as_ref();
@@ -89,7 +89,7 @@ impl Configs {
             });
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
-        let is_of_ai = |key: &ConfigKey| StoredKind::is_of_ai(key.group());
+        let is_of_ai = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
         let keeps_ai = all
             .iter()
             .any(|((key, _), changed)| changed.is_superseded && is_of_ai(key));
@@ -100,11 +100,11 @@ impl Configs {
                     .allow(caller, Resource::config(&key), Action::Read)?;
             }
             let action = match changed.is_superseded || keeps_ai && is_of_ai(&key) {
-                true => Effect::Keep,
-                false => self.take_back(caller, &first, &mut release)?,
+                true => UndoEffect::Keep,
+                false => self.add_revert_step(caller, &first, &mut release)?,
             };
             self.check_unchanged(&key, changed.newest)?;
-            changes.push(TakenBack {
+            changes.push(UndoItem {
                 namespace_id: key.public_namespace().to_owned(),
                 group_name: key.group().to_owned(),
                 data_id: key.data_id().to_owned(),
@@ -166,19 +166,19 @@ impl Configs {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         reason: &str,
-        mut times: Uses,
+        mut times: ReasonUses,
     ) -> Result<BTreeSet<u64>> {
-        let (mut of_others, mut newer) = (Uses::new(), Vec::<History>::new());
+        let (mut of_others, mut newer) = (ReasonUses::new(), Vec::<History>::new());
         let read = self.state.for_each_change(namespace, |row| {
             newer.retain(|next| next.key == row.key);
             let next = newer
                 .extract_if(.., |next| next.variant.gray_name() == row.variant.gray_name())
                 .last();
-            if !has_reason(&row.message, reason) || self.is_repetition(&row, next.as_ref()) {
+            if !has_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
                 newer.push(row);
                 return ControlFlow::Continue(());
             }
-            let is_own = StoredKind::is_of_ai(row.key.group())
+            let is_own = StoredKind::is_ai_group(row.key.group())
                 || self
                     .releases
                     .allow(caller, Resource::config(&row.key), caller.routing.action())
@@ -198,7 +198,7 @@ impl Configs {
             .rev()
             .filter(|(.., user)| Some(user) == author.as_ref())
         {
-            if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > PAUSE_MS) {
+            if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > RELEASE_GAP_MAX_MS) {
                 break;
             }
             ids.insert(release);
@@ -212,14 +212,14 @@ impl Configs {
         &self,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<BTreeMap<(ConfigKey, String), Changed>> {
+    ) -> Result<BTreeMap<(ConfigKey, String), VersionChanges>> {
         let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
         let read = self.state.for_each_change(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.index() < *oldest) {
                 return ControlFlow::Break(());
             }
             let version = (row.key.clone(), row.variant.gray_name().to_owned());
-            let changed = found.entry(version).or_insert(Changed {
+            let changed = found.entry(version).or_insert(VersionChanges {
                 first: None,
                 next: None,
                 is_superseded: false,
@@ -241,7 +241,7 @@ impl Configs {
     }
 
     /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
-    fn is_repetition(&self, row: &History, next: Option<&History>) -> bool {
+    fn is_noop_publish(&self, row: &History, next: Option<&History>) -> bool {
         let is_same = |next: &History| {
             (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
         };
@@ -252,11 +252,11 @@ impl Configs {
     fn is_as_before(&self, change: &History) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
         let is_same = match &change.variant {
-            Variant::Formal => self
+            VersionSelector::Formal => self
                 .state
                 .get(key)
                 .map(|now| (now.md5, &now.attributes) == before),
-            Variant::Gray { name, rule } => {
+            VersionSelector::Gray { name, rule } => {
                 let now = self.state.gray(key, name);
                 now.map(|now| (now.md5, &now.attributes) == before && now.rule == *rule)
             }
@@ -278,22 +278,27 @@ impl Configs {
             "{}/{}: {}; nothing was changed",
             key.group(),
             key.data_id(),
-            StepRefusal::Unexpected
+            BatchStepError::Unexpected
         )))
     }
 
     /// Adds the step that restores the state before this change.
-    fn take_back(&self, caller: &Caller, change: &History, release: &mut Release) -> Result<Effect> {
+    fn add_revert_step(
+        &self,
+        caller: &Caller,
+        change: &History,
+        release: &mut Release,
+    ) -> Result<UndoEffect> {
         let key = &change.key;
         let now = match &change.variant {
-            Variant::Formal => self.state.get(key).map(|entry| entry.md5),
-            Variant::Gray { name, .. } => self.state.gray(key, name).map(|gray| gray.md5),
+            VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
+            VersionSelector::Gray { name, .. } => self.state.gray(key, name).map(|gray| gray.md5),
         };
         let expected = now.map_or(Expected::Nothing, Expected::Content);
         if change.operation == Operation::Insert {
             let removal = self.removal(key.clone(), &change.variant, caller);
             release.remove(removal, expected);
-            return Ok(Effect::Remove);
+            return Ok(UndoEffect::Remove);
         }
         let content = String::from_utf8_lossy(&change.content);
         let mut publication = self.publication(
@@ -304,9 +309,9 @@ impl Configs {
         publication.publish.variant = change.variant.clone();
         release.publish(publication, expected);
         Ok(if now.is_some() {
-            Effect::Change
+            UndoEffect::Change
         } else {
-            Effect::Create
+            UndoEffect::Create
         })
     }
 }

@@ -24,7 +24,7 @@
 //!    may take longer to process a large response than notifications are held back. A client refreshes by listening to
 //!    the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
-//!    every change in its namespace (`silent`).
+//!    every change in its namespace (`rust_sdk`).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,75 +34,75 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use self::silent::{Guesses, Silence, guess};
+use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
 use self::withheld::WithheldConfig;
 use super::Configs;
 use super::bugs;
-use super::listen::{Listened, Spelling, Truth};
+use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use crate::service::freshness::Moment;
-use domain::config::HeldVersion;
+use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics;
 use engine::push::{
-    ConfigPush, ConfigWatcher, Due, Failed, Outbox, Reminders, RunningPushes, Slot, TooManyWatches, Watch,
-    Which,
+    ConfigPush, ConfigWatcher, ItemSelection, MarkedItems, Outbox, PushFailureAction, Reminders,
+    RunningPushes, Slot, TooManyWatches, Watch,
 };
 
-mod silent;
+mod rust_sdk;
 mod withheld;
 
-pub use silent::Who;
+pub use rust_sdk::ListenerInfo;
 
 /// Maximum number of configs that a connection may listen to. Some SDKs open one connection for every 3,000, others use
 /// a single one.
 pub const WATCHED_MAX: usize = 100_000;
 
 /// Timeout for a listen request that needs a leader. SDKs wait 3 s for the response.
-const LISTEN_WITHIN: Duration = Duration::from_millis(2_500);
+const LISTEN_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// Timeout for the ReadIndex that precedes notifications, after which it is retried. A shorter timeout would only cause
 /// more warnings in the log.
-const PROOF_WITHIN: Duration = Duration::from_secs(10);
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Backoff after a ReadIndex that failed immediately.
-const PROOF_REST: Duration = Duration::from_millis(100);
+const READ_INDEX_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Delay between the end of a listen request and the next notification. The response must arrive first, and the client
 /// then reads the configs listed in it.
-const AFTER_ANSWER: Duration = Duration::from_millis(20);
+const POST_RESPONSE_DELAY: Duration = Duration::from_millis(20);
 
 /// Maximum time for which notifications are held back, even if the client sends listen requests continuously.
-const HELD_MAX: Duration = Duration::from_secs(3);
+const NOTIFICATION_DELAY_MAX: Duration = Duration::from_secs(3);
 
 /// Number of configs that are registered or compared before the task yields; this takes about 100 µs.
-const KEYS_PER_TURN: usize = 256;
+const KEYS_PER_YIELD: usize = 256;
 
 /// The configs that a connection listens to.
 #[derive(Debug)]
 pub struct ConfigWatch {
     watcher: Arc<ConfigWatcher>,
     inner: Mutex<Inner>,
-    listens: watch::Sender<Listens>,
+    listens: watch::Sender<ListenActivity>,
     /// True if the client ignores the response to a listen request for a single config.
     looks_away: bool,
     /// Set if the client may listen to configs that it has not reported yet.
-    silence: Option<Silence>,
+    silence: Option<UnreportedListens>,
 }
 
 /// Listen requests of a connection.
 #[derive(Debug, Default)]
-struct Listens {
+struct ListenActivity {
     under_way: usize,
     /// When the last request ended.
     ended: Option<Instant>,
 }
 
 /// A listen request in progress.
-struct Listening<'a>(&'a ConfigWatch);
+struct ListenGuard<'a>(&'a ConfigWatch);
 
-impl Drop for Listening<'_> {
+impl Drop for ListenGuard<'_> {
     fn drop(&mut self) {
         self.0.listens.send_modify(|listens| {
             listens.under_way -= 1;
@@ -125,14 +125,14 @@ struct Inner {
     /// watches.
     asked: Option<Moment>,
     /// The namespace spelling of the last config that the client sent.
-    spelling: Arc<Spelling>,
+    spelling: Arc<ClientNamespaceSpelling>,
 }
 
 #[derive(Debug)]
 struct WatchedConfig {
     key: ConfigKey,
     /// Shared with the client's other configs, which are usually in the same namespace.
-    spelling: Arc<Spelling>,
+    spelling: Arc<ClientNamespaceSpelling>,
     /// True if the client was notified since its last listen request, in which case its current version is unknown.
     was_notified: bool,
     /// True if the client was notified and has neither listened to the config again nor read it since.
@@ -146,12 +146,15 @@ pub trait Pusher: Sized {
 
     /// Sends a notification when the future is first polled. Completes with true if the client has acknowledged it, and
     /// with false if it has not within a few seconds or if sending failed.
-    fn carry(&self, notice: Notice<'_>) -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn send_notification(
+        &self,
+        notice: ConfigNotification<'_>,
+    ) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
 /// A notification that a config has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Notice<'a> {
+pub struct ConfigNotification<'a> {
     /// The config.
     pub key: &'a ConfigKey,
     /// The client's spelling of the namespace; empty if it sent none.
@@ -165,7 +168,7 @@ pub struct Unresponsive;
 
 impl Configs {
     /// Registers a connection without watches. Dropping the result removes all its watches.
-    pub fn open_watch(&self, who: &Who<'_>) -> ConfigWatch {
+    pub fn open_watch(&self, who: &ListenerInfo<'_>) -> ConfigWatch {
         ConfigWatch::new(&self.push, who, self.freshness.now())
     }
 
@@ -181,10 +184,10 @@ impl Configs {
     pub async fn listen(
         &self,
         watch: &ConfigWatch,
-        mut entries: Vec<Listened>,
+        mut entries: Vec<ListenedConfig>,
         tag: Option<&str>,
-    ) -> Result<Vec<Listened>> {
-        let deadline = clock::now() + LISTEN_WITHIN.min(self.log.write_timeout());
+    ) -> Result<Vec<ListenedConfig>> {
+        let deadline = clock::now() + LISTEN_TIMEOUT.min(self.log.write_timeout());
         watch.watcher.set_tag(tag);
         bugs::listen(self, &watch.watcher, &mut entries);
         let answer = listen(self, watch, entries, deadline).await;
@@ -209,9 +212,9 @@ impl Configs {
 impl ConfigWatch {
     /// `came` is the connection time. The client may have received its versions from another node that is ahead of this
     /// one.
-    fn new(push: &Arc<ConfigPush>, who: &Who<'_>, came: Moment) -> ConfigWatch {
+    fn new(push: &Arc<ConfigPush>, who: &ListenerInfo<'_>, came: Moment) -> ConfigWatch {
         let watch = push.open(who.id, who.ip, who.tag, who.labels.cloned());
-        let silence = Silence::of(who, push);
+        let silence = UnreportedListens::of(who, push);
         ConfigWatch {
             watcher: Arc::clone(watch.watcher()),
             inner: Mutex::new(Inner {
@@ -220,22 +223,22 @@ impl ConfigWatch {
                 watched: Vec::new(),
                 withheld: HashMap::new(),
                 asked: silence.is_some().then_some(came),
-                spelling: Arc::new(Spelling::Absent),
+                spelling: Arc::new(ClientNamespaceSpelling::Absent),
             }),
             listens: watch::Sender::default(),
-            looks_away: who.looks_away(),
+            looks_away: who.ignores_listen_response(),
             silence,
         }
     }
 
-    fn begin_listen(&self) -> Listening<'_> {
+    fn begin_listen(&self) -> ListenGuard<'_> {
         self.listens.send_modify(|listens| listens.under_way += 1);
-        Listening(self)
+        ListenGuard(self)
     }
 
     /// Waits until all listen requests have completed and the client has had time to handle the last response.
-    async fn answered(&self) {
-        let deadline = clock::now() + HELD_MAX;
+    async fn wait_for_listens(&self) {
+        let deadline = clock::now() + NOTIFICATION_DELAY_MAX;
         let mut listens = self.listens.subscribe();
         loop {
             let quiet = listens.wait_for(|listens| listens.under_way == 0);
@@ -248,7 +251,7 @@ impl ConfigWatch {
             };
             // A notification is just as easily lost while the client handles the response as before it.
             let Some(ended) = last else { return };
-            let until = (ended + AFTER_ANSWER).min(deadline);
+            let until = (ended + POST_RESPONSE_DELAY).min(deadline);
             if clock::now() >= until {
                 return;
             }
@@ -267,9 +270,9 @@ impl ConfigWatch {
     }
 
     /// Records that the client reads a config over this connection, so it needs no reminder. Returns whether
-    /// [`Self::has_received`] must be called: the client was notified, and may report its new version only minutes
+    /// [`Self::record_received`] must be called: the client was notified, and may report its new version only minutes
     /// later.
-    pub fn has_read(&self, key: &ConfigKey) -> bool {
+    pub fn record_read(&self, key: &ConfigKey) -> bool {
         let mut inner = self.inner();
         let Some(watched) = inner.watched_mut(key) else {
             return false;
@@ -279,14 +282,14 @@ impl ConfigWatch {
     }
 
     /// Records that the client has received this version of a config.
-    pub fn has_received(&self, key: &ConfigKey, md5: Md5) {
+    pub fn record_received(&self, key: &ConfigKey, md5: Md5) {
         if let Some(slot) = self.inner().by_key.get(key) {
             self.watcher.set_received(*slot, Some(md5));
         }
     }
 
     /// True if the client was notified of this config and has not refreshed it since.
-    fn owes_look(&self, key: &ConfigKey) -> bool {
+    fn is_refresh_pending(&self, key: &ConfigKey) -> bool {
         self.inner()
             .watched_mut(key)
             .is_some_and(|watched| watched.owes_look)
@@ -308,7 +311,7 @@ impl ConfigWatch {
     }
 
     /// Also sends a notification if the client may ignore the response that reports the change.
-    fn notify_besides(&self, key: &ConfigKey) {
+    fn notify_if_response_ignored(&self, key: &ConfigKey) {
         if self.looks_away
             && let Some(slot) = self.inner().by_key.get(key).copied()
         {
@@ -317,7 +320,7 @@ impl ConfigWatch {
     }
 
     /// A notification for a config; `None` if the client no longer listens to it.
-    fn carry<C: Pusher>(
+    fn send_notification<C: Pusher>(
         &self,
         key: &ConfigKey,
         pusher: &C,
@@ -327,7 +330,7 @@ impl ConfigWatch {
             Some(watched) => watched.spelling.as_sent(&watched.key),
             None => self.silence.as_ref()?.spelling_of(key)?,
         };
-        Some(pusher.carry(Notice { key, namespace }))
+        Some(pusher.send_notification(ConfigNotification { key, namespace }))
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -343,8 +346,8 @@ impl Inner {
     /// There are too many watches.
     fn put(
         &mut self,
-        truth: &impl Truth,
-        entry: &mut Listened,
+        truth: &impl ConfigStateSource,
+        entry: &mut ListenedConfig,
         asked: Moment,
     ) -> std::result::Result<(), TooManyWatches> {
         self.withheld.remove(&entry.key);
@@ -354,8 +357,8 @@ impl Inner {
         }
         let is_news = match self.by_key.get(&entry.key).copied() {
             Some(slot) => {
-                let said_before = self.watch.seen(slot);
-                self.watch.set_seen(slot, entry.seen);
+                let said_before = self.watch.client_version(slot);
+                self.watch.set_client_version(slot, entry.seen);
                 self.watch.watcher().set_received(slot, None);
                 if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
                     watched.spelling = Arc::clone(&self.spelling);
@@ -364,7 +367,7 @@ impl Inner {
                     // All watches of a config share its name in memory.
                     entry.key = watched.key.clone();
                 }
-                said_before != Some(entry.seen) && !self.is_seen(truth, entry)
+                said_before != Some(entry.seen) && !self.client_is_current(truth, entry)
             }
             None if is_full => return Err(TooManyWatches),
             None => {
@@ -400,7 +403,7 @@ impl Inner {
     }
 
     /// True if the client has the version that it would see on this node.
-    fn is_seen(&self, truth: &impl Truth, entry: &Listened) -> bool {
+    fn client_is_current(&self, truth: &impl ConfigStateSource, entry: &ListenedConfig) -> bool {
         let now = self
             .watch
             .watcher()
@@ -434,10 +437,13 @@ impl Inner {
     }
 
     /// Like [`Inner::mark_notified`], but returns `None` if the client certainly has the current version.
-    fn mark_if_doubtful(&mut self, truth: &impl Truth, slot: usize) -> Option<ConfigKey> {
+    fn mark_if_possibly_stale(&mut self, truth: &impl ConfigStateSource, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
         if !watched.was_notified {
-            let seen = self.watch.seen(Slot(slot)).unwrap_or(HeldVersion::Other);
+            let seen = self
+                .watch
+                .client_version(Slot(slot))
+                .unwrap_or(ClientConfigVersion::Other);
             let watcher = self.watch.watcher();
             let now = watcher.as_client(|client| truth.md5(&watched.key, client));
             if seen.is(now) {
@@ -452,31 +458,31 @@ impl Inner {
 
 /// Handles a listen request. The order is explained at the top of this file.
 async fn listen(
-    truth: &impl Truth,
+    truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    mut entries: Vec<Listened>,
+    mut entries: Vec<ListenedConfig>,
     deadline: Instant,
-) -> Result<Vec<Listened>> {
+) -> Result<Vec<ListenedConfig>> {
     let _listening = watch.begin_listen();
     let asked = truth.moment();
     let mut anything_differs = false;
-    for step in entries.chunks_mut(KEYS_PER_TURN) {
+    for step in entries.chunks_mut(KEYS_PER_YIELD) {
         register(truth, watch, step, asked).map_err(|full| Error::Overloaded(full.to_string()))?;
-        anything_differs |= !differing(truth, watch, step, false).is_empty();
+        anything_differs |= !changed_entries(truth, watch, step, false).is_empty();
         tokio::task::consume_budget().await;
     }
     if !anything_differs {
         return Ok(Vec::new());
     }
     if let [only] = &*entries {
-        watch.notify_besides(&only.key);
+        watch.notify_if_response_ignored(&only.key);
     }
     let asked = watch.inner().asked.unwrap_or(asked);
     truth.caught_up(asked, deadline).await?;
     // Changes that were applied in the meantime are included. Their notifications are redundant but harmless.
     let mut changed = Vec::new();
-    for step in entries.chunks(KEYS_PER_TURN) {
-        changed.extend(differing(truth, watch, step, true).into_iter().cloned());
+    for step in entries.chunks(KEYS_PER_YIELD) {
+        changed.extend(changed_entries(truth, watch, step, true).into_iter().cloned());
         tokio::task::consume_budget().await;
     }
     Ok(changed)
@@ -484,9 +490,9 @@ async fn listen(
 
 /// Registers a batch of configs under one lock, so the batch must be small.
 fn register(
-    truth: &impl Truth,
+    truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    entries: &mut [Listened],
+    entries: &mut [ListenedConfig],
     asked: Moment,
 ) -> std::result::Result<(), TooManyWatches> {
     let mut inner = watch.inner();
@@ -496,14 +502,16 @@ fn register(
 }
 
 /// The configs that differ from what the client has. With `marks_notified`, they are marked as reported to the client.
-fn differing<'a>(
-    truth: &impl Truth,
+fn changed_entries<'a>(
+    truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    entries: &'a [Listened],
+    entries: &'a [ListenedConfig],
     marks_notified: bool,
-) -> Vec<&'a Listened> {
+) -> Vec<&'a ListenedConfig> {
     let mut inner = watch.inner();
-    let differ = entries.iter().filter(|entry| !inner.is_seen(truth, entry));
+    let differ = entries
+        .iter()
+        .filter(|entry| !inner.client_is_current(truth, entry));
     let differ: Vec<_> = differ.collect();
     if marks_notified {
         for entry in &differ {
@@ -517,7 +525,7 @@ fn differing<'a>(
 
 /// Sends notifications until the client fails to acknowledge.
 async fn deliver(
-    truth: &impl Truth,
+    truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     pusher: &impl Pusher,
     metrics: &metrics::Push,
@@ -525,10 +533,10 @@ async fn deliver(
 ) -> Unresponsive {
     let (mut outbox, mut under_way) = (Outbox::default(), RunningPushes::default());
     let mut reminders = Reminders::default();
-    let mut guesses = watch.silence.as_ref().and_then(Silence::begin);
+    let mut guesses = watch.silence.as_ref().and_then(UnreportedListens::begin);
     loop {
         while let Some((key, since)) = outbox.take() {
-            match watch.carry(&key, pusher) {
+            match watch.send_notification(&key, pusher) {
                 Some(push) => {
                     under_way.add(key, push);
                     metrics
@@ -543,23 +551,23 @@ async fn deliver(
         let (rest_ends, reminds_at) = (outbox.wakes_at(), reminders.wakes_at());
         tokio::select! {
             due = watch.watcher.due() => {
-                watch.answered().await;
-                prove(truth, watch).await;
-                note(truth, watch, due, &mut outbox, &mut reminders).await;
+                watch.wait_for_listens().await;
+                wait_for_read_index(truth, watch).await;
+                enqueue_changes(truth, watch, due, &mut outbox, &mut reminders).await;
             }
-            mut changed = Guesses::next(&mut guesses) => {
+            mut changed = SpeculativeChanges::next(&mut guesses) => {
                 changed.retain(|key| pusher.may_notify(key));
-                watch.answered().await;
-                prove(truth, watch).await;
-                guess(watch, changed, &mut outbox);
+                watch.wait_for_listens().await;
+                wait_for_read_index(truth, watch).await;
+                enqueue_speculative(watch, changed, &mut outbox);
             }
-            ended = under_way.ended() => for (key, taken) in ended {
+            ended = under_way.next_completed() => for (key, taken) in ended {
                 if taken {
                     outbox.acked(&key);
                     reminders.acknowledged(&key, clock::now());
                 } else if !watch.inner().by_key.contains_key(&key) {
                     outbox.drop_sent(&key);
-                } else if outbox.failed(&key, clock::now()) == Failed::GiveUp {
+                } else if outbox.failed(&key, clock::now()) == PushFailureAction::GiveUp {
                     pushes.given_up.fetch_add(1, Relaxed);
                     return Unresponsive;
                 }
@@ -568,7 +576,7 @@ async fn deliver(
                 outbox.wake(clock::now());
             }
             () = tokio::time::sleep_until(reminds_at.unwrap_or_else(clock::now)), if reminds_at.is_some() => {
-                watch.answered().await;
+                watch.wait_for_listens().await;
                 pushes.retried.fetch_add(remind(watch, &mut outbox, &mut reminders), Relaxed);
             }
         }
@@ -579,62 +587,62 @@ async fn deliver(
 fn remind(watch: &ConfigWatch, outbox: &mut Outbox<ConfigKey>, reminders: &mut Reminders<ConfigKey>) -> u64 {
     let now = clock::now();
     while let Some(key) = reminders.take(now) {
-        if watch.owes_look(&key) {
+        if watch.is_refresh_pending(&key) {
             outbox.mark(key, now);
-            reminders.rest(now);
+            reminders.throttle(now);
             return 1;
         }
-        reminders.forget(&key);
+        reminders.cancel(&key);
     }
     0
 }
 
 /// Waits until this node is at least as up to date as every version that the client has reported.
-async fn prove(truth: &impl Truth, watch: &ConfigWatch) {
+async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch) {
     loop {
         let Some(asked) = watch.inner().asked else { return };
-        let deadline = clock::now() + PROOF_WITHIN;
+        let deadline = clock::now() + READ_INDEX_TIMEOUT;
         match truth.caught_up(asked, deadline).await {
             // If another listen request has reported a newer version in the meantime, the loop continues.
             Ok(()) if watch.inner().asked == Some(asked) => return,
             Ok(()) => {}
-            Err(_not_now) => tokio::time::sleep(PROOF_REST).await,
+            Err(_not_now) => tokio::time::sleep(READ_INDEX_BACKOFF).await,
         }
     }
 }
 
 /// Adds changed configs to the outbox.
-async fn note(
-    truth: &impl Truth,
+async fn enqueue_changes(
+    truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    due: Due<Slot>,
+    due: MarkedItems<Slot>,
     outbox: &mut Outbox<ConfigKey>,
     reminders: &mut Reminders<ConfigKey>,
 ) {
     match due.which {
-        Which::Some(slots) => {
+        ItemSelection::Some(slots) => {
             let mut inner = watch.inner();
             for slot in slots {
                 if let Some(key) = inner.mark_notified(slot.0) {
-                    reminders.forget(&key);
+                    reminders.cancel(&key);
                     outbox.mark(key, due.since);
                 }
             }
         }
-        Which::All => {
+        ItemSelection::All => {
             let (mut from, mut end) = (0, 1);
             while from < end {
                 {
                     let mut inner = watch.inner();
                     end = inner.watched.len();
-                    for slot in from..end.min(from + KEYS_PER_TURN) {
-                        if let Some(key) = inner.mark_if_doubtful(truth, slot) {
-                            reminders.forget(&key);
+                    for slot in from..end.min(from + KEYS_PER_YIELD) {
+                        if let Some(key) = inner.mark_if_possibly_stale(truth, slot) {
+                            reminders.cancel(&key);
                             outbox.mark(key, due.since);
                         }
                     }
                 }
-                from += KEYS_PER_TURN;
+                from += KEYS_PER_YIELD;
                 tokio::task::consume_budget().await;
             }
         }

@@ -1,7 +1,7 @@
 //! Syncs the attributes of read-only copies, such as the type that SDKs use to parse a config. Notifications and MD5s
 //! cover only the content, and the attributes cannot be corrected locally.
 
-use super::error::{Result, of_one};
+use super::error::{Result, isolate_failure};
 use super::follower::Follower;
 use super::keys::name;
 use client::{Attributes, Client};
@@ -23,8 +23,9 @@ impl Follower {
                     continue;
                 };
                 if Md5::of(there.content.as_bytes()) == here.md5 && !is_equal(&there.attributes) {
-                    let published = self.publish_here(&key, there.content, &there.attributes, Some(here.md5));
-                    if let Err(error) = of_one(published.await)? {
+                    let published =
+                        self.publish_local(&key, there.content, &there.attributes, Some(here.md5));
+                    if let Err(error) = isolate_failure(published.await)? {
                         tracing::warn!(config = super::keys::path(&key), %error, "failed to sync config attributes");
                     }
                 }

@@ -8,26 +8,26 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::error::{Result, of_one};
+use super::error::{Result, isolate_failure};
 use super::follower::Follower;
-use super::keys::{name, named, path};
-use super::memory::Topic;
+use super::keys::{name, path, service_path};
 use super::pool::Pool;
+use super::remote_configs::is_synced;
 use super::report::NAMES_MAX;
 use super::services::endpoint_of;
-use super::theirs::is_followed;
-use client::{Client, Consumed, Product};
-use domain::follow::{Differences, Registered, difference};
+use super::sync_state::FailureCategory;
+use client::{Client, ConsumedConfig, Product};
+use domain::follow::{DifferenceTracker, Registered, difference};
 use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;
 use engine::clock;
 
 /// Interval of the full checks.
-const CHECK_EVERY: Duration = Duration::from_mins(1);
+const FULL_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 /// Interval at which differences are rechecked.
-const AGAIN_EVERY: Duration = Duration::from_secs(5);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of rechecks after which a new leader knows which differences persist.
-const KNOWN_AFTER: usize = 3;
+const RECHECKS_UNTIL_STABLE: usize = 3;
 /// Maximum number of configs per check. The next check continues after them.
 const CONFIGS_MAX: usize = 2_000;
 /// Number of concurrent requests.
@@ -35,35 +35,35 @@ const WORKERS: usize = 4;
 
 /// A resource that applications read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Checked {
+enum CheckTarget {
     Service(ServiceKey),
     Config(ConfigKey),
 }
 
-impl fmt::Display for Checked {
+impl fmt::Display for CheckTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Checked::Service(service) => write!(f, "service {}", named(service)),
-            Checked::Config(key) => write!(f, "config {}", path(key)),
+            CheckTarget::Service(service) => write!(f, "service {}", service_path(service)),
+            CheckTarget::Config(key) => write!(f, "config {}", path(key)),
         }
     }
 }
 
 /// State that is carried over between checks.
 #[derive(Default)]
-struct Check {
+struct CheckState {
     pool: Pool,
-    differences: Differences<Checked>,
+    differences: DifferenceTracker<CheckTarget>,
     /// The last config of the previous check.
     last: Option<ConfigKey>,
 }
 
 impl Follower {
     /// Checks until the future is dropped.
-    pub(super) async fn keep_checking(&self) {
-        let (mut check, mut next, mut rounds) = (Check::default(), clock::now(), 0);
+    pub(super) async fn run_checks(&self) {
+        let (mut check, mut next, mut rounds) = (CheckState::default(), clock::now(), 0);
         loop {
-            sleep(AGAIN_EVERY).await;
+            sleep(RECHECK_INTERVAL).await;
             let report = self.current_report();
             if report.configs_ms.min(report.instances_ms) < report.since_ms || !report.error.is_empty() {
                 continue;
@@ -71,46 +71,51 @@ impl Follower {
             let is_whole = clock::now() >= next;
             let began = clock::now();
             if let Err(error) = self.check(&mut check, is_whole).await {
-                check.pool.after(&error);
+                check.pool.handle_error(&error);
                 let failure = format!("consistency check failed: {error}");
-                self.memory().name_failures(Topic::Check, vec![failure]);
+                self.memory().set_failures(FailureCategory::Check, vec![failure]);
                 continue;
             }
             if is_whole {
-                next = began + CHECK_EVERY;
+                next = began + FULL_CHECK_INTERVAL;
             }
             rounds += 1;
-            if rounds >= KNOWN_AFTER {
+            if rounds >= RECHECKS_UNTIL_STABLE {
                 self.report_differences(&check.differences);
             }
         }
     }
 
-    fn report_differences(&self, differences: &Differences<Checked>) {
-        let lasting = differences.lasting().take(NAMES_MAX);
+    fn report_differences(&self, differences: &DifferenceTracker<CheckTarget>) {
+        let lasting = differences.persistent_differences().take(NAMES_MAX);
         let lines: Vec<String> = lasting.map(|(about, why)| format!("{about}: {why}")).collect();
         let mut report = self.report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
             tracing::warn!("clients of the remote registry receive different data: {new}");
         }
-        report.difference_count = differences.lasting().count() as u64;
+        report.difference_count = differences.persistent_differences().count() as u64;
         report.differences = lines;
     }
 
-    async fn check(&self, check: &mut Check, is_whole: bool) -> Result<()> {
-        let mut all: BTreeSet<Checked> = check.differences.watched().cloned().collect();
+    async fn check(&self, check: &mut CheckState, is_whole: bool) -> Result<()> {
+        let mut all: BTreeSet<CheckTarget> = check.differences.keys_to_recheck().cloned().collect();
         let client = check.pool.connect(&self.task).await?;
         if is_whole {
-            all.extend(self.all_services(client).await?.into_iter().map(Checked::Service));
+            all.extend(
+                self.all_services(client)
+                    .await?
+                    .into_iter()
+                    .map(CheckTarget::Service),
+            );
             all.extend(
                 self.next_configs(&mut check.last)
                     .into_iter()
-                    .map(Checked::Config),
+                    .map(CheckTarget::Config),
             );
         }
         let (all, product, mut asked) = (Vec::from_iter(all), check.pool.product, Vec::new());
-        for (client, part) in check.pool.share(&all, WORKERS) {
-            asked.push(self.check_some(client, product, part));
+        for (client, part) in check.pool.distribute(&all, WORKERS) {
+            asked.push(self.check_batch(client, product, part));
         }
         let found = try_join_all(asked).await?.into_iter().flatten();
         let mut failures = Vec::new();
@@ -118,17 +123,17 @@ impl Follower {
             if let (Err(error), None) = (&found, failures.first()) {
                 failures.push(format!("consistency check of {about} failed: {error}"));
             }
-            check.differences.checked(about, found.unwrap_or_default());
+            check.differences.record_check(about, found.unwrap_or_default());
         }
         if is_whole {
-            self.memory().name_failures(Topic::Check, failures);
+            self.memory().set_failures(FailureCategory::Check, failures);
         }
         Ok(())
     }
 
     async fn all_services(&self, client: &mut Client) -> Result<Vec<ServiceKey>> {
         let namespaces = self.memory().namespaces.clone();
-        let mut all: Vec<ServiceKey> = self.list_here().into_keys().collect();
+        let mut all: Vec<ServiceKey> = self.list_local_services().into_keys().collect();
         all.retain(|service| namespaces.contains(&service.namespace_id()));
         for id in &namespaces {
             let listed = client.services(id.as_public_str(), "").await?;
@@ -157,21 +162,21 @@ impl Follower {
         }
         *last = keys.last().filter(|_| keys.len() == CONFIGS_MAX).cloned();
         keys.extend(self.memory().failed_configs().take(CONFIGS_MAX));
-        keys.into_iter().filter(is_followed).collect()
+        keys.into_iter().filter(is_synced).collect()
     }
 
     /// For each item, returns why it differs or why it could not be compared.
-    async fn check_some(
+    async fn check_batch(
         &self,
         client: &mut Client,
         product: Product,
-        some: &[Checked],
+        some: &[CheckTarget],
     ) -> Result<Vec<Result<Option<String>>>> {
         let mut found = Vec::with_capacity(some.len());
         for one in some {
-            found.push(of_one(match one {
-                Checked::Service(service) => self.check_service(client, product, service).await,
-                Checked::Config(key) => self.check_config(client, key).await,
+            found.push(isolate_failure(match one {
+                CheckTarget::Service(service) => self.check_service(client, product, service).await,
+                CheckTarget::Config(key) => self.check_config(client, key).await,
             })?);
         }
         Ok(found)
@@ -206,7 +211,7 @@ impl Follower {
             theirs.retain(|(at, _)| is_copied(at));
             if difference(&theirs, &ours, |_| false).is_some() {
                 // Remote copies are not copied back, and pre-existing persistent instances stay local.
-                let listed = client.all_of_service(key, product).await?;
+                let listed = client.all_service_instances(key, product).await?;
                 theirs.retain(|(at, _)| !listed.iter().any(|one| one.is_copy && endpoint_of(one) == *at));
                 let is_there = |at: &_| listed.iter().any(|one| endpoint_of(one) == *at);
                 ours.retain(|(at, _)| !here.persistent.contains_key(at) || is_there(at));
@@ -222,9 +227,9 @@ impl Follower {
         let theirs = client.consume_config(name(key)).await?;
         let ours = self.parts.configs.state.get(key).map(|entry| entry.md5);
         let why = match (theirs, ours) {
-            (Consumed::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
-            (Consumed::Text(_), None) => "served only by the remote registry",
-            (Consumed::Missing, Some(_)) if !self.task.is_read_only => "served only by this cluster",
+            (ConsumedConfig::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
+            (ConsumedConfig::Text(_), None) => "served only by the remote registry",
+            (ConsumedConfig::Missing, Some(_)) if !self.task.is_read_only => "served only by this cluster",
             _ => return Ok(None),
         };
         Ok(Some(why.to_owned()))

@@ -4,8 +4,8 @@
 use super::error::{FollowError, Result};
 use super::follower::Follower;
 use super::keys::MARKER;
-use super::report::Restored;
-use super::{Phase, site};
+use super::report::RestoredSite;
+use super::{SyncPhase, site};
 use crate::service::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
@@ -48,10 +48,10 @@ impl Follower {
     ///
     /// # Errors
     /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
-    pub(super) async fn keep_claim(&self, client: &mut Client) -> Result<()> {
+    pub(super) async fn verify_claim(&self, client: &mut Client) -> Result<()> {
         if self.task.is_read_only {
             let id = site::check(client, &self.task, self.cluster()).await?;
-            return self.keep_site(id).await;
+            return self.verify_site(id).await;
         }
         match follower(client).await? {
             Some(id) if id == self.cluster() => Ok(()),
@@ -66,14 +66,14 @@ impl Follower {
     }
 
     /// A site gets a new ID when it is restored from a backup. This cluster may then have the only copy of newer data.
-    async fn keep_site(&self, id: String) -> Result<()> {
+    async fn verify_site(&self, id: String) -> Result<()> {
         let kept = self.report().kept.clone();
         if kept.site == id {
             self.report().kept.restored = None;
             return Ok(());
         }
         let confirmed = self.task.confirmed;
-        let is_accepted = |restored: Restored| restored.site == id && restored.confirmed < confirmed;
+        let is_accepted = |restored: RestoredSite| restored.site == id && restored.confirmed < confirmed;
         if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
             // Nothing is copied until the source is recorded for the next leader.
             let _reporting = self.reporting.lock().await;
@@ -83,7 +83,7 @@ impl Follower {
             self.report().kept = report.kept;
             return Ok(());
         }
-        self.report().kept.restored = Some(Restored { site: id, confirmed });
+        self.report().kept.restored = Some(RestoredSite { site: id, confirmed });
         let why = "the remote cluster is not the one that was synced before, so sync is paused";
         self.pause(why.to_owned()).await
     }
@@ -94,7 +94,10 @@ impl Follower {
         self.store_report(&self.current_report()).await?;
         drop(reporting);
         tracing::warn!(url = %self.task.public_url(), "paused sync with the remote registry: {why}");
-        self.parts.follow.turn(Phase::Paused, &Caller::follower()).await?;
+        self.parts
+            .follow
+            .set_phase(SyncPhase::Paused, &Caller::follower())
+            .await?;
         Err(FollowError::NeedsOperator(why))
     }
 }

@@ -3,32 +3,34 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::configs::{Notes, Work};
-use super::error::{Result, of_one};
+use super::configs::{ConfigNotes, ConfigSyncStep};
+use super::error::{Result, isolate_failure};
 use super::follower::Follower;
 use super::keys::name;
-use super::memory::Pair;
-use super::progress::Part;
+use super::progress::SyncLoopKind;
+use super::sync_state::Md5Pair;
 use crate::service::caller::Caller;
 use crate::service::config::{Name, NewConfig, NewGray};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
-use domain::config::Variant;
+use domain::config::VersionSelector;
 use domain::follow::Side;
-use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, is_conflict, merged};
+use domain::follow::{
+    BaseMd5s, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, MAPPING_GROUP, SyncStep, is_conflict, merged,
+};
 use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
 
 /// Number of copied configs that are recorded with one command.
-const NOTED_TOGETHER: usize = 64;
+const NOTE_BATCH_SIZE: usize = 64;
 /// Name of the gray version that is used to add content to the history without publishing it.
-const LOST: &str = "lost-by-follow";
+const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
 
 /// Outcome of copying a config.
-enum Done {
+enum CopyOutcome {
     /// The config was changed concurrently; the next comparison handles it.
     Later,
     /// Both sides are equal. Includes the MD5 of any content that was overwritten in a conflict.
-    Equal(Agreed, Option<Md5>),
+    Equal(BaseMd5s, Option<Md5>),
     /// The config was deleted.
     Gone,
 }
@@ -38,18 +40,18 @@ impl Follower {
     pub(super) async fn copy_configs(
         &self,
         client: &mut Client,
-        work: &[Work],
+        work: &[ConfigSyncStep],
     ) -> Result<Vec<(ConfigKey, Option<Md5>)>> {
         let mut now_there = Vec::new();
-        for part in work.chunks(NOTED_TOGETHER) {
-            let mut notes: Notes = Vec::new();
+        for part in work.chunks(NOTE_BATCH_SIZE) {
+            let mut notes: ConfigNotes = Vec::new();
             for (key, step, pair) in part {
-                let done = of_one(self.copy_config(client, key, *step, *pair).await)?;
-                self.got_on(Part::Configs);
+                let done = isolate_failure(self.copy_config(client, key, *step, *pair).await)?;
+                self.record_progress(SyncLoopKind::Configs);
                 match done {
-                    Ok(Done::Later) => {}
-                    Ok(Done::Equal(agreed, lost)) => notes.push((key.clone(), Some((agreed, lost)))),
-                    Ok(Done::Gone) => notes.push((key.clone(), None)),
+                    Ok(CopyOutcome::Later) => {}
+                    Ok(CopyOutcome::Equal(agreed, lost)) => notes.push((key.clone(), Some((agreed, lost)))),
+                    Ok(CopyOutcome::Gone) => notes.push((key.clone(), None)),
                     Err(error) => {
                         self.memory().config_failed(key.clone(), *pair, &error);
                         continue;
@@ -59,7 +61,7 @@ impl Follower {
             }
             let there = notes.iter();
             now_there.extend(there.map(|(key, note)| (key.clone(), note.map(|(agreed, _)| agreed.theirs))));
-            self.note_configs(notes).await?;
+            self.record_synced_configs(notes).await?;
             self.count_equal();
         }
         Ok(now_there)
@@ -69,24 +71,24 @@ impl Follower {
         &self,
         client: &mut Client,
         key: &ConfigKey,
-        step: Step,
-        pair: Pair,
-    ) -> Result<Done> {
+        step: SyncStep,
+        pair: Md5Pair,
+    ) -> Result<CopyOutcome> {
         if key.group() == MAPPING_GROUP
             && !self.task.is_read_only
             && let (Some(_), Some(_)) = pair
-            && !matches!(step, Step::RemoveFrom(_))
+            && !matches!(step, SyncStep::RemoveFrom(_))
         {
             return self.merge(client, key, pair).await;
         }
-        if let (Step::Settle(_), Some(ours)) = (step, pair.1)
+        if let (SyncStep::Settle(_), Some(ours)) = (step, pair.1)
             && client::is_cipher(key.data_id())
             && let Some(there) = client.config(name(key)).await?
             && there.has_md5(&ours.to_string())
         {
             // One side has the content encrypted, and the other has the same content in plain text.
             let theirs = Md5::from_hex(&there.md5).unwrap_or(ours);
-            return Ok(Done::Equal(Agreed { theirs, ours }, None));
+            return Ok(CopyOutcome::Equal(BaseMd5s { theirs, ours }, None));
         }
         // If a change wins over a deletion, the deleted content represents the conflict.
         let base = self.memory().configs.get(key).copied();
@@ -94,61 +96,66 @@ impl Follower {
             .filter(|_| is_conflict(step, pair.0, pair.1, base))
             .map(|base| base.ours);
         match step {
-            Step::CopyTo(Side::Ours) => self.copy_here(client, key, pair, deleted).await,
-            Step::CopyTo(Side::Theirs) => self.copy_there(client, key, pair, deleted).await,
+            SyncStep::CopyTo(Side::Ours) => self.copy_to_local(client, key, pair, deleted).await,
+            SyncStep::CopyTo(Side::Theirs) => self.copy_to_remote(client, key, pair, deleted).await,
             // The remote content replaces the local one, which remains in the history.
-            Step::Settle(Side::Theirs) => self.copy_here(client, key, pair, pair.1).await,
-            Step::Settle(Side::Ours) => {
-                self.keep_lost(client, key).await?;
-                self.copy_there(client, key, pair, pair.0).await
+            SyncStep::Settle(Side::Theirs) => self.copy_to_local(client, key, pair, pair.1).await,
+            SyncStep::Settle(Side::Ours) => {
+                self.save_overwritten(client, key).await?;
+                self.copy_to_remote(client, key, pair, pair.0).await
             }
-            Step::RemoveFrom(Side::Ours) => {
+            SyncStep::RemoveFrom(Side::Ours) => {
                 let now = self.parts.configs.state.get(key).map(|entry| entry.md5);
                 if now != pair.1 {
-                    return Ok(Done::Later);
+                    return Ok(CopyOutcome::Later);
                 }
                 // A paginated list can miss a config while others are being deleted.
                 let there = client.config(name(key)).await?;
                 if there.is_some() {
-                    return Ok(Done::Later);
+                    return Ok(CopyOutcome::Later);
                 }
                 let caller = Caller::follower();
-                let removed = self.parts.configs.remove(key.clone(), Variant::Formal, &caller);
+                let removed = self
+                    .parts
+                    .configs
+                    .remove(key.clone(), VersionSelector::Formal, &caller);
                 removed.await?;
-                Ok(Done::Gone)
+                Ok(CopyOutcome::Gone)
             }
-            Step::RemoveFrom(Side::Theirs) => {
+            SyncStep::RemoveFrom(Side::Theirs) => {
                 let there = client.config(name(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
-                    return Ok(Done::Later);
+                    return Ok(CopyOutcome::Later);
                 }
                 client.delete_config(name(key)).await?;
-                Ok(Done::Gone)
+                Ok(CopyOutcome::Gone)
             }
-            Step::Nothing | Step::Agree(_) | Step::Forget | Step::OnlyHere => Ok(Done::Later),
+            SyncStep::Nothing | SyncStep::Agree(_) | SyncStep::Forget | SyncStep::OnlyHere => {
+                Ok(CopyOutcome::Later)
+            }
         }
     }
 
-    async fn copy_here(
+    async fn copy_to_local(
         &self,
         client: &mut Client,
         key: &ConfigKey,
-        (_, ours): Pair,
+        (_, ours): Md5Pair,
         lost: Option<Md5>,
-    ) -> Result<Done> {
+    ) -> Result<CopyOutcome> {
         let Some(there) = self.read_config(client, key, ours).await? else {
-            return Ok(Done::Later);
+            return Ok(CopyOutcome::Later);
         };
         let md5 = Md5::of(there.content.as_bytes());
         if ours != Some(md5)
             && !self
-                .publish_here(key, there.content, &there.attributes, ours)
+                .publish_local(key, there.content, &there.attributes, ours)
                 .await?
         {
-            return Ok(Done::Later);
+            return Ok(CopyOutcome::Later);
         }
         let theirs = Md5::from_hex(&there.md5).unwrap_or(md5);
-        Ok(Done::Equal(Agreed { theirs, ours: md5 }, lost))
+        Ok(CopyOutcome::Equal(BaseMd5s { theirs, ours: md5 }, lost))
     }
 
     /// Reads a remote config in the form in which it may be stored locally. Content that Nacos has decrypted is read
@@ -169,7 +176,7 @@ impl Follower {
     }
 
     /// Publishes a config locally if it is unchanged since the comparison. Returns whether it was published.
-    pub(super) async fn publish_here(
+    pub(super) async fn publish_local(
         &self,
         key: &ConfigKey,
         content: String,
@@ -179,7 +186,7 @@ impl Follower {
         let attributes = attributes.stored(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
         let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
-        let message = format!("{COPIED_FROM}{}", self.task.public_url());
+        let message = format!("{COPIED_REASON_PREFIX}{}", self.task.public_url());
         let new = NewConfig {
             cas_md5: Some(&expected),
             message: Some(&message),
@@ -197,28 +204,28 @@ impl Follower {
         }
     }
 
-    async fn copy_there(
+    async fn copy_to_remote(
         &self,
         client: &mut Client,
         key: &ConfigKey,
-        (theirs, _): Pair,
+        (theirs, _): Md5Pair,
         lost: Option<Md5>,
-    ) -> Result<Done> {
+    ) -> Result<CopyOutcome> {
         let (state, wanted) = (Arc::clone(&self.parts.configs.state), key.clone());
         let here = tokio::task::spawn_blocking(move || state.detail(&wanted)).await;
         let here = here??;
         let Some(here) = here else {
-            return Ok(Done::Later);
+            return Ok(CopyOutcome::Later);
         };
         let entry = &here.entry;
         let content = String::from_utf8_lossy(&entry.content);
         let attributes = Attributes::from(&*entry.attributes);
-        if !publish_there(client, key, &content, &attributes, theirs).await? {
-            return Ok(Done::Later);
+        if !publish_remote(client, key, &content, &attributes, theirs).await? {
+            return Ok(CopyOutcome::Later);
         }
         let md5 = entry.md5;
-        Ok(Done::Equal(
-            Agreed {
+        Ok(CopyOutcome::Equal(
+            BaseMd5s {
                 theirs: md5,
                 ours: md5,
             },
@@ -227,29 +234,29 @@ impl Follower {
     }
 
     /// Merges the application lists of an interface.
-    async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Pair) -> Result<Done> {
+    async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Md5Pair) -> Result<CopyOutcome> {
         let there = client.config(name(key)).await?;
         let here = self.parts.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
-            return Ok(Done::Later);
+            return Ok(CopyOutcome::Later);
         };
         let ours = String::from_utf8_lossy(&here.content);
         let both = merged(&there.content, &ours);
         if ours != both
             && !self
-                .publish_here(key, both.clone(), &there.attributes, pair.1)
+                .publish_local(key, both.clone(), &there.attributes, pair.1)
                 .await?
         {
-            return Ok(Done::Later);
+            return Ok(CopyOutcome::Later);
         }
         if there.content != both
-            && !publish_there(client, key, &both, &there.attributes, Md5::from_hex(&there.md5)).await?
+            && !publish_remote(client, key, &both, &there.attributes, Md5::from_hex(&there.md5)).await?
         {
-            return Ok(Done::Later);
+            return Ok(CopyOutcome::Later);
         }
         let md5 = Md5::of(both.as_bytes());
-        Ok(Done::Equal(
-            Agreed {
+        Ok(CopyOutcome::Equal(
+            BaseMd5s {
                 theirs: md5,
                 ours: md5,
             },
@@ -259,16 +266,16 @@ impl Follower {
 
     /// Saves the remote content in the local history, by publishing it as a gray version that matches no client and
     /// removing it again.
-    async fn keep_lost(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
+    async fn save_overwritten(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
         let Some(there) = self.read_config(client, key, None).await? else {
             return Ok(());
         };
         let attributes = there.attributes.stored(key.data_id());
-        let message = format!("{LOST_FROM}{}", self.task.public_url());
+        let message = format!("{CONFLICT_REASON_PREFIX}{}", self.task.public_url());
         let new = NewConfig {
             message: Some(&message),
             gray: Some(NewGray {
-                name: LOST,
+                name: OVERWRITTEN_GRAY_NAME,
                 kind: "beta",
                 version: "",
                 expression: "nobody",
@@ -281,8 +288,8 @@ impl Follower {
         configs
             .publish(publication.into_copy(), &Caller::follower())
             .await?;
-        let variant = Variant::Gray {
-            name: LOST.into(),
+        let variant = VersionSelector::Gray {
+            name: OVERWRITTEN_GRAY_NAME.into(),
             rule: domain::config::GrayRule::beta("nobody"),
         };
         let removed = configs.remove(key.clone(), variant, &Caller::follower()).await;
@@ -291,7 +298,7 @@ impl Follower {
 }
 
 /// Publishes a config to the remote registry if it still has the expected MD5. Returns whether it was published.
-async fn publish_there(
+async fn publish_remote(
     client: &mut Client,
     key: &ConfigKey,
     content: &str,

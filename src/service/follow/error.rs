@@ -24,7 +24,7 @@ pub(super) type Result<T> = std::result::Result<T, FollowError>;
 
 impl FollowError {
     /// The backoff before the next attempt. Servers rate-limit failed logins.
-    pub(super) fn pause(&self) -> Duration {
+    pub(super) fn backoff(&self) -> Duration {
         match self {
             FollowError::Silent(_) | FollowError::TryAgain(_) => Duration::from_millis(500),
             FollowError::NeedsOperator(_) => Duration::from_secs(3),
@@ -34,7 +34,7 @@ impl FollowError {
 
 /// Isolates the failure of one config or instance in a batch. An unresponsive registry is propagated as the outer
 /// error, because the other items would fail as well.
-pub(super) fn of_one<T>(done: Result<T>) -> Result<Result<T>> {
+pub(super) fn isolate_failure<T>(done: Result<T>) -> Result<Result<T>> {
     match done {
         Err(silent @ FollowError::Silent(_)) => Err(silent),
         done => Ok(done),

@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::RwLock;
 
 use super::Follow;
-use super::memory::Memory;
 use super::progress::Progress;
 use super::report::Report;
+use super::sync_state::SyncState;
 use crate::service::ai::resources::Resources;
 use crate::service::config::Configs;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
-use domain::follow::{Phase, Task};
+use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
 
 /// The services that the sync reads and writes.
@@ -33,9 +33,9 @@ pub struct FollowerParts {
 /// The sync worker, which runs on the leader.
 pub(super) struct Follower {
     pub(super) parts: Arc<FollowerParts>,
-    pub(super) task: Task,
+    pub(super) task: SyncTask,
     /// The removals that an operator has just confirmed.
-    pub(super) confirmed: Confirmed,
+    pub(super) confirmed: ConfirmedRemovals,
     /// Read-locked during each heartbeat. Code that removes copies takes the write lock to wait for heartbeats in
     /// flight.
     pub(super) beating: RwLock<()>,
@@ -43,14 +43,14 @@ pub(super) struct Follower {
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
     /// Held from reading the report until it is stored, so that an older report does not replace a newer one.
     pub(super) reporting: tokio::sync::Mutex<()>,
-    memory: Mutex<Memory>,
+    memory: Mutex<SyncState>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
 }
 
 /// Maximum numbers of removals that an operator has confirmed: the numbers that the status showed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Confirmed {
+pub(super) struct ConfirmedRemovals {
     pub(super) configs: u64,
     pub(super) instances: u64,
 }
@@ -59,15 +59,15 @@ impl Follower {
     /// Loads the sync state of the task. `None` if it cannot be read at the moment.
     pub(super) async fn open(
         parts: &Arc<FollowerParts>,
-        task: Task,
+        task: SyncTask,
         before: Report,
         is_confirmed: bool,
     ) -> Option<Arc<Follower>> {
         let (state, wanted) = (Arc::clone(&parts.follow.state), task.clone());
         let memory = parts.follow.memory_failures.check_blocking(move || {
-            let mut memory = Memory::default();
-            let read = state.for_each_followed(|about, note| {
-                if wanted.uses(&about, note) {
+            let mut memory = SyncState::default();
+            let read = state.for_each_sync_record(|about, note| {
+                if wanted.uses_record(&about, note) {
                     memory.restore(about, note);
                 }
             });
@@ -75,11 +75,11 @@ impl Follower {
         });
         let memory = memory.await?;
         let confirmed = match is_confirmed {
-            true => Confirmed {
+            true => ConfirmedRemovals {
                 configs: before.config_removals.unconfirmed,
                 instances: before.instance_removals.unconfirmed,
             },
-            false => Confirmed::default(),
+            false => ConfirmedRemovals::default(),
         };
         let mut report = Report {
             node: parts.follow.node.id(),
@@ -90,7 +90,7 @@ impl Follower {
             .kept
             .namespaces
             .extend(memory.base_namespaces.iter().map(|id| id.as_str().to_owned()));
-        if task.phase == Phase::Running {
+        if task.phase == SyncPhase::Running {
             report.displaced_by.clear();
         } else {
             (report.differences, report.difference_count) = (Vec::new(), 0);
@@ -109,7 +109,7 @@ impl Follower {
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    pub(super) fn memory(&self) -> MutexGuard<'_, Memory> {
+    pub(super) fn memory(&self) -> MutexGuard<'_, SyncState> {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -8,28 +8,28 @@ use futures_util::future::try_join_all;
 
 use super::error::{FollowError, Result};
 use super::follower::Follower;
-use super::keeping::{Polled, Scope, Subject, Tools};
-use super::notices::{Changes, PendingNames};
+use super::instance_counts::ServiceInstanceCounts;
+use super::pending::{LocalChanges, PendingNames};
 use super::pool::WORKERS;
-use super::progress::Part;
-use super::relisting::Pauses;
-use super::tallies::Tallies;
+use super::progress::SyncLoopKind;
+use super::relisting::RelistDelays;
+use super::sync_loop::{PollResult, Scope, SyncContext, SyncedKind};
 use super::watch::Watch;
 use client::Product;
-use domain::follow::{Comparison, Plan, Rules, There};
+use domain::follow::{Comparison, RemoteService, SyncPlan, SyncRules};
 use domain::model::{NamespaceId, ServiceKey};
-use domain::naming::Sides;
+use domain::naming::LocalInstances;
 use engine::discovery::Readiness;
 use engine::settings::HealthChecks;
 
 /// The services of the remote registry.
 #[derive(Default)]
-pub(super) struct TheirServices {
+pub(super) struct RemoteServices {
     /// All listed services, including those without instances.
-    pub(super) services: BTreeMap<ServiceKey, There>,
+    pub(super) services: BTreeMap<ServiceKey, RemoteService>,
     /// The remote service count of each namespace at the time when the names were read.
     counts: HashMap<NamespaceId, u64>,
-    tallies: Tallies,
+    tallies: ServiceInstanceCounts,
     /// Services that must be compared again, even if nothing changes.
     unfinished: BTreeSet<ServiceKey>,
     /// The subset with pending removals. Removals are evaluated together, so these services are part of every
@@ -37,28 +37,28 @@ pub(super) struct TheirServices {
     removing: BTreeSet<ServiceKey>,
 }
 
-impl Subject for TheirServices {
+impl SyncedKind for RemoteServices {
     type Key = ServiceKey;
-    const PART: Part = Part::Instances;
-    const PAUSES: Pauses = Pauses {
+    const PART: SyncLoopKind = SyncLoopKind::Instances;
+    const PAUSES: RelistDelays = RelistDelays {
         factor: 1,
         max: Duration::from_secs(10),
     };
     const CHANGED_MAX: usize = 1_000;
 
-    fn changes_here(changes: &Changes) -> &PendingNames<ServiceKey> {
+    fn local_changes(changes: &LocalChanges) -> &PendingNames<ServiceKey> {
         &changes.services
     }
 
-    async fn list(tools: &mut Tools<ServiceKey>) -> Result<TheirServices> {
+    async fn list(tools: &mut SyncContext<ServiceKey>) -> Result<RemoteServices> {
         let product = tools.pool.product;
         let (contact, client) = (tools.watch.contact(product), tools.pool.first()?);
-        let mut theirs = TheirServices::default();
+        let mut theirs = RemoteServices::default();
         for id in &tools.namespaces {
             // Count first, so that a service that is added during the listing changes a later count.
             let count = client.service_count(id.as_public_str()).await?;
             theirs.counts.insert(id.clone(), count);
-            let listed = tools.follower.list_there(client, product, id).await?;
+            let listed = tools.follower.list_remote_services(client, product, id).await?;
             theirs.services.extend(listed);
         }
         theirs
@@ -69,10 +69,10 @@ impl Subject for TheirServices {
     }
 
     fn watch_all(&self, watch: &Watch<ServiceKey>) {
-        watch.wish(self.services.keys().map(|service| (service.clone(), None)));
+        watch.request_watches(self.services.keys().map(|service| (service.clone(), None)));
     }
 
-    fn meant(&self, noticed: HashSet<ServiceKey>, namespaces: &[NamespaceId]) -> Vec<ServiceKey> {
+    fn resolve_notified(&self, noticed: HashSet<ServiceKey>, namespaces: &[NamespaceId]) -> Vec<ServiceKey> {
         let named = noticed.iter().flat_map(|service| {
             let named = namespaces.iter();
             named.map(|id| ServiceKey::new(id, service.group(), service.name()))
@@ -80,7 +80,7 @@ impl Subject for TheirServices {
         named.filter(|key| self.services.contains_key(key)).collect()
     }
 
-    fn differences(&mut self, newer: TheirServices) -> Vec<ServiceKey> {
+    fn differences(&mut self, newer: RemoteServices) -> Vec<ServiceKey> {
         let is_listed = |name: &ServiceKey| newer.services.contains_key(name);
         self.services
             .retain(|name, there| is_listed(name) || !there.is_empty());
@@ -90,7 +90,7 @@ impl Subject for TheirServices {
         gone.chain(changed.map(|(name, _)| name)).cloned().collect()
     }
 
-    async fn poll(&mut self, tools: &mut Tools<ServiceKey>) -> Result<Polled<ServiceKey>> {
+    async fn poll(&mut self, tools: &mut SyncContext<ServiceKey>) -> Result<PollResult<ServiceKey>> {
         let (client, mut changed) = (tools.pool.first()?, Vec::new());
         for id in &tools.namespaces {
             let count = client.service_count(id.as_public_str()).await?;
@@ -106,12 +106,12 @@ impl Subject for TheirServices {
             memory
                 .services
                 .get(*name)
-                .is_some_and(|it| it.expects_news(now_ms))
+                .is_some_and(|it| it.awaits_confirmation(now_ms))
         };
         // The other services are covered by notifications.
         let expected = self.unfinished.iter().filter(expects_news);
         changed.extend(expected.take(Self::CHANGED_MAX / 2).cloned());
-        Ok(Polled {
+        Ok(PollResult {
             changed,
             due: self.unfinished.iter().cloned().collect(),
             wants_list: false,
@@ -119,24 +119,27 @@ impl Subject for TheirServices {
         })
     }
 
-    async fn read(&mut self, tools: &mut Tools<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
+    async fn read(&mut self, tools: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
         let product = tools.pool.product;
         let (contact, mut asked) = (tools.watch.contact(product), Vec::new());
-        for (client, part) in tools.pool.share(names, WORKERS) {
-            asked.push(tools.follower.read_there(client, product, part));
+        for (client, part) in tools.pool.distribute(names, WORKERS) {
+            asked.push(tools.follower.read_remote_services(client, product, part));
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
         for (name, there) in names.iter().zip(read) {
             let Some(there) = there else { continue };
-            self.services.insert(name.clone(), There { contact, ..there });
+            self.services
+                .insert(name.clone(), RemoteService { contact, ..there });
         }
         if !names.is_empty() {
-            tools.watch.wish(names.iter().map(|name| (name.clone(), None)));
+            tools
+                .watch
+                .request_watches(names.iter().map(|name| (name.clone(), None)));
         }
         Ok(())
     }
 
-    async fn compare(&mut self, tools: &mut Tools<ServiceKey>, scope: Scope<ServiceKey>) -> Result<()> {
+    async fn compare(&mut self, tools: &mut SyncContext<ServiceKey>, scope: Scope<ServiceKey>) -> Result<()> {
         let follower = Arc::clone(&tools.follower);
         if follower.parts.registry.discovery.readiness() != Readiness::Ready {
             let why = "this node has not loaded all instances yet";
@@ -155,7 +158,7 @@ impl Subject for TheirServices {
             }
             Scope::Listed(_) | Scope::All => {
                 let (mut ours, mut left): (BTreeMap<_, _>, BTreeMap<_, _>) = follower
-                    .list_here()
+                    .list_local_services()
                     .into_iter()
                     .partition(|(name, _)| is_followed(name));
                 // An operator has narrowed the set of synced namespaces.
@@ -165,7 +168,7 @@ impl Subject for TheirServices {
                 for name in self.services.keys().chain(memory.services.keys()) {
                     ours.entry(name.clone()).or_default();
                 }
-                self.tallies = Tallies::default();
+                self.tallies = ServiceInstanceCounts::default();
                 ours
             }
         };
@@ -177,7 +180,7 @@ impl Subject for TheirServices {
         }
         let total = self.tallies.total();
         let removing = follower
-            .carry_out(&mut tools.pool, plans, total, confirmed)
+            .execute_plans(&mut tools.pool, plans, total, confirmed)
             .await?;
         let mut report = follower.report();
         report.copies_here = total.copies;
@@ -188,16 +191,16 @@ impl Subject for TheirServices {
     }
 }
 
-impl TheirServices {
+impl RemoteServices {
     /// Compares these services. Returns the non-empty plans.
     fn plan(
         &mut self,
-        tools: &Tools<ServiceKey>,
-        ours: &BTreeMap<ServiceKey, Sides>,
-    ) -> Vec<(ServiceKey, Plan)> {
+        tools: &SyncContext<ServiceKey>,
+        ours: &BTreeMap<ServiceKey, LocalInstances>,
+    ) -> Vec<(ServiceKey, SyncPlan)> {
         let follower = &tools.follower;
         let rules = follower.rules(tools.pool.product);
-        let (now_ms, nothing, mut plans) = (follower.now_ms(), There::default(), Vec::new());
+        let (now_ms, nothing, mut plans) = (follower.now_ms(), RemoteService::default(), Vec::new());
         let mut memory = follower.memory();
         for (name, here) in ours {
             let there = self.services.get(name).unwrap_or(&nothing);
@@ -208,7 +211,7 @@ impl TheirServices {
                 here,
                 rules,
             });
-            let is_unfinished = known.is_unfinished();
+            let is_unfinished = known.has_pending_work();
             if known.is_empty() && there.is_empty() {
                 memory.services.remove(name);
             }
@@ -236,11 +239,11 @@ impl TheirServices {
 
 impl Follower {
     /// The rules that apply to all services of this registry.
-    pub(super) fn rules(&self, product: Product) -> Rules {
-        Rules {
+    pub(super) fn rules(&self, product: Product) -> SyncRules {
+        SyncRules {
             is_read_only: self.task.is_read_only,
             decides: self.task.decides,
-            keeps_edits: product.keeps_edits(),
+            keeps_edits: product.has_operator_overrides(),
             copies_health: self.parts.registry.health_checks() == HealthChecks::Off,
         }
     }

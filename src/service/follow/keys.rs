@@ -20,7 +20,7 @@ pub(super) fn path(key: &ConfigKey) -> String {
 }
 
 /// Namespace, group and name of a service.
-pub(super) fn named(service: &ServiceKey) -> String {
+pub(super) fn service_path(service: &ServiceKey) -> String {
     let id = service.namespace_id();
     format!("{id}/{}/{}", service.group(), service.name())
 }

@@ -12,21 +12,21 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::follower::{Follower, FollowerParts};
-use super::instances::TheirServices;
-use super::keeping::keep_equal;
+use super::instances::RemoteServices;
+use super::remote_configs::RemoteConfigs;
 use super::report::Report;
-use super::theirs::Theirs;
-use domain::follow::{Phase, Task};
+use super::sync_loop::run_sync_loop;
+use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
 
 /// Time after which a node without a quorum stops syncing, and for which a new leader waits before it starts.
 const HANDOVER_WAIT: Duration = Duration::from_secs(5);
 /// Interval at which this node checks whether it is the leader, and whether the task has changed.
-const CHECK_EVERY: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval at which other nodes read the task for their metrics.
-const READ_EVERY: Duration = Duration::from_secs(5);
+const METRICS_READ_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval at which the leader polls for a task while there is none.
-const IDLE_EVERY: Duration = Duration::from_secs(2);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs the sync whenever this node is the leader and there is a sync task. Runs until it is cancelled.
 pub async fn run(parts: Arc<FollowerParts>) {
@@ -34,11 +34,11 @@ pub async fn run(parts: Arc<FollowerParts>) {
     let mut confirmed = None;
     let mut read = clock::now();
     loop {
-        sleep(CHECK_EVERY).await;
+        sleep(CHECK_INTERVAL).await;
         let now = clock::now();
-        if !leads(&parts) {
+        if !is_leader(&parts) {
             leads_since = None;
-            if now >= read + READ_EVERY {
+            if now >= read + METRICS_READ_INTERVAL {
                 read = now;
                 drop(task(&parts).await);
             }
@@ -50,7 +50,7 @@ pub async fn run(parts: Arc<FollowerParts>) {
         }
         let Some((task, report)) = task(&parts).await else {
             confirmed = None;
-            sleep(IDLE_EVERY).await;
+            sleep(IDLE_POLL_INTERVAL).await;
             continue;
         };
         let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
@@ -58,84 +58,87 @@ pub async fn run(parts: Arc<FollowerParts>) {
             continue;
         };
         // `resume --remove` confirms first. A paused sync must not consume that confirmation.
-        if follower.task.phase == Phase::Running {
+        if follower.task.phase == SyncPhase::Running {
             confirmed = Some(follower.task.confirmed);
         }
         tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
         // Boxed, because the compiler cannot prove that such a large future is `Send`.
         let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).work());
         tokio::select! {
-            () = loses_majority(&parts) => {
+            () = wait_for_quorum_loss(&parts) => {
                 tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
                 leads_since = None;
             }
-            () = follower.is_outdated() => {}
+            () = follower.wait_for_task_change() => {}
             () = work => {}
         }
     }
 }
 
-fn leads(parts: &FollowerParts) -> bool {
+fn is_leader(parts: &FollowerParts) -> bool {
     parts.follow.log.consensus().status().leads()
 }
 
 /// The task and its newest report; `None` if there is none or it cannot be read at the moment.
-async fn task(parts: &Arc<FollowerParts>) -> Option<(Task, Report)> {
+async fn task(parts: &Arc<FollowerParts>) -> Option<(SyncTask, Report)> {
     let follow = Arc::clone(&parts.follow);
     let read = parts.follow.task_failures.check_blocking(move || follow.task());
     read.await.flatten()
 }
 
 /// Completes when this node is no longer the leader, or has not heard from a quorum for [`HANDOVER_WAIT`].
-async fn loses_majority(parts: &FollowerParts) {
+async fn wait_for_quorum_loss(parts: &FollowerParts) {
     let mut heard = clock::now();
-    while leads(parts) {
+    while is_leader(parts) {
         let asked = clock::now();
         match timeout_at(heard + HANDOVER_WAIT, parts.follow.log.catch_up()).await {
             Ok(Ok(())) => heard = asked,
             Ok(Err(_)) if clock::now() < heard + HANDOVER_WAIT => {}
             _ => return,
         }
-        sleep(CHECK_EVERY).await;
+        sleep(CHECK_INTERVAL).await;
     }
 }
 
 impl Follower {
     /// Completes when the task has changed.
-    async fn is_outdated(&self) {
+    async fn wait_for_task_change(&self) {
         while task(&self.parts).await.is_none_or(|(task, _)| task == self.task) {
-            sleep(CHECK_EVERY).await;
+            sleep(CHECK_INTERVAL).await;
         }
     }
 
     async fn work(self: Arc<Self>) {
         match self.task.phase {
-            Phase::Running => {
+            SyncPhase::Running => {
                 let _recording = self.parts.follow.changes.record();
                 // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are cancelled with
                 // this one.
                 let mut tasks = JoinSet::new();
-                tasks.spawn(keep_equal::<Theirs>(Arc::clone(&self), self.confirmed.configs));
-                tasks.spawn(keep_equal::<TheirServices>(
+                tasks.spawn(run_sync_loop::<RemoteConfigs>(
+                    Arc::clone(&self),
+                    self.confirmed.configs,
+                ));
+                tasks.spawn(run_sync_loop::<RemoteServices>(
                     Arc::clone(&self),
                     self.confirmed.instances,
                 ));
                 let (checking, seldom) = (Arc::clone(&self), Arc::clone(&self));
-                tasks.spawn(async move { checking.keep_checking().await });
-                tasks.spawn(async move { seldom.look_seldom().await });
+                tasks.spawn(async move { checking.run_checks().await });
+                tasks.spawn(async move { seldom.run_slow_sync().await });
                 tokio::select! {
                     Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "sync task failed; restarting it"),
                     () = Box::pin(self.keep_alive()) => {}
-                    () = self.keep_reporting() => {}
+                    () = self.report_periodically() => {}
                 }
             }
-            Phase::Paused => {
-                tokio::join!(Box::pin(self.keep_alive()), self.keep_reporting());
+            SyncPhase::Paused => {
+                tokio::join!(Box::pin(self.keep_alive()), self.report_periodically());
             }
-            Phase::Ending | Phase::Dropping => {
+            SyncPhase::Ending | SyncPhase::Dropping => {
                 tokio::select! {
                     () = Box::pin(self.end()) => {}
-                    () = self.keep_reporting() => {}
+                    () = self.report_periodically() => {}
                 }
             }
         }

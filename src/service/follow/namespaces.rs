@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::{FollowError, Result, of_one};
+use super::error::{FollowError, Result, isolate_failure};
 use super::follower::Follower;
-use super::memory::Topic;
+use super::sync_state::FailureCategory;
 use crate::service::caller::Caller;
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
@@ -32,7 +32,7 @@ impl Follower {
             let done = match (theirs.get(id), ours.get(id)) {
                 (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
                 (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
-                (Some(there), None) => self.create_here(client, id, there).await,
+                (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.add_namespace(id.as_str(), &here.name, &here.description);
                     made.await.map_err(FollowError::from)
@@ -43,7 +43,7 @@ impl Follower {
                 on_both.insert(id.as_str().to_owned());
             }
             failures.extend(
-                of_one(done)?
+                isolate_failure(done)?
                     .err()
                     .map(|error| format!("namespace {id}: {error}")),
             );
@@ -58,13 +58,13 @@ impl Follower {
         let listed = theirs.into_keys().chain([NamespaceId::default()]).collect();
         let mut others = created;
         others.extend(
-            self.used_here()
+            self.local_namespaces_in_use()
                 .into_iter()
                 .chain(self.task.namespaces.iter().cloned()),
         );
         self.add_namespaces(client, listed, others, &mut failures).await?;
         let mut memory = self.memory();
-        memory.name_failures(Topic::Namespaces, failures);
+        memory.set_failures(FailureCategory::Namespaces, failures);
         Ok(memory.namespaces.iter().cloned().collect())
     }
 
@@ -93,7 +93,7 @@ impl Follower {
         Ok(())
     }
 
-    async fn create_here(
+    async fn create_local_namespace(
         &self,
         client: &mut Client,
         id: &NamespaceId,
@@ -115,7 +115,7 @@ impl Follower {
 
     /// The namespaces with local configs or services. Applications can use an implicit namespace, which was never
     /// created.
-    pub(super) fn used_here(&self) -> Vec<NamespaceId> {
+    pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
         let mut used = self.parts.configs.state.config_namespaces();
         let discovery = &self.parts.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));
@@ -123,12 +123,12 @@ impl Follower {
     }
 
     /// Searches the remote registry for implicit namespaces. This takes many requests, so it runs infrequently.
-    pub(super) async fn find_uncreated(&self, client: &mut Client) -> Result<()> {
+    pub(super) async fn find_implicit_namespaces(&self, client: &mut Client) -> Result<()> {
         if !self.task.namespaces.is_empty() {
             return Ok(());
         }
         let created = client.namespaces().await?;
-        let found = client.uncreated_namespaces(&created).await?;
+        let found = client.implicit_namespaces(&created).await?;
         let mut memory = self.memory();
         memory
             .namespaces
@@ -136,7 +136,7 @@ impl Follower {
         let gap = found
             .gap
             .map(|why| format!("namespaces that are in use but were never created: {why}"));
-        memory.name_failures(Topic::Uncreated, Vec::from_iter(gap));
+        memory.set_failures(FailureCategory::Uncreated, Vec::from_iter(gap));
         Ok(())
     }
 }

@@ -4,45 +4,47 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 
-use super::error::{Result, of_one};
+use super::error::{Result, isolate_failure};
 use super::follower::Follower;
+use super::instance_counts::InstanceCounts;
 use super::pool::{Pool, WORKERS};
-use super::progress::Part;
-use super::report::Removing;
-use super::services::{MARK, full, unmark};
-use super::tallies::Tally;
-use super::{Edit, Followed, Note, Side};
+use super::progress::SyncLoopKind;
+use super::report::PendingRemovals;
+use super::services::{COPY_MARKER_KEY, to_full_instance, unmark};
+use super::{Side, SyncEdit, SyncKey, SyncRecord};
 use crate::service::caller::Caller;
 use client::{Client, Product};
-use domain::follow::{BEAT_TIMES, Plan, Registered, Target, Verb, Write};
+use domain::follow::{
+    HEARTBEAT_METADATA_KEYS, Registered, RemoteWrite, SyncPlan, WriteOperation, WriteTarget,
+};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::Sides;
+use domain::naming::LocalInstances;
 use domain::state::NAMING_BATCH_MAX;
 
 /// A local copy to register, update or remove.
-type CopyHere = (ServiceKey, Endpoint, Option<Registered>);
+type LocalCopyChange = (ServiceKey, Endpoint, Option<Registered>);
 /// An instance note to store or remove.
-type Noted = (ServiceKey, Target, Endpoint, Option<Note>);
+type InstanceNoteChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
 
 impl Follower {
     /// Executes plans. `total` counts all services. Returns the pending removals.
-    pub(super) async fn carry_out(
+    pub(super) async fn execute_plans(
         &self,
         pool: &mut Pool,
-        mut plans: Vec<(ServiceKey, Plan)>,
-        total: Tally,
+        mut plans: Vec<(ServiceKey, SyncPlan)>,
+        total: InstanceCounts,
         confirmed: Option<u64>,
-    ) -> Result<Removing> {
+    ) -> Result<PendingRemovals> {
         let mut notes = Vec::new();
         for (service, plan) in &mut plans {
             let noted = plan.notes.drain(..);
             notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
         }
-        self.note_instances(notes).await?;
-        let removing = self.judge_removals(&mut plans, total, confirmed);
+        self.store_instance_notes(notes).await?;
+        let removing = self.filter_removals(&mut plans, total, confirmed);
         let mut copies = Vec::new();
         for (service, plan) in &mut plans {
-            match self.change_here(service, plan).await {
+            match self.apply_local_changes(service, plan).await {
                 Ok(()) => copies.extend(
                     plan.copies
                         .drain(..)
@@ -57,17 +59,17 @@ impl Follower {
         // Register copies before removing others, so that no service is left without instances.
         copies.sort_by_key(|(.., copy)| copy.is_none());
         self.store_copies(copies).await?;
-        self.change_there(pool, plans).await?;
+        self.apply_remote_changes(pool, plans).await?;
         Ok(removing)
     }
 
     /// Keeps only the removals that may be executed now in the plans.
-    fn judge_removals(
+    fn filter_removals(
         &self,
-        plans: &mut [(ServiceKey, Plan)],
-        total: Tally,
+        plans: &mut [(ServiceKey, SyncPlan)],
+        total: InstanceCounts,
         confirmed: Option<u64>,
-    ) -> Removing {
+    ) -> PendingRemovals {
         let (mut gone, mut removed) = (Vec::new(), BTreeMap::<Side, Vec<_>>::new());
         for (service, plan) in &mut *plans {
             gone.extend(
@@ -80,9 +82,9 @@ impl Follower {
                 removed.entry(*side).or_default().push((place, *effect));
             }
         }
-        let (now_ms, mut memory, mut removing) = (self.now_ms(), self.memory(), Removing::default());
+        let (now_ms, mut memory, mut removing) = (self.now_ms(), self.memory(), PendingRemovals::default());
         let kept = (total.copies as usize).saturating_sub(gone.len());
-        let judged = memory.copy_removals.judge(now_ms, gone, kept, confirmed);
+        let judged = memory.copy_removals.decide(now_ms, gone, kept, confirmed);
         removing.add(&judged);
         let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Ours).map_or(0, Vec::len));
         let mut allowed = BTreeSet::new();
@@ -91,7 +93,7 @@ impl Follower {
             let judged = memory
                 .persistent_removals
                 .of(side)
-                .judge(now_ms, missing, kept, confirmed);
+                .decide(now_ms, missing, kept, confirmed);
             removing.add(&judged);
             allowed.extend(judged.remove);
         }
@@ -107,14 +109,14 @@ impl Follower {
         removing
     }
 
-    async fn change_here(&self, service: &ServiceKey, plan: &Plan) -> Result<()> {
+    async fn apply_local_changes(&self, service: &ServiceKey, plan: &SyncPlan) -> Result<()> {
         let (registry, caller) = (&self.parts.registry, Caller::follower());
         for (at, stored) in &plan.stored {
             let instance = (*stored.instance).clone();
             let done =
                 registry.register_persistent(service.clone(), at.clone(), instance, stored.healthy, &caller);
             done.await?;
-            self.got_on(Part::Instances);
+            self.record_progress(SyncLoopKind::Instances);
         }
         for (at, patch) in &plan.patches {
             let done = registry.patch_instance(service.clone(), at.clone(), patch.clone(), &caller);
@@ -130,10 +132,10 @@ impl Follower {
     }
 
     /// Sends the remote requests of some plans, and stops tracking the removed copies.
-    pub(super) async fn change_there(
+    pub(super) async fn apply_remote_changes(
         &self,
         pool: &mut Pool,
-        mut plans: Vec<(ServiceKey, Plan)>,
+        mut plans: Vec<(ServiceKey, SyncPlan)>,
     ) -> Result<()> {
         plans.retain(|(_, plan)| {
             !(plan.writes.is_empty() && plan.ended.is_empty() && plan.removed.is_empty())
@@ -143,40 +145,40 @@ impl Follower {
             drop(self.beating.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
-        for (client, part) in pool.share(&plans, WORKERS) {
+        for (client, part) in pool.distribute(&plans, WORKERS) {
             asked.push(self.send_all(client, product, part));
         }
         let ended = try_join_all(asked).await?.into_iter().flatten().collect();
-        self.note_instances(ended).await
+        self.store_instance_notes(ended).await
     }
 
     async fn send_all(
         &self,
         client: &mut Client,
         product: Product,
-        plans: &[(ServiceKey, Plan)],
-    ) -> Result<Vec<Noted>> {
+        plans: &[(ServiceKey, SyncPlan)],
+    ) -> Result<Vec<InstanceNoteChange>> {
         let mut ended = Vec::new();
         for (service, plan) in plans {
             let (mut failure, mut staying) = (None, Vec::new());
             for write in &plan.writes {
-                if let Err(error) = of_one(self.send(client, product, service, write).await)? {
-                    staying.extend((write.verb == Verb::Deregister).then_some(&write.endpoint));
+                if let Err(error) = isolate_failure(self.send(client, product, service, write).await)? {
+                    staying.extend((write.verb == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
                 }
             }
             for (side, at, _) in &plan.removed {
                 if *side == Side::Theirs {
-                    failure = of_one(self.deregister_there(client, service, at).await)?
+                    failure = isolate_failure(self.deregister_remote(client, service, at).await)?
                         .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
                 }
             }
             let gone = plan.ended.iter().filter(|at| !staying.contains(at));
-            ended.extend(gone.map(|at| (service.clone(), Target::Copy, at.clone(), None)));
+            ended.extend(gone.map(|at| (service.clone(), WriteTarget::Copy, at.clone(), None)));
             if failure.is_some() {
                 self.memory().set_service_failure(service, failure);
             }
-            self.got_on(Part::Instances);
+            self.record_progress(SyncLoopKind::Instances);
         }
         Ok(ended)
     }
@@ -186,25 +188,26 @@ impl Follower {
         client: &mut Client,
         product: Product,
         service: &ServiceKey,
-        write: &Write,
+        write: &RemoteWrite,
     ) -> Result<()> {
         let id = service.namespace_id();
-        let (namespace, is_ephemeral) = (id.as_public_str(), write.target != Target::Persistent);
-        let is_marked = write.target == Target::Copy && !(write.verb == Verb::Edit && product.keeps_edits());
-        let mut one = full(service, &write.endpoint, &write.registered, is_ephemeral);
+        let (namespace, is_ephemeral) = (id.as_public_str(), write.target != WriteTarget::Persistent);
+        let is_marked = write.target == WriteTarget::Copy
+            && !(write.verb == WriteOperation::Edit && product.has_operator_overrides());
+        let mut one = to_full_instance(service, &write.endpoint, &write.registered, is_ephemeral);
         if is_marked {
             self.mark(&mut one);
         }
         match write.verb {
-            Verb::Register => client.register_instance(namespace, &one).await?,
-            Verb::Edit => client.change_registered(namespace, &one).await?,
+            WriteOperation::Register => client.register_instance(namespace, &one).await?,
+            WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
             // An rnacos server would also hide these keys in the registration.
-            Verb::Unmark if product == Product::Own => {}
-            Verb::Unmark => {
-                let names = [&BEAT_TIMES[..], &[MARK]].concat();
-                client.remove_from_edit(namespace, &one, &names).await?;
+            WriteOperation::Unmark if product == Product::Own => {}
+            WriteOperation::Unmark => {
+                let names = [&HEARTBEAT_METADATA_KEYS[..], &[COPY_MARKER_KEY]].concat();
+                client.remove_metadata_overrides(namespace, &one, &names).await?;
             }
-            Verb::Deregister => {
+            WriteOperation::Deregister => {
                 if product == Product::RNacos {
                     // The remote server keeps the metadata of an address, and applies it to the next instance at that
                     // address.
@@ -217,28 +220,33 @@ impl Follower {
         Ok(())
     }
 
-    async fn deregister_there(&self, client: &mut Client, service: &ServiceKey, at: &Endpoint) -> Result<()> {
+    async fn deregister_remote(
+        &self,
+        client: &mut Client,
+        service: &ServiceKey,
+        at: &Endpoint,
+    ) -> Result<()> {
         let any = Registered {
             instance: std::sync::Arc::default(),
             healthy: true,
         };
-        let (id, one) = (service.namespace_id(), full(service, at, &any, false));
+        let (id, one) = (service.namespace_id(), to_full_instance(service, at, &any, false));
         client.deregister_instance(id.as_public_str(), &one).await?;
         let now_ms = self.now_ms();
         let mut memory = self.memory();
         let known = memory.services.entry(service.clone()).or_default();
-        known.deregistered(now_ms, at);
+        known.record_deregistration(now_ms, at);
         Ok(())
     }
 
     /// Stores notes, first in the log and then in memory.
-    async fn note_instances(&self, notes: Vec<Noted>) -> Result<()> {
+    async fn store_instance_notes(&self, notes: Vec<InstanceNoteChange>) -> Result<()> {
         let stored = notes
             .iter()
             .cloned()
             .map(|(service, target, at, note)| match target {
-                Target::Persistent => (Followed::Persistent(service, at), note),
-                Target::Copy | Target::Application => (Followed::Copy(service, at), note),
+                WriteTarget::Persistent => (SyncKey::Persistent(service, at), note),
+                WriteTarget::Copy | WriteTarget::Application => (SyncKey::Copy(service, at), note),
             });
         self.parts.follow.update_notes(stored.collect()).await?;
         let mut memory = self.memory();
@@ -247,13 +255,13 @@ impl Follower {
                 .services
                 .entry(service)
                 .or_default()
-                .noted(target, &at, note);
+                .set_sync_record(target, &at, note);
         }
         Ok(())
     }
 
     /// Removes all local copies of some services.
-    pub(super) async fn remove_copies(&self, services: &BTreeMap<ServiceKey, Sides>) -> Result<()> {
+    pub(super) async fn remove_copies(&self, services: &BTreeMap<ServiceKey, LocalInstances>) -> Result<()> {
         let mut copies = Vec::new();
         for (service, sides) in services {
             copies.extend(sides.copies.keys().map(|at| (service.clone(), at.clone(), None)));
@@ -262,9 +270,9 @@ impl Follower {
     }
 
     /// Registers, updates and removes local copies.
-    async fn store_copies(&self, copies: Vec<CopyHere>) -> Result<()> {
+    async fn store_copies(&self, copies: Vec<LocalCopyChange>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
-            let edit = Edit::Copy(part.to_vec());
+            let edit = SyncEdit::Copy(part.to_vec());
             self.parts.follow.edit(edit, &Caller::follower()).await?;
         }
         Ok(())

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::error::{FollowError, Result};
 use client::http::{Limits, Route};
-use client::{Client, ClientError, Login, Product, Transport};
-use domain::follow::Task;
+use client::{Client, ClientError, Credentials, Product, Transport};
+use domain::follow::SyncTask;
 
 /// Limits for each request. A heartbeat that takes longer would arrive too late.
 const LIMITS: Limits = Limits {
@@ -18,17 +18,17 @@ const LIMITS: Limits = Limits {
 pub(super) const WORKERS: usize = 16;
 
 /// A client for one node of the remote registry. It connects on its first request.
-pub(super) fn client(task: &Task, url: &str) -> Result<Client> {
+pub(super) fn client(task: &SyncTask, url: &str) -> Result<Client> {
     let login = match &*task.user {
-        "" => Login::None,
-        user => Login::Password(user.to_owned(), vec![task.password.to_string()]),
+        "" => Credentials::None,
+        user => Credentials::Password(user.to_owned(), vec![task.password.to_string()]),
     };
     let route = Route {
         limits: LIMITS,
         ..Route::to(client::nacos_url(url).map_err(ClientError::from)?)
     };
     Ok(Client::new(
-        Transport::by(route, login)?.with_reads(client::Reads::Linearizable),
+        Transport::with_route(route, login)?.with_reads(client::ReadConsistency::Linearizable),
     ))
 }
 
@@ -48,13 +48,13 @@ pub(super) struct Pool {
 
 impl Pool {
     /// Returns a client whose node has responded, connecting if needed. Tries each node once.
-    pub(super) async fn connect(&mut self, task: &Task) -> Result<&mut Client> {
+    pub(super) async fn connect(&mut self, task: &SyncTask) -> Result<&mut Client> {
         let urls: Vec<&str> = task.urls().collect();
         let mut attempts = urls.len();
         while self.clients.is_empty() {
             let mut client = client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
             if let Some(earlier) = &self.earlier {
-                client.log_in_like(earlier);
+                client.reuse_token_of(earlier);
             }
             // A starting node reports no version, and would be mistaken for r-nacos.
             let asked = match client.namespaces().await {
@@ -79,7 +79,7 @@ impl Pool {
 
     /// Drops the node if it is unresponsive, because it may come back with another version. Logs in again after a
     /// rejection.
-    pub(super) fn after(&mut self, error: &FollowError) {
+    pub(super) fn handle_error(&mut self, error: &FollowError) {
         match error {
             FollowError::Silent(_) if !self.clients.is_empty() => {
                 self.earlier = self.clients.drain(..).next();
@@ -98,7 +98,11 @@ impl Pool {
 
     /// Divides work among at most `most` clients. They reuse the token of the first one, because servers rate-limit
     /// logins.
-    pub(super) fn share<'a, T>(&'a mut self, work: &'a [T], most: usize) -> Vec<(&'a mut Client, &'a [T])> {
+    pub(super) fn distribute<'a, T>(
+        &'a mut self,
+        work: &'a [T],
+        most: usize,
+    ) -> Vec<(&'a mut Client, &'a [T])> {
         let Some(first) = self.clients.first().cloned() else {
             return Vec::new();
         };
@@ -106,7 +110,7 @@ impl Pool {
         self.clients.resize(count.max(self.clients.len()), first.clone());
         self.clients
             .iter_mut()
-            .for_each(|client| client.log_in_like(&first));
+            .for_each(|client| client.reuse_token_of(&first));
         let parts = work.chunks(work.len().div_ceil(count).max(1));
         self.clients.iter_mut().zip(parts).collect()
     }

@@ -8,14 +8,15 @@ use serde::Serialize;
 
 use super::error::Result;
 use super::follower::{Follower, FollowerParts};
-use super::instances::TheirServices;
-use super::keeping::{Subject, Tools};
-use super::keys::{named, path};
+use super::instances::RemoteServices;
+use super::keys::{path, service_path};
 use super::pool::Pool;
-use super::theirs::{Theirs, is_followed};
-use super::{Report, Side, Task};
+use super::remote_configs::{RemoteConfigs, is_synced};
+use super::sync_loop::{SyncContext, SyncedKind};
+use super::{Report, Side, SyncTask};
 use domain::follow::{
-    Comparison, MAPPING_GROUP, Plan, RegistryId, Step, Target, There, Verb, is_conflict, matching_registries,
+    Comparison, MAPPING_GROUP, RegistryId, RemoteService, SyncPlan, SyncStep, WriteOperation, WriteTarget,
+    is_conflict, matching_registries,
 };
 use domain::model::{Endpoint, NamespaceId, ServiceKey, UnknownNamespace};
 use engine::error::Error;
@@ -65,14 +66,14 @@ impl Preview {
     fn add_instances(
         &mut self,
         service: &ServiceKey,
-        plan: &Plan,
-        there: &There,
+        plan: &SyncPlan,
+        there: &RemoteService,
         here: &BTreeSet<&Endpoint>,
     ) {
         let mut add = |side, at: &Endpoint, action| {
             self.add(
                 side,
-                format!("instance {at} of {}", named(service)),
+                format!("instance {at} of {}", service_path(service)),
                 action,
                 plan.conflicts.contains(at),
             );
@@ -80,9 +81,9 @@ impl Preview {
         let registered = |target| {
             plan.writes
                 .iter()
-                .filter(move |it| it.verb == Verb::Register && it.target == target)
+                .filter(move |it| it.verb == WriteOperation::Register && it.target == target)
         };
-        for write in registered(Target::Persistent) {
+        for write in registered(WriteTarget::Persistent) {
             add(
                 Side::Theirs,
                 &write.endpoint,
@@ -95,7 +96,7 @@ impl Preview {
         for (side, at, _) in &plan.removed {
             add(*side, at, "delete");
         }
-        self.copies_there += registered(Target::Copy).count();
+        self.copies_there += registered(WriteTarget::Copy).count();
     }
 }
 
@@ -106,10 +107,10 @@ fn action(exists: bool) -> &'static str {
 /// Compares both sides, and sets the bases of the task. With `ignores_base`, it adopts none.
 pub(super) async fn preview(
     parts: &Arc<FollowerParts>,
-    task: &mut Task,
+    task: &mut SyncTask,
     ignores_base: bool,
 ) -> Result<Preview> {
-    let mut tools = Tools::new(open(parts, task).await?);
+    let mut tools = SyncContext::new(open(parts, task).await?);
     let listed = list_namespaces(parts, task, &mut tools).await?;
     let names: Vec<_> = listed
         .iter()
@@ -123,7 +124,7 @@ pub(super) async fn preview(
         .map(|unknown| format!("in the remote registry, {unknown}"))
         .collect();
     let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
-    let theirs = Theirs::list(&mut tools).await?;
+    let theirs = RemoteConfigs::list(&mut tools).await?;
     if !ignores_base && !task.is_read_only {
         let mut base = parts.follow.read_base().await?;
         base.retain(|entry| task.covers(&entry.about.namespace_id()));
@@ -136,8 +137,8 @@ pub(super) async fn preview(
         task.bases.retain(|_| parts.follow.stores_base());
         tools.follower = open(parts, task).await?;
     }
-    let mut tools = tools.switched();
-    let services = TheirServices::list(&mut tools).await?;
+    let mut tools = tools.for_other_kind();
+    let services = RemoteServices::list(&mut tools).await?;
     let follower = &tools.follower;
     let mut preview = Preview {
         has_base: follower.memory().has_base(),
@@ -152,7 +153,7 @@ pub(super) async fn preview(
     Ok(preview)
 }
 
-async fn open(parts: &Arc<FollowerParts>, task: &Task) -> Result<Arc<Follower>> {
+async fn open(parts: &Arc<FollowerParts>, task: &SyncTask) -> Result<Arc<Follower>> {
     let report = parts
         .follow
         .task()?
@@ -164,16 +165,16 @@ async fn open(parts: &Arc<FollowerParts>, task: &Task) -> Result<Arc<Follower>> 
 /// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.
 pub(super) async fn list_namespaces<K>(
     parts: &FollowerParts,
-    task: &Task,
-    tools: &mut Tools<K>,
+    task: &SyncTask,
+    tools: &mut SyncContext<K>,
 ) -> Result<Vec<client::Namespace>> {
     let client = tools.pool.connect(task).await?;
     let created = client.namespaces().await?;
     let follower = &tools.follower;
-    follower.find_uncreated(client).await?;
+    follower.find_implicit_namespaces(client).await?;
     let ours = parts.namespaces.all().into_iter().map(|one| one.id.clone());
     let others = ours
-        .chain(follower.used_here())
+        .chain(follower.local_namespaces_in_use())
         .chain(task.namespaces.iter().cloned());
     let listed = created
         .iter()
@@ -213,9 +214,9 @@ impl Follower {
         }
     }
 
-    fn preview_configs(&self, theirs: &Theirs, preview: &mut Preview) {
+    fn preview_configs(&self, theirs: &RemoteConfigs, preview: &mut Preview) {
         for key in self.all_configs(theirs) {
-            if !theirs.covers(&key) || !is_followed(&key) {
+            if !theirs.covers(&key) || !is_synced(&key) {
                 continue;
             }
             let there = theirs.md5(&key);
@@ -229,29 +230,29 @@ impl Follower {
                 preview.add(side, format!("config {}", path(&key)), action, is_conflict);
             };
             match step {
-                Step::CopyTo(_) | Step::Settle(_) if is_merged => {
+                SyncStep::CopyTo(_) | SyncStep::Settle(_) if is_merged => {
                     add(Side::Theirs, "update");
                     add(Side::Ours, "update");
                 }
-                Step::CopyTo(Side::Theirs) | Step::Settle(Side::Ours) => {
+                SyncStep::CopyTo(Side::Theirs) | SyncStep::Settle(Side::Ours) => {
                     add(Side::Theirs, action(there.is_some()))
                 }
-                Step::CopyTo(Side::Ours) | Step::Settle(Side::Theirs) => {
+                SyncStep::CopyTo(Side::Ours) | SyncStep::Settle(Side::Theirs) => {
                     add(Side::Ours, action(here.is_some()))
                 }
-                Step::RemoveFrom(side) => add(side, "delete"),
-                Step::Nothing | Step::Agree(_) | Step::Forget | Step::OnlyHere => {}
+                SyncStep::RemoveFrom(side) => add(side, "delete"),
+                SyncStep::Nothing | SyncStep::Agree(_) | SyncStep::Forget | SyncStep::OnlyHere => {}
             }
         }
     }
 
-    fn preview_instances(&self, theirs: &TheirServices, pool: &Pool, preview: &mut Preview) {
-        let mut ours: BTreeMap<_, _> = self.list_here();
+    fn preview_instances(&self, theirs: &RemoteServices, pool: &Pool, preview: &mut Preview) {
+        let mut ours: BTreeMap<_, _> = self.list_local_services();
         ours.retain(|name, _| self.task.covers(&name.namespace_id()));
         for name in theirs.services.keys() {
             ours.entry(name.clone()).or_default();
         }
-        let (rules, now_ms, nothing) = (self.rules(pool.product), self.now_ms(), There::default());
+        let (rules, now_ms, nothing) = (self.rules(pool.product), self.now_ms(), RemoteService::default());
         for (name, here) in &ours {
             let there = theirs.services.get(name).unwrap_or(&nothing);
             let mut known = self.memory().services.remove(name).unwrap_or_default();

@@ -8,21 +8,21 @@ use tokio::time::{Instant, sleep};
 use super::error::{FollowError, Result};
 use super::follower::Follower;
 use super::report::NAMES_MAX;
-use super::{Edit, Report};
+use super::{Report, SyncEdit};
 use crate::service::caller::Caller;
 use crate::service::failure_log::FailureLog;
 use engine::clock;
 
 /// Time without progress after which a loop counts as stalled.
-const STANDSTILL: Duration = Duration::from_secs(5);
+const STALL_THRESHOLD: Duration = Duration::from_secs(5);
 /// Interval of the reports.
-const REPORT_EVERY: Duration = Duration::from_secs(10);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 /// Report interval before the first comparison has finished, and when a problem appears or clears.
-const URGENT_EVERY: Duration = Duration::from_secs(1);
+const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Identifies a sync loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum SyncLoopKind {
     Instances,
     Configs,
     Beats,
@@ -34,23 +34,23 @@ pub(super) enum Part {
 pub(super) struct Progress {
     /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
     /// complete.
-    moved: BTreeMap<Part, Instant>,
-    errors: BTreeMap<Part, FollowError>,
+    moved: BTreeMap<SyncLoopKind, Instant>,
+    errors: BTreeMap<SyncLoopKind, FollowError>,
 }
 
 impl Progress {
     /// Clears the error of an idle loop.
-    pub(super) fn forget(&mut self, part: Part) {
+    pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
         self.errors.remove(&part);
     }
 }
 
 impl Follower {
     /// Records that the remote registry has responded, and that a loop has completed its pending work.
-    pub(super) fn got_on(&self, part: Part) {
+    pub(super) fn record_progress(&self, part: SyncLoopKind) {
         self.report().heard_ms = clock::wall_ms();
         let mut progress = self.progress();
-        if matches!(part, Part::Instances | Part::Configs) {
+        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.moved.insert(part, clock::now());
         }
         if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
@@ -59,9 +59,9 @@ impl Follower {
     }
 
     /// Records why a loop currently cannot continue.
-    pub(super) fn failed(&self, part: Part, error: &FollowError) {
+    pub(super) fn record_failure(&self, part: SyncLoopKind, error: &FollowError) {
         let mut progress = self.progress();
-        if matches!(part, Part::Instances | Part::Configs) {
+        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.moved.entry(part).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
@@ -71,14 +71,16 @@ impl Follower {
     }
 
     /// Periodically reports the progress of this node to all nodes.
-    pub(super) async fn keep_reporting(&self) {
+    pub(super) async fn report_periodically(&self) {
         let failures = FailureLog::new("storing the sync progress");
         let mut stored: Option<(Report, Instant)> = None;
         loop {
             let reporting = self.reporting.lock().await;
             let report = self.current_report();
             let is_known = |(before, at): &(Report, Instant)| {
-                at.elapsed() < REPORT_EVERY && before.lag_ms(0).is_some() && before.has_problems_of(&report)
+                at.elapsed() < REPORT_INTERVAL
+                    && before.lag_ms(0).is_some()
+                    && before.has_same_problems(&report)
             };
             if !stored.as_ref().is_some_and(is_known) {
                 if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
@@ -89,7 +91,7 @@ impl Follower {
                 }
             }
             drop(reporting);
-            sleep(URGENT_EVERY).await;
+            sleep(URGENT_REPORT_INTERVAL).await;
         }
     }
 
@@ -98,7 +100,7 @@ impl Follower {
         let mut report = self.report().clone();
         {
             let memory = self.memory();
-            report.copies_there = memory.copies_there().count() as u64;
+            report.copies_there = memory.remote_copies().count() as u64;
             report.failures = memory.failures(NAMES_MAX);
         }
         let progress = self.progress();
@@ -108,13 +110,15 @@ impl Follower {
         let error = worst.or(progress.errors.values().next());
         report.error = error.map(ToString::to_string).unwrap_or_default();
         let longest = progress.moved.values().map(Instant::elapsed).max();
-        let standstill = longest.filter(|time| *time >= STANDSTILL).unwrap_or_default();
+        let standstill = longest
+            .filter(|time| *time >= STALL_THRESHOLD)
+            .unwrap_or_default();
         report.standstill_ms = u64::try_from(standstill.as_millis()).unwrap_or(u64::MAX);
         report
     }
 
     pub(super) async fn store_report(&self, report: &Report) -> Result<()> {
-        let edit = Edit::Report(report.to_stored().into());
+        let edit = SyncEdit::Report(report.to_stored().into());
         Ok(self.parts.follow.edit(edit, &Caller::follower()).await?)
     }
 }

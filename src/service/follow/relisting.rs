@@ -12,11 +12,11 @@ use domain::follow::pause;
 const NOTIFIED_PAUSE_MIN: Duration = Duration::from_secs(5);
 const NOTIFIED_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Time after which removals need another listing.
-pub(super) const LISTED_AGAIN: Duration = Duration::from_secs(30);
+pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 
 /// The delays between full listings when there are no notifications.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pauses {
+pub(super) struct RelistDelays {
     /// The delay as a multiple of the duration of the last listing.
     pub(super) factor: u32,
     /// Maximum delay.
@@ -31,12 +31,12 @@ pub(super) struct Relisting {
 
 impl Relisting {
     /// Requests a listing as soon as possible.
-    pub(super) fn want(&self) {
+    pub(super) fn request(&self) {
         self.wanted.notify_one();
     }
 
     /// Waits until the next listing is due. `took` is the duration of the last one.
-    pub(super) async fn rest(&self, took: Duration, pauses: Pauses, is_notified: bool) {
+    pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
         let pause = match is_notified {
             true => (took * 99)
                 .clamp(NOTIFIED_PAUSE_MIN, NOTIFIED_PAUSE_MAX)
@@ -62,14 +62,14 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn lists_are_rare_while_there_are_notifications() {
+    async fn listings_are_infrequent_with_notifications() {
         let relisting = Relisting::default();
         let rested = async |took: u64, is_notified| {
             let began = Instant::now();
             relisting
-                .rest(
+                .wait_until_due(
                     Duration::from_millis(took),
-                    Pauses {
+                    RelistDelays {
                         factor: 9,
                         max: Duration::from_secs(30),
                     },
@@ -94,7 +94,7 @@ mod tests {
             ),
             (5_000, 60_000, 81_000)
         );
-        relisting.want();
+        relisting.request();
         assert_eq!(
             (rested(2_000, true).await, rested(2_000, true).await),
             (2_000, 60_000)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use domain::follow::{Judged, TEXT_BYTES_MAX};
+use domain::follow::{RemovalDecision, TEXT_BYTES_MAX};
 
 /// Time without a response from the remote registry after which local copies count as stale, in milliseconds.
 const STALE_MS: i64 = 30_000;
@@ -36,9 +36,9 @@ pub struct Report {
     /// Number of instances that applications have registered in this cluster.
     pub registered_here: u64,
     /// Pending removals of configs.
-    pub config_removals: Removing,
+    pub config_removals: PendingRemovals,
     /// Pending removals of instances.
-    pub instance_removals: Removing,
+    pub instance_removals: PendingRemovals,
     /// The error that currently prevents syncing; empty if there is none.
     pub error: String,
     /// Whether the error requires operator action.
@@ -57,49 +57,49 @@ pub struct Report {
     /// Kinds of resources that are never copied, and why.
     pub left_out: Vec<String>,
     /// State for the next leader. Not shown to operators.
-    #[serde(skip_serializing_if = "Kept::is_empty")]
-    pub(super) kept: Kept,
+    #[serde(skip_serializing_if = "HandoverState::is_empty")]
+    pub(super) kept: HandoverState,
 }
 
 /// State about the remote registry that the next leader needs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Kept {
+pub(super) struct HandoverState {
     /// ID of the cluster at the other site; empty until it is known.
     pub(super) site: String,
     /// Set if a different cluster now responds at the site's address.
-    pub(super) restored: Option<Restored>,
+    pub(super) restored: Option<RestoredSite>,
     /// Namespaces that have existed on both sides. If one is missing on a side, it was deleted there.
     pub(super) namespaces: BTreeSet<String>,
 }
 
 /// A different cluster that responds at the address of the other site.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Restored {
+pub(super) struct RestoredSite {
     /// ID of the cluster.
     pub(super) site: String,
     /// Number of operator confirmations at the time of detection. The next confirmation accepts the cluster.
     pub(super) confirmed: u64,
 }
 
-impl Kept {
+impl HandoverState {
     fn is_empty(&self) -> bool {
-        *self == Kept::default()
+        *self == HandoverState::default()
     }
 }
 
 /// Numbers of pending removals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Removing {
+pub struct PendingRemovals {
     /// Removals that are waiting for another listing.
     pub waiting: u64,
     /// Removals that an operator must confirm.
     pub unconfirmed: u64,
 }
 
-impl Removing {
-    pub(super) fn add<K>(&mut self, judged: &Judged<K>) {
+impl PendingRemovals {
+    pub(super) fn add<K>(&mut self, judged: &RemovalDecision<K>) {
         self.waiting += judged.waiting as u64;
         self.unconfirmed += judged.asked as u64;
     }
@@ -144,7 +144,7 @@ impl Report {
     }
 
     /// Whether a newer report has the same problems as this one, so that it need not be published urgently.
-    pub(super) fn has_problems_of(&self, newer: &Report) -> bool {
+    pub(super) fn has_same_problems(&self, newer: &Report) -> bool {
         (self.standstill_ms > 0) == (newer.standstill_ms > 0)
             && (&self.error, &self.differences, &self.failures)
                 == (&newer.error, &newer.differences, &newer.failures)

@@ -3,33 +3,33 @@
 //! No sync state is kept for them, so a removal cannot be distinguished from an addition on the other side. Therefore
 //! nothing is removed, and nothing is written to the remote registry.
 
-use super::error::{FollowError, Result, of_one};
+use super::error::{FollowError, Result, isolate_failure};
 use super::follower::Follower;
-use super::memory::Topic;
 use super::report::NAMES_MAX;
+use super::sync_state::FailureCategory;
 use crate::service::caller::Caller;
 use client::{Client, Product};
 use domain::ai::copy::VersionCopy;
 use domain::ai::resource::{Kind, State};
 use domain::kinds::Copier;
 use domain::model::NamespaceId;
-use migration::left_behind;
+use migration::skipped;
 
 /// Describes what is never copied from a Nacos or r-nacos namespace.
-const LEFT_IN_NACOS: &str =
+const NOT_COPIED_FROM_NACOS: &str =
     "gray versions, config history, service settings: use `rnacos import` to copy them";
 
 impl Follower {
     /// Compares prompts and skills once.
     pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
         let namespaces = self.memory().namespaces.clone();
-        let (mut failures, mut left) = (Vec::new(), vec![left_behind::of_cluster(Copier::Follow)]);
+        let (mut failures, mut left) = (Vec::new(), vec![skipped::of_cluster(Copier::Follow)]);
         for namespace in &namespaces {
             for kind in Kind::ALL {
                 let compared = self
                     .compare_resources(client, kind, namespace, &mut failures)
                     .await;
-                if let Err(error) = of_one(compared)? {
+                if let Err(error) = isolate_failure(compared)? {
                     failures.push(format!("{}s of {namespace}: {error}", kind.as_str()));
                 }
                 failures.truncate(NAMES_MAX);
@@ -37,13 +37,12 @@ impl Follower {
             if product != Product::Own {
                 continue;
             }
-            let named =
-                left_behind::of_namespace(client, namespace.as_public_str(), Copier::Follow, &[]).await;
+            let named = skipped::of_namespace(client, namespace.as_public_str(), Copier::Follow, &[]).await;
             left.extend(named?);
             left.truncate(NAMES_MAX);
         }
-        self.memory().name_failures(Topic::Resources, failures);
-        let of_others = (product != Product::Own).then(|| LEFT_IN_NACOS.to_owned());
+        self.memory().set_failures(FailureCategory::Resources, failures);
+        let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS.to_owned());
         self.report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
         Ok(())
     }
@@ -106,7 +105,9 @@ impl Follower {
             _ => {}
         }
         copy.content = client.resource_content(&copy).await?;
-        let taken = resources.take(copy, overwrites, &Caller::follower()).await;
+        let taken = resources
+            .import_version(copy, overwrites, &Caller::follower())
+            .await;
         Ok(taken.map(drop)?)
     }
 }

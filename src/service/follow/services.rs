@@ -6,23 +6,23 @@ use std::sync::Arc;
 use super::error::Result;
 use super::follower::Follower;
 use client::{Client, ClientError, FullInstance, Product};
-use domain::follow::{Listed, Made, Registered, There};
+use domain::follow::{InstanceOrigin, Registered, RemoteInstance, RemoteService};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Instance, Sides};
+use domain::naming::{Instance, LocalInstances};
 
 /// Metadata key that marks a remote copy. Its value is the ID of the cluster that created the copy.
-pub(super) const MARK: &str = "rnacos.follow";
+pub(super) const COPY_MARKER_KEY: &str = "rnacos.follow";
 /// Number of services that are read under one lock of the registry.
-const READ_TOGETHER: usize = 16;
+const READ_BATCH_SIZE: usize = 16;
 
 impl Follower {
     /// All services that the remote registry lists in a namespace.
-    pub(super) async fn list_there(
+    pub(super) async fn list_remote_services(
         &self,
         client: &mut Client,
         product: Product,
         id: &NamespaceId,
-    ) -> Result<BTreeMap<ServiceKey, There>> {
+    ) -> Result<BTreeMap<ServiceKey, RemoteService>> {
         let listed = client.all_services(id.as_public_str(), product).await?;
         let mut instances = BTreeMap::<ServiceKey, Vec<FullInstance>>::new();
         for (group, name) in &listed.names {
@@ -34,7 +34,7 @@ impl Follower {
         }
         let mut found = BTreeMap::new();
         for (service, listed) in instances {
-            let there = self.sorted(client, &service, listed).await?;
+            let there = self.partition_by_kind(client, &service, listed).await?;
             found.insert(service, there);
         }
         Ok(found)
@@ -42,35 +42,35 @@ impl Follower {
 
     /// Reads services from the remote registry, in the given order. Nacos rejects queries for some names; these yield
     /// `None`.
-    pub(super) async fn read_there(
+    pub(super) async fn read_remote_services(
         &self,
         client: &mut Client,
         product: Product,
         services: &[ServiceKey],
-    ) -> Result<Vec<Option<There>>> {
+    ) -> Result<Vec<Option<RemoteService>>> {
         let mut read = Vec::with_capacity(services.len());
         for service in services {
             let id = service.namespace_id();
             let key = (id.as_public_str(), service.group(), service.name());
-            read.push(match client.all_of_service(key, product).await {
+            read.push(match client.all_service_instances(key, product).await {
                 Err(ClientError::Refused(why)) => {
                     self.memory().set_service_failure(service, Some(why));
                     None
                 }
-                listed => Some(self.sorted(client, service, listed?).await?),
+                listed => Some(self.partition_by_kind(client, service, listed?).await?),
             });
         }
         Ok(read)
     }
 
     /// The instances of a service by their kind.
-    async fn sorted(
+    async fn partition_by_kind(
         &self,
         client: &mut Client,
         service: &ServiceKey,
         listed: Vec<FullInstance>,
-    ) -> Result<There> {
-        let mut there = There::default();
+    ) -> Result<RemoteService> {
+        let mut there = RemoteService::default();
         let Some(first) = listed.first().filter(|_| service.is_storable()) else {
             // An empty service may later be used for the other kind of instance.
             self.memory().kinds.remove(service);
@@ -99,7 +99,7 @@ impl Follower {
             let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
             let (registered, made) = self.read(one);
             match is_ephemeral {
-                true => there.ephemeral.push(Listed {
+                true => there.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
                     made,
@@ -115,14 +115,14 @@ impl Follower {
     }
 
     /// The content of a remote instance without the copy marker, and its origin.
-    pub(super) fn read(&self, instance: FullInstance) -> (Registered, Made) {
+    pub(super) fn read(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
-        let made = match metadata.remove(MARK) {
-            _ if instance.is_copy => Made::ByAnother,
-            None => Made::ByApplication,
-            Some(ended) if ended.is_empty() => Made::ByApplication,
-            Some(cluster) if cluster == self.cluster() => Made::ByUs,
-            Some(_) => Made::ByAnother,
+        let made = match metadata.remove(COPY_MARKER_KEY) {
+            _ if instance.is_copy => InstanceOrigin::ByAnother,
+            None => InstanceOrigin::ByApplication,
+            Some(ended) if ended.is_empty() => InstanceOrigin::ByApplication,
+            Some(cluster) if cluster == self.cluster() => InstanceOrigin::ByUs,
+            Some(_) => InstanceOrigin::ByAnother,
         };
         let content = Instance {
             weight: if instance.weight.is_finite() {
@@ -144,13 +144,13 @@ impl Follower {
     pub(super) fn sides_of<'a>(
         &self,
         names: impl IntoIterator<Item = &'a ServiceKey>,
-    ) -> BTreeMap<ServiceKey, Sides> {
+    ) -> BTreeMap<ServiceKey, LocalInstances> {
         let mut found = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.into_iter().collect();
-        for part in names.chunks(READ_TOGETHER) {
+        for part in names.chunks(READ_BATCH_SIZE) {
             self.parts.registry.discovery.with_registry(|registry, _| {
                 for name in part {
-                    found.insert((*name).clone(), registry.sides(name));
+                    found.insert((*name).clone(), registry.local_instances(name));
                 }
             });
         }
@@ -158,21 +158,21 @@ impl Follower {
     }
 
     /// All local services, including the owners of their instances.
-    pub(super) fn list_here(&self) -> BTreeMap<ServiceKey, Sides> {
+    pub(super) fn list_local_services(&self) -> BTreeMap<ServiceKey, LocalInstances> {
         let mut found = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
         let discovery = &self.parts.registry.discovery;
         loop {
             let count = discovery.with_registry(|registry, _| {
-                let names = registry.services(after.as_ref()).take(READ_TOGETHER);
+                let names = registry.services(after.as_ref()).take(READ_BATCH_SIZE);
                 let names: Vec<ServiceKey> = names.map(|(name, _)| name.clone()).collect();
                 for name in &names {
-                    found.insert(name.clone(), registry.sides(name));
+                    found.insert(name.clone(), registry.local_instances(name));
                 }
                 after = names.last().cloned().or(after.take());
                 names.len()
             });
-            if count < READ_TOGETHER {
+            if count < READ_BATCH_SIZE {
                 break;
             }
         }
@@ -181,18 +181,22 @@ impl Follower {
 
     /// Marks an instance as a copy made by this cluster.
     pub(super) fn mark(&self, copy: &mut FullInstance) {
-        copy.metadata.insert(MARK.to_owned(), self.cluster().to_owned());
+        copy.metadata
+            .insert(COPY_MARKER_KEY.to_owned(), self.cluster().to_owned());
     }
 }
 
 /// Whether a remote instance has the marker of the cluster with this ID.
 pub(super) fn has_mark(instance: &FullInstance, cluster: &str) -> bool {
-    instance.metadata.get(MARK).is_some_and(|made| made == cluster)
+    instance
+        .metadata
+        .get(COPY_MARKER_KEY)
+        .is_some_and(|made| made == cluster)
 }
 
 /// Replaces the marker with one that shows that the copy was removed.
 pub(super) fn unmark(copy: &mut FullInstance) {
-    copy.metadata.insert(MARK.to_owned(), String::new());
+    copy.metadata.insert(COPY_MARKER_KEY.to_owned(), String::new());
 }
 
 pub(super) fn endpoint_of(instance: &FullInstance) -> Endpoint {
@@ -200,7 +204,7 @@ pub(super) fn endpoint_of(instance: &FullInstance) -> Endpoint {
 }
 
 /// An instance as the client sends it.
-pub(super) fn full(
+pub(super) fn to_full_instance(
     service: &ServiceKey,
     endpoint: &Endpoint,
     registered: &Registered,

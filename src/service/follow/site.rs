@@ -7,7 +7,7 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 
 use super::error::{FollowError, Result};
-use super::{Follow, Task};
+use super::{Follow, SyncTask};
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 
@@ -21,13 +21,13 @@ pub struct Site {
     /// ID of the cluster.
     pub cluster_id: String,
     /// The cluster's namespaces that are read-only copies.
-    pub copies: Vec<Copied>,
+    pub copies: Vec<CopiedNamespace>,
 }
 
 /// A namespace that belongs to another site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Copied {
+pub struct CopiedNamespace {
     /// ID of the namespace.
     pub namespace_id: String,
     /// Address of the site to which it belongs.
@@ -37,9 +37,9 @@ pub struct Copied {
 impl Follow {
     /// Returns the site information of this cluster.
     pub fn site(&self) -> Site {
-        let task = self.state.follows().filter(|task| task.is_read_only);
+        let task = self.state.sync_task().filter(|task| task.is_read_only);
         let copies = task.iter().flat_map(|task| {
-            task.namespaces.iter().map(|id| Copied {
+            task.namespaces.iter().map(|id| CopiedNamespace {
                 namespace_id: id.to_string(),
                 from: task.address(),
             })
@@ -52,16 +52,16 @@ impl Follow {
 
     /// Address of the remote registry, which is shown to operators next to copies of its instances.
     pub fn address(&self) -> Option<String> {
-        self.state.follows().map(|task| task.address())
+        self.state.sync_task().map(|task| task.address())
     }
 }
 
 /// Returns whether the registry at this address is the cluster `id` itself. Other registries do not have this route.
 pub(in crate::service) async fn is_cluster(client: &mut Client, id: &str) -> bool {
-    ask(client).await.is_ok_and(|site| site.cluster_id == id)
+    query_site(client).await.is_ok_and(|site| site.cluster_id == id)
 }
 
-async fn ask(client: &mut Client) -> client::Result<Site> {
+async fn query_site(client: &mut Client) -> client::Result<Site> {
     let answer = client.own(Method::GET, ROUTE, &[]).await?;
     serde_json::from_value(answer).map_err(|error| ClientError::Refused(error.to_string()))
 }
@@ -70,13 +70,13 @@ async fn ask(client: &mut Client) -> client::Result<Site> {
 ///
 /// # Errors
 /// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.
-pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<String> {
+pub(super) async fn check(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
     let wrong = |why: String| Err(FollowError::NeedsOperator(why));
     if task.namespaces.is_empty() {
         return wrong("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
     let from = task.address();
-    let site = ask(client).await.map_err(|error| {
+    let site = query_site(client).await.map_err(|error| {
         let why = format!("cannot replicate from {from} as a remote site: {error}");
         match error {
             ClientError::Unreachable(_) => FollowError::Silent(why),
@@ -91,7 +91,7 @@ pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<
     let mut copied = copied.filter(|copied| task.covers(&NamespaceId::new(&copied.namespace_id)));
     match copied.next() {
         None => Ok(site.cluster_id.clone()),
-        Some(Copied {
+        Some(CopiedNamespace {
             namespace_id,
             from: owner,
         }) => wrong(format!(

@@ -14,25 +14,26 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::error::{FollowError, Result};
-use super::notices::PendingNames;
+use super::pending::PendingNames;
 use super::pool::{Pool, WORKERS};
-use client::{Asker, Client, ClientError, ConfigName, FOLLOWER, Module, News, Product};
-use domain::follow::Task;
+use client::{ChangeNotification, Client, ClientError, ConfigName, FOLLOWER, Module, Product, RequestSender};
+use domain::follow::SyncTask;
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 
 /// Maximum number of names per connection. Servers enforce per-client limits.
 const NAMES_MAX: usize = 50_000;
 /// Number of names that are subscribed in one batch.
-const ASKED_TOGETHER: usize = 1_000;
+const SUBSCRIBE_BATCH_SIZE: usize = 1_000;
 /// Minimum delay before reconnecting after a connection has closed or failed.
-const PAUSE: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// Namespace, group and name of a service that does not exist. Sync connections subscribe to it, so that they can be
 /// recognized in subscriber lists.
-pub(super) const FOLLOWERS: (&str, &str, &str) = (NamespaceId::PUBLIC, "DEFAULT_GROUP", "rnacos.follow");
+pub(super) const SYNC_MARKER_SERVICE: (&str, &str, &str) =
+    (NamespaceId::PUBLIC, "DEFAULT_GROUP", "rnacos.follow");
 
 /// A name to subscribe to, with the version that was last read. Services have no version.
-type Wish<K> = (K, Option<Md5>);
+type WatchRequest<K> = (K, Option<Md5>);
 
 /// A name that can be watched for notifications.
 pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
@@ -40,9 +41,12 @@ pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
     const MODULE: Module;
 
     /// The name that a notification is about. Notifications about services do not contain the namespace.
-    fn named_in(news: News) -> Option<Self>;
+    fn from_notification(news: ChangeNotification) -> Option<Self>;
     /// Subscribes to notifications. Returns the names that may have changed since they were read.
-    fn ask(asker: Asker, wishes: &[Wish<Self>]) -> impl Future<Output = client::Result<Vec<Self>>> + Send;
+    fn send_subscriptions(
+        asker: RequestSender,
+        wishes: &[WatchRequest<Self>],
+    ) -> impl Future<Output = client::Result<Vec<Self>>> + Send;
 }
 
 /// The notifications about names of one kind.
@@ -72,7 +76,7 @@ impl<K> Default for Watch<K> {
 /// The connections, and the names that each is subscribed to.
 struct Connections<K> {
     /// Each connection with its number of names.
-    askers: Vec<(Asker, usize)>,
+    askers: Vec<(RequestSender, usize)>,
     known: HashMap<K, usize>,
     /// Receiver tasks, which return the reason why their connection closed.
     receivers: JoinSet<ClientError>,
@@ -81,12 +85,12 @@ struct Connections<K> {
 impl<K: Watched> Watch<K> {
     /// Requests notifications for these names. For a config, also reports the version that was read, because some
     /// servers repeat a notification until then.
-    pub(super) fn wish(&self, wishes: impl IntoIterator<Item = Wish<K>>) {
-        self.wishes().extend(wishes);
+    pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
+        self.watch_requests().extend(wishes);
         self.wished.notify_one();
     }
 
-    fn wishes(&self) -> MutexGuard<'_, HashMap<K, Option<Md5>>> {
+    fn watch_requests(&self) -> MutexGuard<'_, HashMap<K, Option<Md5>>> {
         self.wishes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -108,7 +112,7 @@ impl<K: Watched> Watch<K> {
     }
 
     /// Maintains the connections until the future is dropped.
-    pub(super) async fn run(self: Arc<Self>, task: Task) {
+    pub(super) async fn run(self: Arc<Self>, task: SyncTask) {
         let (mut pool, mut is_logged) = (Pool::default(), false);
         loop {
             let Err(error) = self.serve(&mut pool, &task).await;
@@ -120,13 +124,13 @@ impl<K: Watched> Watch<K> {
                 tracing::info!(%error, "the remote registry sends no change notifications; polling full lists more often");
             }
             if task.urls().nth(1).is_some() {
-                pool.after(&error);
+                pool.handle_error(&error);
             }
-            sleep(error.pause().max(PAUSE)).await;
+            sleep(error.backoff().max(RECONNECT_DELAY)).await;
         }
     }
 
-    async fn serve(self: &Arc<Self>, pool: &mut Pool, task: &Task) -> Result<Infallible> {
+    async fn serve(self: &Arc<Self>, pool: &mut Pool, task: &SyncTask) -> Result<Infallible> {
         let client = pool.connect(task).await?;
         let mut connections = Connections {
             askers: Vec::new(),
@@ -134,19 +138,19 @@ impl<K: Watched> Watch<K> {
             receivers: JoinSet::new(),
         };
         self.connect(client, &mut connections).await?;
-        let Err(error) = self.grant_all(client, &mut connections).await;
-        self.pending.lose();
+        let Err(error) = self.subscribe_all_requested(client, &mut connections).await;
+        self.pending.mark_incomplete();
         Err(error)
     }
 
-    async fn grant_all(
+    async fn subscribe_all_requested(
         self: &Arc<Self>,
         client: &mut Client,
         connections: &mut Connections<K>,
     ) -> Result<Infallible> {
         loop {
-            let wishes = std::mem::take(&mut *self.wishes());
-            let changed = self.grant(client, connections, wishes).await?;
+            let wishes = std::mem::take(&mut *self.watch_requests());
+            let changed = self.subscribe_requested(client, connections, wishes).await?;
             self.is_connected.store(true, Ordering::Release);
             if !changed.is_empty() {
                 self.pending.add(changed);
@@ -160,22 +164,22 @@ impl<K: Watched> Watch<K> {
 
     async fn connect(self: &Arc<Self>, client: &mut Client, connections: &mut Connections<K>) -> Result<()> {
         let mut listening = client.listen_as(FOLLOWER, K::MODULE).await?;
-        let mut asker = listening.asker();
+        let mut asker = listening.request_sender();
         if K::MODULE == Module::Naming
-            && let Err(error) = asker.to_service(FOLLOWERS).await
+            && let Err(error) = asker.watch_service(SYNC_MARKER_SERVICE).await
         {
             let ClientError::NotAllowed(_) = error else {
                 return Err(error.into());
             };
             client.renew_login(&mut asker).await?;
-            asker.to_service(FOLLOWERS).await?;
+            asker.watch_service(SYNC_MARKER_SERVICE).await?;
         }
         connections.askers.push((asker, 0));
         let watch = Arc::clone(self);
         connections.receivers.spawn(async move {
             loop {
                 match listening.next().await {
-                    Ok(news) => watch.pending.add(K::named_in(news)),
+                    Ok(news) => watch.pending.add(K::from_notification(news)),
                     Err(ended) => return ended,
                 }
             }
@@ -184,13 +188,13 @@ impl<K: Watched> Watch<K> {
     }
 
     /// Subscribes to the requested names, each on its connection. Returns the names that must be read again.
-    async fn grant(
+    async fn subscribe_requested(
         self: &Arc<Self>,
         client: &mut Client,
         connections: &mut Connections<K>,
         wishes: HashMap<K, Option<Md5>>,
     ) -> Result<Vec<K>> {
-        let mut by_connection: HashMap<usize, Vec<Wish<K>>> = HashMap::new();
+        let mut by_connection: HashMap<usize, Vec<WatchRequest<K>>> = HashMap::new();
         for (name, version) in wishes {
             let at = match connections.known.get(&name) {
                 Some(_) if version.is_none() => continue,
@@ -219,12 +223,12 @@ impl<K: Watched> Watch<K> {
             for part in by_connection
                 .remove(&at)
                 .unwrap_or_default()
-                .chunks(ASKED_TOGETHER)
+                .chunks(SUBSCRIBE_BATCH_SIZE)
             {
-                let mut asked = K::ask(asker.clone(), part).await;
+                let mut asked = K::send_subscriptions(asker.clone(), part).await;
                 if let Err(ClientError::NotAllowed(_)) = asked {
                     client.renew_login(asker).await?;
-                    asked = K::ask(asker.clone(), part).await;
+                    asked = K::send_subscriptions(asker.clone(), part).await;
                 }
                 changed.extend(asked?);
             }
@@ -240,37 +244,43 @@ fn key_of(name: &ConfigName) -> ConfigKey {
 impl Watched for ConfigKey {
     const MODULE: Module = Module::Config;
 
-    fn named_in(news: News) -> Option<ConfigKey> {
+    fn from_notification(news: ChangeNotification) -> Option<ConfigKey> {
         match news {
-            News::Config(name) => Some(key_of(&name)),
-            News::Service { .. } => None,
+            ChangeNotification::Config(name) => Some(key_of(&name)),
+            ChangeNotification::Service { .. } => None,
         }
     }
 
-    async fn ask(mut asker: Asker, wishes: &[Wish<ConfigKey>]) -> client::Result<Vec<ConfigKey>> {
+    async fn send_subscriptions(
+        mut asker: RequestSender,
+        wishes: &[WatchRequest<ConfigKey>],
+    ) -> client::Result<Vec<ConfigKey>> {
         let md5s = wishes.iter().map(|(_, md5)| md5.map(|md5| md5.to_string()));
         let md5s: Vec<String> = md5s.map(Option::unwrap_or_default).collect();
         let mut asked = Vec::with_capacity(wishes.len());
         for ((key, _), md5) in wishes.iter().zip(&md5s) {
             asked.push(((key.namespace(), key.group(), key.data_id()), md5.as_str()));
         }
-        Ok(asker.to_configs(&asked).await?.iter().map(key_of).collect())
+        Ok(asker.watch_configs(&asked).await?.iter().map(key_of).collect())
     }
 }
 
 impl Watched for ServiceKey {
     const MODULE: Module = Module::Naming;
 
-    fn named_in(news: News) -> Option<ServiceKey> {
+    fn from_notification(news: ChangeNotification) -> Option<ServiceKey> {
         match news {
-            News::Service { group, service, .. } => {
+            ChangeNotification::Service { group, service, .. } => {
                 Some(ServiceKey::new(&NamespaceId::default(), &group, &service))
             }
-            News::Config(_) => None,
+            ChangeNotification::Config(_) => None,
         }
     }
 
-    async fn ask(asker: Asker, wishes: &[Wish<ServiceKey>]) -> client::Result<Vec<ServiceKey>> {
+    async fn send_subscriptions(
+        asker: RequestSender,
+        wishes: &[WatchRequest<ServiceKey>],
+    ) -> client::Result<Vec<ServiceKey>> {
         let mut asked = Vec::new();
         for part in wishes.chunks(wishes.len().div_ceil(WORKERS).max(1)) {
             asked.push(subscribe(asker.clone(), part));
@@ -280,11 +290,11 @@ impl Watched for ServiceKey {
     }
 }
 
-async fn subscribe(mut asker: Asker, wishes: &[Wish<ServiceKey>]) -> client::Result<()> {
+async fn subscribe(mut asker: RequestSender, wishes: &[WatchRequest<ServiceKey>]) -> client::Result<()> {
     for (service, _) in wishes {
         let namespace = service.namespace_id();
         let key = (namespace.as_public_str(), service.group(), service.name());
-        match asker.to_service(key).await {
+        match asker.watch_service(key).await {
             Ok(_) => {}
             // Nacos rejects some of its own names over gRPC.
             Err(ClientError::Refused(why)) => {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::super::services::Services;
-use super::PROOF_REST;
-use crate::service::config::listen::Truth;
+use super::READ_INDEX_BACKOFF;
+use crate::service::config::listen::ConfigStateSource;
 use crate::service::freshness::Moment;
 use domain::access::Resource;
 use domain::model::{ConfigKey, Named, ServiceKey};
@@ -16,7 +16,7 @@ use engine::error::Result;
 use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_MAX};
 
 /// Number of services that are visited under one lock; this takes about 20 µs.
-const LOOKED_AT: usize = 256;
+const SCAN_BATCH_SIZE: usize = 256;
 
 /// A kind of name that patterns can match, and how this node finds such names.
 pub trait Watchable: Named {
@@ -65,7 +65,7 @@ impl Watchable for ConfigKey {
     }
 
     async fn caught_up(services: &Services, asked: Moment, deadline: Instant) -> Result<()> {
-        Ok(Truth::caught_up(&*services.configs, asked, deadline).await?)
+        Ok(ConfigStateSource::caught_up(&*services.configs, asked, deadline).await?)
     }
 }
 
@@ -91,7 +91,7 @@ impl Watchable for ServiceKey {
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();
         loop {
-            let look = |registry: &Registry, _| registry.populated_after(&after, LOOKED_AT);
+            let look = |registry: &Registry, _| registry.populated_after(&after, SCAN_BATCH_SIZE);
             let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));
@@ -106,7 +106,7 @@ impl Watchable for ServiceKey {
     async fn caught_up(services: &Services, _: Moment, deadline: Instant) -> Result<()> {
         loop {
             match services.naming.registry.is_ready() {
-                Err(_) if clock::now() < deadline => tokio::time::sleep(PROOF_REST).await,
+                Err(_) if clock::now() < deadline => tokio::time::sleep(READ_INDEX_BACKOFF).await,
                 ready => return ready,
             }
         }

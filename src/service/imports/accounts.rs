@@ -5,10 +5,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use migration::item::{Permission, Role, User};
 
-use super::{ImportOptions, Imported, Outcome, Step};
+use super::{ImportOptions, ItemImportResult, Outcome, Step};
 use crate::service::access::Access;
 use crate::service::access::accounts::check_name;
-use domain::access::{Actions, DirectoryRefusal, Edit, PasswordHash};
+use domain::access::{Actions, DirectoryError, Edit, PasswordHash};
 use engine::error::{Error, Result};
 
 /// Prefix of the names of users that Nacos creates for LDAP logins.
@@ -16,7 +16,7 @@ const LDAP_PREFIX: &str = "LDAP_";
 
 /// Users and roles that a dry run would have created.
 #[derive(Debug, Default)]
-pub struct Foreseen {
+pub struct DryRunAccounts {
     users: Mutex<HashSet<String>>,
     roles: Mutex<HashSet<String>>,
 }
@@ -27,7 +27,7 @@ fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
 
 impl Access {
     /// Imports a user with the password hash.
-    pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
             let why = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
@@ -40,7 +40,10 @@ impl Access {
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
             // Otherwise the importing user could no longer log in.
-            return Ok(Imported::new(Outcome::Equal, "your own password is not changed"));
+            return Ok(ItemImportResult::new(
+                Outcome::Equal,
+                "your own password is not changed",
+            ));
         }
         let differences = here.map(|_| match is_other {
             true => "the local password is kept".to_owned(),
@@ -77,14 +80,14 @@ impl Access {
     }
 
     /// Imports a role binding.
-    pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("role", &it.role)?;
         let directory = self.directory();
-        if directory.is_given(&it.user, &it.role) {
+        if directory.has_binding(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
         if directory.user(&it.user).is_none() && !lock(&options.foreseen.users).contains(&it.user) {
-            return Err(Error::Invalid(DirectoryRefusal::NoUser.to_string()));
+            return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
         }
         if options.caller.routing.is_dry_run {
             lock(&options.foreseen.roles).insert(it.role.clone());
@@ -102,7 +105,7 @@ impl Access {
         &self,
         it: &Permission,
         options: &ImportOptions,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         check_name("resource", &it.resource)?;
         let actions = Actions::parse(&it.action)
             .ok_or_else(|| Error::Invalid(format!("invalid action '{}': expected r, w or rw", it.action)))?;
@@ -119,7 +122,7 @@ impl Access {
         }
         let has_users = self.directory().users_of(&it.role).next().is_some();
         if !has_users && !lock(&options.foreseen.roles).contains(&it.role) {
-            return Err(Error::Invalid(DirectoryRefusal::NoRole.to_string()));
+            return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
         let edit = Edit::Grant {
             role: it.role.as_str().into(),

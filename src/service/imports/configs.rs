@@ -6,16 +6,16 @@ use std::sync::Arc;
 use client::Attributes;
 use migration::item::{Config, Operation, PastChange, Variant, is_message_of_import};
 
-use super::{ImportOptions, Imported, Outcome, Step};
+use super::{ImportOptions, ItemImportResult, Outcome, Step};
 use crate::service::config::{Configs, Name, NewConfig, NewGray};
 use crate::service::outcome::unreadable;
-use domain::config::{self, EarlierChange, RuleKind};
+use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
-use domain::state::{EARLIER_MAX, LEVEL_3};
+use domain::state::{IMPORTED_HISTORY_MAX, LEVEL_3};
 use engine::error::{Error, Result};
 
 /// MD5 that no content has: the config is only written if it does not exist.
-const NEW: &str = "0";
+const CREATE_ONLY_MD5: &str = "0";
 
 /// Number of recent changes of a config that are searched for the change of its beta version.
 const CHANGES_SEARCHED: usize = 100;
@@ -64,9 +64,13 @@ impl Configs {
     }
 
     /// Imports a config. A beta version from an earlier import counts as a difference if the source has stopped it.
-    pub(super) async fn import_config(&self, it: Config, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_config(
+        &self,
+        it: Config,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
         let (key, has_no_beta) = (name(&it).key()?, it.has_no_beta);
-        let done = self.import_formal(it, options).await?;
+        let done = self.import_stable_version(it, options).await?;
         let stopped = if has_no_beta {
             self.imported_beta(&key).await?
         } else {
@@ -87,11 +91,14 @@ impl Configs {
         let notes = [done.why.as_str(), why]
             .into_iter()
             .filter(|note| !note.is_empty());
-        Ok(Imported::new(outcome, notes.collect::<Vec<_>>().join("; ")))
+        Ok(ItemImportResult::new(
+            outcome,
+            notes.collect::<Vec<_>>().join("; "),
+        ))
     }
 
     /// The beta version of a config, if it was last published by an import.
-    async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::Variant>> {
+    async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::VersionSelector>> {
         if self.beta(key).is_none() {
             return Ok(None);
         }
@@ -104,14 +111,18 @@ impl Configs {
         let changes = changes
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(unreadable)?;
-        let is_beta = |variant: &config::Variant| matches!(variant, config::Variant::Gray { name, .. } if &**name == "beta");
+        let is_beta = |variant: &config::VersionSelector| matches!(variant, config::VersionSelector::Gray { name, .. } if &**name == "beta");
         let newest = changes.items.into_iter().find(|change| is_beta(&change.variant));
         Ok(newest
             .filter(|change| is_message_of_import(&change.message))
             .map(|change| change.variant))
     }
 
-    async fn import_formal(&self, mut it: Config, options: &ImportOptions) -> Result<Imported> {
+    async fn import_stable_version(
+        &self,
+        mut it: Config,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
         let key = name(&it).key()?;
         let here = self.state.get(&key);
         let known = here.as_ref().map(|entry| Attributes::from(&*entry.attributes));
@@ -137,7 +148,7 @@ impl Configs {
             notes.push("without its history, which needs feature level 3".to_owned());
             it.history.clear();
         }
-        let dropped = it.limit_history(EARLIER_MAX);
+        let dropped = it.limit_history(IMPORTED_HISTORY_MAX);
         if has_history && dropped > 0 {
             notes.push(format!(
                 "without its oldest versions, which are too large ({dropped} skipped)"
@@ -145,18 +156,22 @@ impl Configs {
         }
         let history = std::mem::take(&mut it.history);
         let new = NewConfig {
-            cas_md5: (outcome == Outcome::Created).then_some(NEW),
+            cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
             ..NewConfig::copy(name(&it), it.content.as_str().into(), &wanted)
         };
         let publication = self.prepare(new, &options.caller)?;
         let earlier = history.into_iter().map(|change| earlier(change, &it.name.name));
-        let publication = publication.with_earlier(earlier.collect()).into_copy();
+        let publication = publication.with_history(earlier.collect()).into_copy();
         notes.extend(self.publish(publication, &options.caller).await?);
-        Ok(Imported::new(outcome, notes.join("; ")))
+        Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }
 
-    pub(super) async fn import_variant(&self, it: Variant, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_gray_version(
+        &self,
+        it: Variant,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
         let config = &it.config;
         let key = name(config).key()?;
         let here = self.state.gray(&key, &it.variant);
@@ -182,7 +197,7 @@ impl Configs {
             Step::Write(outcome) => outcome,
         };
         let new = NewConfig {
-            cas_md5: (outcome == Outcome::Created).then_some(NEW),
+            cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
             gray: Some(NewGray {
                 name: &it.variant,
@@ -195,12 +210,12 @@ impl Configs {
         };
         let publication = self.prepare(new, &options.caller)?.into_copy();
         let warning = self.publish(publication, &options.caller).await?;
-        Ok(Imported::new(outcome, warning.unwrap_or_default()))
+        Ok(ItemImportResult::new(outcome, warning.unwrap_or_default()))
     }
 }
 
-fn earlier(change: PastChange, data_id: &str) -> EarlierChange {
-    EarlierChange {
+fn earlier(change: PastChange, data_id: &str) -> ImportedChange {
+    ImportedChange {
         operation: match change.operation {
             Operation::Insert => config::Operation::Insert,
             Operation::Update => config::Operation::Update,

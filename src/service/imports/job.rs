@@ -15,20 +15,20 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::sleep;
 
 use super::source::Source;
-use super::{ImportOptions, Imported, Importer};
+use super::{ImportOptions, Importer, ItemImportResult};
 use crate::service::node::ThisNode;
-use crate::service::questions::{OtherNodes, Question};
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use crate::service::shared::Shared;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
-use migration::intake::{Batch, Intake, Wanted};
-use migration::item::{Found, Item};
+use migration::batcher::{Batch, ImportBatcher, ImportFilter};
+use migration::item::{Item, SourceEvent};
 use migration::report::Report;
 use migration::source::SourceError;
 
 /// Number of items that are read ahead from the source.
-const AHEAD: usize = 64;
+const READ_AHEAD_ITEMS: usize = 64;
 /// Maximum number of items. An import that finds more ends with a message.
 const ITEMS_MAX: usize = 1_000_000;
 /// Maximum number of items that the report lists for each outcome.
@@ -37,14 +37,14 @@ const NAMES_MAX: usize = 1_000;
 const ATTEMPTS: u32 = 5;
 
 /// File in the data directory with the status of the last finished job.
-const FILE: &str = "import";
+const STATUS_FILE: &str = "import";
 
 /// The import jobs of this node. Only the latest is kept.
 #[derive(Debug)]
 pub struct Jobs {
     importer: Arc<Importer>,
     node: Arc<ThisNode>,
-    others: OtherNodes,
+    others: PeerQuerier,
     stopping: Shutdown,
     newest: Mutex<Option<Arc<Job>>>,
     /// The latest job from before this process started.
@@ -65,7 +65,7 @@ struct Job {
 #[derive(Debug)]
 struct Progress {
     state: State,
-    intake: Intake,
+    intake: ImportBatcher,
     /// Number of configs whose local content differs from the source after the import.
     differing: usize,
     /// End time, as Unix time in milliseconds; 0 while the job is running.
@@ -116,7 +116,7 @@ impl Jobs {
             others: shared.others.clone(),
             stopping: shared.stopping.clone(),
             newest: Mutex::default(),
-            earlier: stored(shared.node.folder()),
+            earlier: stored(shared.node.data_dir()),
         }
     }
 
@@ -128,21 +128,21 @@ impl Jobs {
     fn replace(&self, job: &Arc<Job>) -> Result<()> {
         let mut newest = self.newest();
         if newest.as_ref().is_some_and(|before| before.is_running()) {
-            return Err(already());
+            return Err(already_running_error());
         }
         *newest = Some(Arc::clone(job));
         Ok(())
     }
 
     /// Cancels the job of this node. Returns whether one was running.
-    pub(in crate::service) fn cancel_here(&self) -> bool {
+    pub(in crate::service) fn cancel_local(&self) -> bool {
         let newest = self.newest();
         let running = newest.as_ref().filter(|job| job.is_running());
         running.inspect(|job| job.cancelled.begin()).is_some()
     }
 }
 
-fn already() -> Error {
+fn already_running_error() -> Error {
     Error::Invalid("an import is already running: wait for it to finish, or cancel it".to_owned())
 }
 
@@ -151,18 +151,18 @@ impl Jobs {
     ///
     /// # Errors
     /// An import is running already, on this node or on another one.
-    pub async fn begin(&self, source: Source, wanted: Wanted, options: ImportOptions) -> Result<()> {
+    pub async fn begin(&self, source: Source, wanted: ImportFilter, options: ImportOptions) -> Result<()> {
         if self.status().await.is_some_and(|job| job.state == State::Running) {
-            return Err(already());
+            return Err(already_running_error());
         }
         let job = Arc::new(Job {
             source: source.to_string(),
             dry_run: options.caller.routing.is_dry_run,
             started_ms: clock::wall_ms(),
-            cancelled: self.stopping.part(),
+            cancelled: self.stopping.child(),
             progress: Mutex::new(Progress {
                 state: State::Running,
-                intake: Intake::new(wanted.clone(), Report::brief(NAMES_MAX)),
+                intake: ImportBatcher::new(wanted.clone(), Report::brief(NAMES_MAX)),
                 differing: 0,
                 ended_ms: 0,
             }),
@@ -183,7 +183,7 @@ impl Jobs {
             };
             job.end(done);
             let status = job.status(node.id());
-            let written = tokio::task::spawn_blocking(move || store(node.folder(), &status));
+            let written = tokio::task::spawn_blocking(move || store(node.data_dir(), &status));
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
                 tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
             }
@@ -192,7 +192,7 @@ impl Jobs {
     }
 
     /// The job of this node, as other nodes see it.
-    pub(in crate::service) fn status_here(&self) -> Option<JobStatus> {
+    pub(in crate::service) fn local_status(&self) -> Option<JobStatus> {
         match self.newest().clone() {
             Some(job) => Some(job.status(self.node.id())),
             None => self.earlier.clone(),
@@ -201,13 +201,13 @@ impl Jobs {
 
     /// The running job of the cluster, or else the latest one. Each request of a browser may reach a different node.
     pub async fn status(&self) -> Option<JobStatus> {
-        let here = self.status_here();
+        let here = self.local_status();
         if here.as_ref().is_some_and(|job| job.state == State::Running) {
             return here;
         }
         let there = self
             .others
-            .ask_connected::<Option<JobStatus>>(&Question::ImportJob {})
+            .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
         all.max_by_key(|job| (job.state == State::Running, job.started_ms))
@@ -215,8 +215,8 @@ impl Jobs {
 
     /// Cancels the running job on any node. Items that were already written are kept.
     pub async fn cancel(&self) {
-        if !self.cancel_here() {
-            let _were_running: Vec<bool> = self.others.ask_connected(&Question::CancelImport {}).await;
+        if !self.cancel_local() {
+            let _were_running: Vec<bool> = self.others.query_connected(&PeerQuery::CancelImport {}).await;
         }
     }
 }
@@ -236,10 +236,10 @@ impl Job {
         importer: &Arc<Importer>,
         node: &ThisNode,
         source: Source,
-        wanted: &Wanted,
+        wanted: &ImportFilter,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
-        let (sender, receiver) = mpsc::channel(AHEAD);
+        let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         let is_running = source.is_running();
         let base = importer
             .follow
@@ -247,11 +247,15 @@ impl Job {
             .await
             .map_err(|error| error.to_string())?;
         let reading = Box::pin(source.read(wanted, node, sender));
-        let taking = Box::pin(self.take(importer, receiver, options));
+        let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
-        self.progress().intake.report.notices.remove(&importer.met());
+        self.progress()
+            .intake
+            .report
+            .notices
+            .remove(&importer.satisfied_topics());
         if is_running && read.is_ok() && taken.is_ok() {
-            self.name_surplus(importer).await?;
+            self.report_local_only_configs(importer).await?;
         }
         if !self.dry_run {
             self.compare(importer).await?;
@@ -260,7 +264,7 @@ impl Job {
             .registry
             .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
         {
-            let aliases = migration::base::aliases(&base, &self.progress().intake.report.md5s);
+            let aliases = migration::sync_base::aliases(&base, &self.progress().intake.report.md5s);
             importer
                 .follow
                 .merge_bases(&aliases, registry)
@@ -275,7 +279,7 @@ impl Job {
     }
 
     /// Reports the configs that exist only on this server, in the namespaces in which the source has configs.
-    async fn name_surplus(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+    async fn report_local_only_configs(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let ids: BTreeSet<_> = {
             let progress = self.progress();
@@ -310,10 +314,10 @@ impl Job {
         Ok(())
     }
 
-    async fn take(
+    async fn receive_items(
         &self,
         importer: &Importer,
-        mut found: Receiver<Found>,
+        mut found: Receiver<SourceEvent>,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         while let Some(found) = found.recv().await {
@@ -346,7 +350,7 @@ impl Job {
         let (items, shown) = batch.into_parts();
         let results = write(importer, items, options).await;
         let results = results.map_err(|error| error.to_string())?;
-        self.progress().intake.note(shown, results);
+        self.progress().intake.record_results(shown, results);
         Ok(())
     }
 
@@ -382,7 +386,7 @@ impl Job {
             taken: intake.taken,
             configs: intake.report.md5s.len(),
             configs_expected: intake.expected,
-            left_out: intake.report.left_count(),
+            left_out: intake.report.skipped_count(),
             differing: progress.differing,
             report,
         }
@@ -391,7 +395,7 @@ impl Job {
 
 /// The status that [`store`] has written; `None` if there is none, or if it cannot be read.
 fn stored(folder: &Path) -> Option<JobStatus> {
-    let path = folder.join(FILE);
+    let path = folder.join(STATUS_FILE);
     let read = match fs::read(&path) {
         Ok(file) => serde_json::from_slice(&file).map_err(std::io::Error::from),
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
@@ -405,12 +409,16 @@ fn stored(folder: &Path) -> Option<JobStatus> {
 
 /// Replaces the file atomically, so that a crash leaves the previous one intact.
 fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
-    let unfinished = folder.join(format!("{FILE}.tmp"));
+    let unfinished = folder.join(format!("{STATUS_FILE}.tmp"));
     fs::write(&unfinished, serde_json::to_vec(status)?)?;
-    fs::rename(unfinished, folder.join(FILE))
+    fs::rename(unfinished, folder.join(STATUS_FILE))
 }
 
-async fn write(importer: &Importer, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
+async fn write(
+    importer: &Importer,
+    items: Vec<Item>,
+    options: &ImportOptions,
+) -> Result<Vec<ItemImportResult>> {
     let mut attempt = 1;
     loop {
         match importer.import(items.clone(), options).await {

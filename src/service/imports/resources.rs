@@ -1,12 +1,16 @@
 //! Imports prompts and skills, version by version.
 
-use super::{ImportOptions, Imported, Importer, Outcome, Step};
+use super::{ImportOptions, Importer, ItemImportResult, Outcome, Step};
 use domain::ai::copy::VersionCopy;
 use domain::model::Md5;
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
 impl Importer {
-    pub(super) async fn import_resource(&self, it: VersionCopy, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_resource(
+        &self,
+        it: VersionCopy,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
         let differences = self.resources.differences(&it, Some(Md5::of(&it.content)))?;
         let differences = differences.map(|all| match all.is_empty() {
             true => String::new(),
@@ -16,12 +20,16 @@ impl Importer {
             Step::Stay(done) => return Ok(done),
             Step::Write(outcome) => outcome,
         };
-        match self.resources.take(it, options.overwrites, &options.caller).await {
+        match self
+            .resources
+            .import_version(it, options.overwrites, &options.caller)
+            .await
+        {
             // Another draft already exists.
             Err(Error::Ai {
-                refusal: AiRefusal::Exists,
+                refusal: AiRejection::Exists,
                 text,
-            }) => Ok(Imported::new(Outcome::Kept, text)),
+            }) => Ok(ItemImportResult::new(Outcome::Kept, text)),
             taken => taken.map(|_| outcome.into()),
         }
     }

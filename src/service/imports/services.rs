@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use client::{ClusterSettings, ServiceSettings};
 use migration::item::{Instance, Name, Service};
 
-use super::{ImportOptions, Imported, Outcome, Step};
-use crate::service::naming::lists::{Described, unset_cluster};
+use super::{ImportOptions, ItemImportResult, Outcome, Step};
+use crate::service::naming::lists::{ServiceDescription, default_cluster_metadata};
 use crate::service::naming::{
     NewInstance, ServiceName, ServiceRegistry, admin, check_cluster, check_metadata,
 };
@@ -47,7 +47,7 @@ struct Settings {
 }
 
 impl Settings {
-    fn of(here: Described) -> Settings {
+    fn of(here: ServiceDescription) -> Settings {
         let clusters = here
             .clusters
             .iter()
@@ -57,7 +57,9 @@ impl Settings {
             selector: ServiceSettings::selector_of(
                 &serde_json::from_str(&here.set.selector).unwrap_or_default(),
             ),
-            clusters: clusters.filter(|(_, set)| *set != unset_cluster()).collect(),
+            clusters: clusters
+                .filter(|(_, set)| *set != default_cluster_metadata())
+                .collect(),
             metadata: here.set.metadata,
         }
     }
@@ -71,7 +73,7 @@ impl ServiceRegistry {
         it: Service,
         may_await: bool,
         options: &ImportOptions,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         let (service, ephemeral) = (key(&it.name)?, it.ephemeral);
         let (mut wanted, mut notes) = self.wanted_settings(it)?;
         let here = self.describe(&service).map(Settings::of);
@@ -93,7 +95,7 @@ impl ServiceRegistry {
                 "below feature level 4, its settings are removed after a minute without instances".to_owned(),
             );
         }
-        let done = Imported::new(outcome, notes.join("; "));
+        let done = ItemImportResult::new(outcome, notes.join("; "));
         if outcome == Outcome::Equal || options.caller.routing.is_dry_run {
             return Ok(done);
         }
@@ -109,7 +111,10 @@ impl ServiceRegistry {
             Some(here) => {
                 self.update_service(service.clone(), set, &options.caller).await?;
                 for name in here.clusters.into_keys() {
-                    wanted.clusters.entry(name).or_insert_with(unset_cluster);
+                    wanted
+                        .clusters
+                        .entry(name)
+                        .or_insert_with(default_cluster_metadata);
                 }
             }
         }
@@ -154,7 +159,11 @@ impl ServiceRegistry {
         Ok(comparable(&set))
     }
 
-    pub(super) async fn import_instance(&self, it: Instance, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_instance(
+        &self,
+        it: Instance,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
         let service = key(&it.name)?;
         let new = NewInstance {
             ip: it.ip.into(),

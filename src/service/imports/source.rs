@@ -8,12 +8,12 @@ use tokio::sync::mpsc::Sender;
 use crate::service::follow::is_cluster;
 use crate::service::node::ThisNode;
 use client::http::Route;
-use client::{Client, ClientError, Login, Transport};
-use domain::model::without_login;
-use migration::intake::Wanted;
-use migration::item::Found;
+use client::{Client, ClientError, Credentials, Transport};
+use domain::model::without_credentials;
+use migration::batcher::ImportFilter;
+use migration::item::SourceEvent;
+use migration::live_server::{self, Kind};
 use migration::r_nacos::{fetch_backup, read_transfer};
-use migration::running::{self, Kind};
 use migration::source::{Result, SourceError, read_blocking};
 
 /// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
@@ -24,7 +24,7 @@ pub struct Source(From);
 
 enum From {
     /// A running server.
-    Running(Box<Route>, Login, Kind),
+    Running(Box<Route>, Credentials, Kind),
     /// A running r-nacos that returns a transfer file for this token.
     Backup(Box<Route>, String),
     /// A transfer file of r-nacos.
@@ -35,7 +35,7 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             From::Running(route, ..) | From::Backup(route, _) => {
-                f.write_str(&without_login(&format!("{:?}", route.url)))
+                f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             From::File(_) => f.write_str("a transfer file"),
         }
@@ -47,7 +47,7 @@ impl Source {
     ///
     /// # Errors
     /// The text is not an HTTP URL.
-    pub fn running(url: &str, login: Login, kind: Kind) -> std::result::Result<Source, ClientError> {
+    pub fn running(url: &str, login: Credentials, kind: Kind) -> std::result::Result<Source, ClientError> {
         let route = Route::to(client::nacos_url(url)?);
         Ok(Source(From::Running(Box::new(route), login, kind)))
     }
@@ -72,17 +72,22 @@ impl Source {
     }
 
     /// Sends the selected items to `out`, until the receiver is dropped.
-    pub(super) async fn read(self, wanted: &Wanted, node: &ThisNode, out: Sender<Found>) -> Result<()> {
+    pub(super) async fn read(
+        self,
+        wanted: &ImportFilter,
+        node: &ThisNode,
+        out: Sender<SourceEvent>,
+    ) -> Result<()> {
         match self.0 {
             From::Running(route, login, kind) => {
-                let address = without_login(&format!("{:?}", route.url));
-                let mut client = Client::new(Transport::by(*route, login)?);
+                let address = without_credentials(&format!("{:?}", route.url));
+                let mut client = Client::new(Transport::with_route(*route, login)?);
                 if is_cluster(&mut client, node.cluster_id()).await {
                     return Err(SourceError::Unreadable(format!(
                         "{address} is an address of this cluster"
                     )));
                 }
-                running::read(&mut client, kind, wanted, &out).await
+                live_server::read(&mut client, kind, wanted, &out).await
             }
             From::Backup(route, token) => {
                 let unstored = |why: &dyn fmt::Display| {
@@ -90,7 +95,7 @@ impl Source {
                 };
                 let mut room = BACKUP_BYTES.iter();
                 let room =
-                    room.find_map(|bytes| Some((*bytes, node.room_for_file(*bytes as u64)?.to_owned())));
+                    room.find_map(|bytes| Some((*bytes, node.temp_dir_for(*bytes as u64)?.to_owned())));
                 let (bytes_max, folder) = room.ok_or_else(|| unstored(&"the disk is almost full"))?;
                 let file = tokio::task::spawn_blocking(|| tempfile::tempfile_in(folder)).await;
                 let file = file.map_err(|error| unstored(&error))?;

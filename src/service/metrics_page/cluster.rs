@@ -2,7 +2,7 @@
 
 use raft::{Index, RoleKind, Space};
 
-use engine::cluster::{Class, LaneView, PeerView};
+use engine::cluster::{LaneView, MessageClass, PeerView};
 use engine::consensus::{NodeStatus, QueueLengths};
 use engine::metrics::{Page, names};
 
@@ -136,10 +136,10 @@ pub(in crate::service) fn peers(page: &mut Page, peers: &[PeerView], unknown: u6
 /// A metric and the function that reads it from a lane.
 type LaneFamily = (&'static names::Family, fn(&LaneView) -> u64);
 
-fn lane_name(class: Class) -> &'static str {
+fn lane_name(class: MessageClass) -> &'static str {
     match class {
-        Class::Control => "control",
-        Class::Log => "log",
-        Class::Bulk => "bulk",
+        MessageClass::Control => "control",
+        MessageClass::Log => "log",
+        MessageClass::Bulk => "bulk",
     }
 }

@@ -5,10 +5,12 @@ use engine::metrics::{Page, names};
 
 impl Services {
     /// Adds `nacos_monitor` and the durations of requests. Queues that exist only in a Java server are shown as empty.
-    pub(super) fn nacos_page(&self, page: &mut Page) {
+    pub(super) fn render_nacos_metrics(&self, page: &mut Page) {
         let (http, grpc) = (&self.operation.metrics.http, &self.operation.metrics.grpc);
-        let reads = http.answered_at("GET", "/v1/cs/configs") + grpc.answered_of("ConfigQueryRequest");
-        let writes = http.answered_at("POST", "/v1/cs/configs") + grpc.answered_of("ConfigPublishRequest");
+        let reads =
+            http.requests_for_route("GET", "/v1/cs/configs") + grpc.requests_of_type("ConfigQueryRequest");
+        let writes =
+            http.requests_for_route("POST", "/v1/cs/configs") + grpc.requests_of_type("ConfigPublishRequest");
         let connections = grpc.registered.load(std::sync::atomic::Ordering::Relaxed);
         let (waiting, _, _) = self.configs.push.load();
         let (services, instances) = self

@@ -15,11 +15,11 @@ use crate::service::caller::Caller;
 use crate::service::outcome::unexpected;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Persistent, Registry,
-    ServiceMetadata, ServiceRefusal,
+    Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,
+    ServiceMetadata, ServiceRejection, StoredInstance,
 };
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome};
-use engine::error::{Error, NamingRefusal, Result};
+use engine::error::{Error, NamingRejection, Result};
 use engine::settings::HealthChecks;
 
 /// Maximum length of the JSON of a selector or a health checker, in bytes.
@@ -30,7 +30,7 @@ const JSON_BYTES_MAX: usize = 4_096;
 /// # Errors
 /// The type of the selector is unknown.
 pub fn selector(json: &str) -> Result<Box<str>> {
-    let unknown = || refused(NamingRefusal::Selector, "not match any type of selector!");
+    let unknown = || rejection(NamingRejection::Selector, "not match any type of selector!");
     let json = json.trim();
     if json.is_empty() {
         return Ok(Box::default());
@@ -61,7 +61,7 @@ pub fn checker(json: &str) -> Result<Box<str>> {
 
 /// A selection of instances of a service.
 #[derive(Clone, Debug, Default)]
-pub struct Chosen {
+pub struct InstanceSelection {
     /// Only instances of this kind; `None`: both.
     pub kind: Option<Kind>,
     /// Only these instances; `None`: all.
@@ -86,7 +86,7 @@ impl ServiceRegistry {
         if self.kind(&service) == Some(Kind::Ephemeral) {
             return Err(wrong_kind(&named, Kind::Ephemeral));
         }
-        let persistent = Persistent {
+        let persistent = StoredInstance {
             instance: Arc::new(instance),
             healthy,
         };
@@ -95,7 +95,7 @@ impl ServiceRegistry {
         }
         // An address has one instance per service (nacos-protocol.md, "Data"). Its previous instance in another cluster
         // is removed only afterwards, so that consumers never see the service without it.
-        let before = |registry: &Registry, _| registry.persistent_elsewhere(&service, &endpoint);
+        let before = |registry: &Registry, _| registry.persistent_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
             service: service.clone(),
@@ -109,7 +109,7 @@ impl ServiceRegistry {
                 }
                 Ok(())
             }
-            Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Ephemeral)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Ephemeral)),
             other => Err(unexpected(other)),
         }
     }
@@ -143,8 +143,8 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         check_threshold(&set)?;
-        let exists = refused(
-            NamingRefusal::ServiceExists,
+        let exists = rejection(
+            NamingRejection::ServiceExists,
             format!("specified service {} already exists!", service.grouped()),
         );
         if self.kind(&service).is_some() {
@@ -159,7 +159,7 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::Exists) => Err(exists),
+            Outcome::NamingRefused(ServiceRejection::Exists) => Err(exists),
             other => Err(unexpected(other)),
         }
     }
@@ -177,7 +177,7 @@ impl ServiceRegistry {
         check_threshold(&set)?;
         let named = service.grouped().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
-            return Err(no_service(&service));
+            return Err(service_not_found(&service));
         };
         set.ephemeral = kind == Kind::Ephemeral;
         match self
@@ -189,7 +189,7 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
             other => Err(unexpected(other)),
         }
     }
@@ -199,9 +199,9 @@ impl ServiceRegistry {
     /// # Errors
     /// The service does not exist or has instances; otherwise as for any write.
     pub async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
-        let missing = no_service(&service);
-        let not_empty = refused(
-            NamingRefusal::ServiceNotEmpty,
+        let missing = service_not_found(&service);
+        let not_empty = rejection(
+            NamingRejection::ServiceNotEmpty,
             format!(
                 "Service {} is not empty, can't be delete. Please unregister instance first",
                 service.grouped()
@@ -210,7 +210,10 @@ impl ServiceRegistry {
         let Some(kind) = self.listed_kind(&service) else {
             return Err(missing);
         };
-        if !self.all_of(&service, &Chosen::default()).is_empty() {
+        if !self
+            .selected_instances(&service, &InstanceSelection::default())
+            .is_empty()
+        {
             return Err(not_empty);
         }
         if self.kind(&service).is_none() {
@@ -230,7 +233,7 @@ impl ServiceRegistry {
                 .await?
             {
                 // Another request may have created it in the meantime.
-                Outcome::NamingDone | Outcome::NamingRefused(ServiceRefusal::Exists) => {}
+                Outcome::NamingDone | Outcome::NamingRefused(ServiceRejection::Exists) => {}
                 other => return Err(unexpected(other)),
             }
         }
@@ -240,8 +243,8 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::Missing) => Err(missing),
-            Outcome::NamingRefused(ServiceRefusal::NotEmpty) => Err(not_empty),
+            Outcome::NamingRefused(ServiceRejection::Missing) => Err(missing),
+            Outcome::NamingRefused(ServiceRejection::NotEmpty) => Err(not_empty),
             other => Err(unexpected(other)),
         }
     }
@@ -260,8 +263,8 @@ impl ServiceRegistry {
     ) -> Result<()> {
         let named = service.grouped().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
-            return Err(refused(
-                NamingRefusal::Other,
+            return Err(rejection(
+                NamingRejection::Other,
                 format!("service not found:{named}"),
             ));
         };
@@ -273,7 +276,7 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
             other => Err(unexpected(other)),
         }
     }
@@ -300,8 +303,8 @@ impl ServiceRegistry {
         if kind.is_none() {
             let namespace = service.namespace_id();
             // The text is recorded from Nacos, including the fields of a Java class.
-            return Err(refused(
-                NamingRefusal::Instance,
+            return Err(rejection(
+                NamingRejection::Instance,
                 format!(
                     "service not found, namespace: {0}, service: Service{{namespace='{0}', group='{1}', name='{2}', \
                      ephemeral=true, revision=0}}",
@@ -372,11 +375,11 @@ impl ServiceRegistry {
     pub async fn batch_metadata(
         &self,
         service: ServiceKey,
-        chosen: Chosen,
+        chosen: InstanceSelection,
         metadata: MetadataPatch,
         caller: &Caller,
     ) -> Result<Vec<(Endpoint, Kind)>> {
-        let updated = self.all_of(&service, &chosen);
+        let updated = self.selected_instances(&service, &chosen);
         let patch = OverridePatch {
             metadata,
             ..OverridePatch::default()
@@ -401,7 +404,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
-            let place = registry.place_of(&service, &endpoint);
+            let place = registry.find_endpoint(&service, &endpoint);
             // As recorded from Nacos, a cluster named in the request decides whether there are checks, even if the
             // instance is in another one.
             let is_named = &*endpoint.cluster != Endpoint::DEFAULT_CLUSTER;
@@ -420,8 +423,8 @@ impl ServiceRegistry {
         // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
-            return Err(refused(
-                NamingRefusal::Checked,
+            return Err(rejection(
+                NamingRejection::Checked,
                 format!(
                     "health check is still working, service: {}, cluster: {cluster}",
                     service.grouped(),
@@ -430,8 +433,8 @@ impl ServiceRegistry {
         }
         if is_ephemeral {
             let named = service.grouped();
-            return Err(refused(
-                NamingRefusal::Checked,
+            return Err(rejection(
+                NamingRejection::Checked,
                 format!(
                     "{named} has ephemeral instances: their health depends on their clients and cannot be set \
                      manually"
@@ -454,7 +457,7 @@ impl ServiceRegistry {
     ) -> Result<()> {
         // Operator overrides for copies of ephemeral instances apply only locally.
         if self.kind(service) == Some(Kind::Persistent) {
-            self.log.check_owned_here(caller, &service.namespace_id())?;
+            self.log.check_locally_owned(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),
@@ -463,8 +466,8 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(refusal @ ServiceRefusal::TooLarge) => {
-                Err(refused(NamingRefusal::Instance, refusal.to_string()))
+            Outcome::NamingRefused(refusal @ ServiceRejection::TooLarge) => {
+                Err(rejection(NamingRejection::Instance, refusal.to_string()))
             }
             other => Err(unexpected(other)),
         }
@@ -473,7 +476,7 @@ impl ServiceRegistry {
     /// As [`Registry::place_of`].
     fn place_of(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
-            .with_registry(|registry, _| registry.place_of(service, there))
+            .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
 
     /// As [`Registry::listed_kind`].
@@ -487,7 +490,7 @@ impl ServiceRegistry {
         self.discovery.with_registry(|registry, _| registry.kind(service))
     }
 
-    fn all_of(&self, service: &ServiceKey, chosen: &Chosen) -> Vec<(Endpoint, Kind)> {
+    fn selected_instances(&self, service: &ServiceKey, chosen: &InstanceSelection) -> Vec<(Endpoint, Kind)> {
         let everything = Filter {
             with_disabled: true,
             ..Filter::default()
@@ -509,16 +512,16 @@ impl ServiceRegistry {
     }
 }
 
-fn refused(refusal: NamingRefusal, text: impl Into<String>) -> Error {
+fn rejection(refusal: NamingRejection, text: impl Into<String>) -> Error {
     Error::Naming {
         refusal,
         text: text.into(),
     }
 }
 
-fn no_service(service: &ServiceKey) -> Error {
-    refused(
-        NamingRefusal::NoService,
+fn service_not_found(service: &ServiceKey) -> Error {
+    rejection(
+        NamingRejection::NoService,
         format!("service {} not found!", service.grouped()),
     )
 }
@@ -537,7 +540,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selectors_have_a_type_that_is_known() {
+    fn selector_type_must_be_known() {
         assert_eq!(selector(" "), Ok(Box::default()));
         assert_eq!(selector("{\"type\":\"none\"}"), Ok("{\"type\":\"none\"}".into()));
         assert!(selector("{\"type\":\"label\",\"expression\":\"\"}").is_ok());
@@ -547,13 +550,13 @@ mod tests {
             };
             assert_eq!(
                 (refusal, text.as_str()),
-                (NamingRefusal::Selector, "not match any type of selector!")
+                (NamingRejection::Selector, "not match any type of selector!")
             );
         }
     }
 
     #[test]
-    fn checkers_are_those_that_can_run() {
+    fn only_runnable_checkers_are_accepted() {
         assert!(checker("{\"type\":\"TCP\"}").is_ok());
         assert!(matches!(checker("{\"type\":\"NOSUCH\"}"), Err(Error::Invalid(_))));
         let long = format!(

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::proxied::Proxied;
+use super::proxied::ProxiedClients;
 use super::subscribers::Subscribers;
 use super::wrong_kind;
 use crate::service::bugs;
@@ -21,23 +21,23 @@ use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Stamp};
 use engine::capacity::OWN_RECORDS_MIN;
 use engine::clock;
-pub use engine::discovery::Form;
+pub use engine::discovery::ResponseFormat;
 use engine::discovery::{Discovery, Readiness};
 use engine::error::{Error, Result};
 use engine::metrics;
-pub use engine::push::Who;
+pub use engine::push::NamingClientInfo;
 use engine::push::{NamingPush, NamingWatch, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of instances of a connection. Programs that mirror another registry have thousands.
-pub const KEPT_MAX: usize = 100_000;
+pub const INSTANCES_PER_CONNECTION_MAX: usize = 100_000;
 /// Maximum number of instances in a batch. All of them are written under one lock, in about 2 µs each.
 pub const BATCH_MAX: usize = 10_000;
 /// Number of instances of a closed connection that are removed under one lock, in about 2 µs each.
-const LEAVE_COUNT: usize = 1_000;
+const REMOVAL_BATCH_SIZE: usize = 1_000;
 /// Pause between two removal batches, so that other tasks can take the lock.
-const LEAVE_PAUSE: Duration = Duration::from_millis(1);
+const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
 /// Time for which the instances of a client that has moved stay listed. SDKs register them again within 3 s.
 const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
@@ -45,11 +45,11 @@ pub const SUBSCRIBED_MAX: usize = 100_000;
 
 /// SDKs that use the subscribe response. Nacos pushes a service after each subscription, and many clients rely on that;
 /// these SDKs were tested to work without that push.
-const SDKS_THAT_USE_THE_ANSWER: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
+const SDKS_USING_SUBSCRIBE_RESPONSE: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
 
 /// Delay between the response to a subscriber and the first push of the same service. The response must arrive first:
 /// an SDK that receives an older list last would treat it as current.
-pub(in crate::service) const AFTER_ANSWER: Duration = Duration::from_millis(20);
+pub(in crate::service) const POST_RESPONSE_DELAY: Duration = Duration::from_millis(20);
 
 /// A connected client of the registry.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ pub struct NamingClient {
     id: Arc<str>,
     discovery: Arc<Discovery>,
     stopping: Shutdown,
-    form: Form,
+    form: ResponseFormat,
     /// When the client was registered.
     opened: Instant,
     watch: NamingWatch,
@@ -85,7 +85,7 @@ struct Subscription {
 impl Subscribers {
     /// Registers a connection without instances and subscriptions. No other connection may use its ID before
     /// [`NamingClient::leave`] was called.
-    pub fn open(&self, who: Who) -> NamingClient {
+    pub fn open(&self, who: NamingClientInfo) -> NamingClient {
         NamingClient::new(&self.registry.discovery, &self.naming_push, &self.stopping, who)
     }
 
@@ -94,14 +94,14 @@ impl Subscribers {
     pub fn client_connected(&self, id: &str) {
         self.registry
             .discovery
-            .update(|registry, now_ms| registry.returns(now_ms, id));
+            .update(|registry, now_ms| registry.on_client_connected(now_ms, id));
     }
 
     /// The current JSON of a service for a gRPC client. A large list is shared, not copied.
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn list(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Result<SharedJson> {
+    pub fn list(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Result<SharedJson> {
         self.registry.is_ready_for(service)?;
         Ok(self.registry.discovery.list(service, filter, form))
     }
@@ -117,13 +117,13 @@ impl NamingClient {
         discovery: &Arc<Discovery>,
         push: &Arc<NamingPush>,
         stopping: &Shutdown,
-        who: Who,
+        who: NamingClientInfo,
     ) -> NamingClient {
         NamingClient {
             id: Arc::clone(&who.id),
             discovery: Arc::clone(discovery),
             stopping: stopping.clone(),
-            form: Form::of_grpc_client(&who.agent),
+            form: ResponseFormat::for_grpc_client(&who.agent),
             opened: clock::now(),
             watch: push.open(who),
             has_deregistered: AtomicBool::new(false),
@@ -145,9 +145,11 @@ impl NamingClient {
             )));
         }
         self.discovery.update(|registry, now_ms| {
-            registry.restores(now_ms, &self.id);
-            let room = registry.room(OWN_RECORDS_MIN);
-            let room = room.min(KEPT_MAX.saturating_sub(registry.kept(&self.id)));
+            registry.on_client_restoring(now_ms, &self.id);
+            let room = registry.remaining_capacity(OWN_RECORDS_MIN);
+            let room = room.min(
+                INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
+            );
             // Repeated registrations need no additional space.
             let is_new =
                 |(endpoint, ..): &&(Endpoint, Instance, bool)| registry.instance(service, endpoint).is_none();
@@ -169,14 +171,14 @@ impl NamingClient {
         bugs::deregistration(&mut endpoint);
         self.has_deregistered.store(true, Relaxed);
         self.discovery
-            .update(|registry, now_ms| registry.withdraw(now_ms, &self.id, service, &endpoint));
+            .update(|registry, now_ms| registry.deregister_grpc(now_ms, &self.id, service, &endpoint));
     }
 
     /// Re-registers this connection's instances where tombstones from other nodes hide them. Call this when the client
     /// has proved that it is alive.
     pub(in crate::service) fn reassert(&self) {
         self.discovery
-            .update(|registry, now_ms| registry.reassert(now_ms, &self.id));
+            .update(|registry, now_ms| registry.reregister_hidden(now_ms, &self.id));
     }
 
     /// Subscribes to a service, or changes the clusters of a subscription. Returns the current JSON of the service;
@@ -185,24 +187,27 @@ impl NamingClient {
     /// # Errors
     /// There are too many subscriptions.
     pub fn subscribe(&self, service: &ServiceKey, filter: Filter) -> Result<SharedJson> {
-        let service = self.remember(service, &filter).inspect_err(|_| {
+        let service = self.add_subscription(service, &filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
         // The subscription is registered before the response is built. A change in between is therefore either in the
         // response or pushed.
-        Ok(self.answer(&service, &filter))
+        Ok(self.subscribe_response(&service, &filter))
     }
 
     /// The response to a subscribe request. It must be sent immediately, because pushes are delayed for it only
     /// briefly.
-    pub fn answer(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
-        let (state, json) = self.discovery.first_answer(service, filter, self.form);
+    pub fn subscribe_response(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
+        let (state, json) = self.discovery.initial_response(service, filter, self.form);
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = state;
-            subscription.held_until_us = self.after_answer_us();
+            subscription.held_until_us = self.earliest_push_us();
         }
         let agent = &self.watcher().who.agent;
-        if !SDKS_THAT_USE_THE_ANSWER.iter().any(|sdk| agent.starts_with(sdk)) {
+        if !SDKS_USING_SUBSCRIBE_RESPONSE
+            .iter()
+            .any(|sdk| agent.starts_with(sdk))
+        {
             self.push(service);
         }
         json
@@ -223,8 +228,8 @@ impl NamingClient {
     ///
     /// # Errors
     /// As for [`NamingClient::subscribe`].
-    pub fn subscribe_to_come(&self, service: &ServiceKey, filter: &Filter) -> Result<()> {
-        let service = self.remember(service, filter).inspect_err(|_| {
+    pub fn subscribe_deferred(&self, service: &ServiceKey, filter: &Filter) -> Result<()> {
+        let service = self.add_subscription(service, filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
         self.watcher()
@@ -233,10 +238,10 @@ impl NamingClient {
         Ok(())
     }
 
-    fn remember(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
+    fn add_subscription(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
         self.withheld().remove(service);
         self.discovery
-            .update(|registry, now_ms| registry.restores(now_ms, &self.id));
+            .update(|registry, now_ms| registry.on_client_restoring(now_ms, &self.id));
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIBED_MAX;
@@ -252,7 +257,7 @@ impl NamingClient {
                     self.watch.set_filter(subscription.slot, Arc::clone(&filter));
                     subscription.filter = filter;
                 }
-                subscription.held_until_us = self.after_answer_us();
+                subscription.held_until_us = self.earliest_push_us();
                 Ok(found.key().clone())
             }
             Entry::Vacant(_) if is_full => Err(full()),
@@ -262,7 +267,7 @@ impl NamingClient {
                     slot,
                     filter,
                     known: Stamp::default(),
-                    held_until_us: self.after_answer_us(),
+                    held_until_us: self.earliest_push_us(),
                 };
                 // All subscribers of a service share its name in memory.
                 subscriptions.insert(name.clone(), subscription);
@@ -272,9 +277,9 @@ impl NamingClient {
     }
 
     /// The value of [`Subscription::held_until_us`] for a response that is sent now.
-    fn after_answer_us(&self) -> u64 {
+    fn earliest_push_us(&self) -> u64 {
         // Cannot overflow before 500,000 years.
-        (clock::now() + AFTER_ANSWER - self.opened).as_micros() as u64
+        (clock::now() + POST_RESPONSE_DELAY - self.opened).as_micros() as u64
     }
 
     /// Ends a subscription.
@@ -301,7 +306,7 @@ impl NamingClient {
     }
 
     /// Number of subscriptions.
-    pub fn subscribed(&self) -> usize {
+    pub fn subscription_count(&self) -> usize {
         self.subscriptions().len()
     }
 
@@ -316,7 +321,7 @@ impl NamingClient {
         }
         match self.is_moving.load(Relaxed) {
             true => self.hold_during_move(),
-            false => self.take_away(),
+            false => self.remove_instances(),
         }
     }
 
@@ -331,17 +336,17 @@ impl NamingClient {
         self.stopping.spawn_while_running(async move {
             tokio::time::sleep(MOVE_GRACE).await;
             while discovery.update(|registry, now_ms| registry.release_some(now_ms, &id)) {
-                tokio::time::sleep(LEAVE_PAUSE).await;
+                tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
             }
         });
     }
 
     /// Like [`NamingClient::leave`], for a connection from a configured proxy. Its instances are kept for a grace
     /// period.
-    pub fn leave_through(&self, proxied: &Proxied, proxy: IpAddr) {
+    pub fn leave_via_proxy(&self, proxied: &ProxiedClients, proxy: IpAddr) {
         let keeps_some = self
             .discovery
-            .with_registry(|registry, _| registry.kept(&self.id) > 0);
+            .with_registry(|registry, _| registry.instance_count_of_connection(&self.id) > 0);
         let is_expected =
             self.is_moving.load(Relaxed) || (!keeps_some && self.has_deregistered.load(Relaxed));
         if self.stopping.has_begun() || is_expected {
@@ -363,14 +368,15 @@ impl NamingClient {
 
     /// Removes the instances of the connection. If there are many, the rest are removed in the background, so that
     /// other tasks do not wait for the lock.
-    fn take_away(&self) {
+    fn remove_instances(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
-        let some =
-            move || discovery.update(|registry, now_ms| registry.disconnect_some(now_ms, &id, LEAVE_COUNT));
+        let some = move || {
+            discovery.update(|registry, now_ms| registry.disconnect_some(now_ms, &id, REMOVAL_BATCH_SIZE))
+        };
         if some() {
             self.stopping.spawn_while_running(async move {
                 while some() {
-                    tokio::time::sleep(LEAVE_PAUSE).await;
+                    tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
                 }
             });
         }
@@ -397,17 +403,17 @@ impl NamingClient {
 
     /// The instance list to push now, with its stamp. `None` if the client already knows that state or is not
     /// subscribed.
-    pub(in crate::service) fn news(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
+    pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();
             let subscription = subscriptions.get(service)?;
             (Arc::clone(&subscription.filter), subscription.known)
         };
-        self.discovery.news(service, &filter, self.form, known)
+        self.discovery.update_since(service, &filter, self.form, known)
     }
 
     /// Records that the client knows this state of the service.
-    pub(in crate::service) fn knows(&self, service: &ServiceKey, state: Stamp) {
+    pub(in crate::service) fn record_known_state(&self, service: &ServiceKey, state: Stamp) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = subscription.known.max(state);
         }

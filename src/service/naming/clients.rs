@@ -10,14 +10,14 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::subscribers::{ANSWER_BYTES_MAX, Subscriber, Subscribers};
-use crate::service::questions::Question;
+use super::subscribers::{RESPONSE_BYTES_MAX, Subscriber, Subscribers};
+use crate::service::peer_queries::PeerQuery;
 use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, Stamp};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::push::{NamingWatcher, Who};
+use engine::push::{NamingClientInfo, NamingWatcher};
 
 /// A client of the registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,13 +29,13 @@ pub struct NamingClientView {
     /// Time of the last registration, as Unix time in milliseconds.
     pub updated_ms: u64,
     /// The connection: `None` for an HTTP client, `Some(None)` if its node does not respond and only the ID is known.
-    pub connection: Option<Option<Who>>,
+    pub connection: Option<Option<NamingClientInfo>>,
 }
 
 /// A naming client as reported to a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::service) struct ClientOfNode {
+pub(in crate::service) struct NamingClientReport {
     /// False for an HTTP client.
     is_connected: bool,
     ip: String,
@@ -48,9 +48,9 @@ pub(in crate::service) struct ClientOfNode {
     is_cut: bool,
 }
 
-impl ClientOfNode {
-    fn who(&self, id: &str) -> Option<Who> {
-        self.is_connected.then(|| Who {
+impl NamingClientReport {
+    fn who(&self, id: &str) -> Option<NamingClientInfo> {
+        self.is_connected.then(|| NamingClientInfo {
             id: id.into(),
             ip: self.ip.as_str().into(),
             port: self.port,
@@ -69,7 +69,7 @@ impl Subscribers {
             self.udp_push
                 .targets(clock::now())
                 .iter()
-                .map(|target| beating(target.ip(), target.port())),
+                .map(|target| heartbeat_client_id(target.ip(), target.port())),
         );
         self.registry.scan_all(|registry, service| {
             let publishers = registry.publishers(service);
@@ -84,13 +84,13 @@ impl Subscribers {
     /// There is no client with this ID.
     pub fn client_view(&self, id: &str) -> Result<NamingClientView> {
         let mut who = self.watcher_of(id).map(|watcher| watcher.who.clone());
-        let published = self.found_published(id);
+        let published = self.find_published(id);
         let newest = published.iter().map(|(_, _, since)| since.0).max();
         let is_connection = !id.ends_with("#true") && !id.ends_with("#false");
         if who.is_none() && (is_connection || (newest.is_none() && !self.is_listening(id))) {
-            let elsewhere = self.client_elsewhere(id);
+            let elsewhere = self.remote_client(id);
             if newest.is_none() && elsewhere.is_none() {
-                return Err(unknown(id));
+                return Err(client_not_found(id));
             }
             who = elsewhere.and_then(|client| client.who(id));
         }
@@ -108,7 +108,7 @@ impl Subscribers {
     /// # Errors
     /// There is no client with this ID.
     pub fn published_by(&self, id: &str) -> Result<Vec<(ServiceKey, Endpoint)>> {
-        let published = self.found_published(id);
+        let published = self.find_published(id);
         if published.is_empty() {
             self.client_view(id)?;
         }
@@ -124,12 +124,12 @@ impl Subscribers {
     /// # Errors
     /// There is no client with this ID, or it is connected to another node and subscribes to more services than that
     /// node can list.
-    pub fn subscribed_by(&self, id: &str) -> Result<Vec<(ServiceKey, Who)>> {
+    pub fn subscribed_by(&self, id: &str) -> Result<Vec<(ServiceKey, NamingClientInfo)>> {
         if let Some(watcher) = self.watcher_of(id) {
             let services = self.naming_push.subscribed_by(id).into_iter();
             return Ok(services.map(|service| (service, watcher.who.clone())).collect());
         }
-        let elsewhere = self.client_elsewhere(id).unwrap_or_default();
+        let elsewhere = self.remote_client(id).unwrap_or_default();
         if elsewhere.is_cut {
             return Err(Error::Invalid(format!(
                 "client {id} has too many subscriptions to list from another node: query the node that it is \
@@ -148,19 +148,21 @@ impl Subscribers {
     }
 
     /// Queries the peers for a client that is not connected to this node.
-    fn client_elsewhere(&self, id: &str) -> Option<ClientOfNode> {
-        let question = Question::RegistryClient { id: id.to_owned() };
-        let connected = self.registry.discovery.living();
+    fn remote_client(&self, id: &str) -> Option<NamingClientReport> {
+        let question = PeerQuery::RegistryClient { id: id.to_owned() };
+        let connected = self.registry.discovery.reachable_members();
         let answers = self
             .others
-            .ask_blocking::<Option<ClientOfNode>>(&question, |member| connected.contains(&member.id.0));
+            .query_blocking::<Option<NamingClientReport>>(&question, |member| {
+                connected.contains(&member.id.0)
+            });
         answers.into_iter().find_map(|(_, client)| client.flatten())
     }
 
     /// A client of this node, for reporting to a peer.
-    pub(in crate::service) fn client_here(&self, id: &str) -> Option<ClientOfNode> {
+    pub(in crate::service) fn local_client(&self, id: &str) -> Option<NamingClientReport> {
         let Some(watcher) = self.watcher_of(id) else {
-            return self.is_listening(id).then(ClientOfNode::default);
+            return self.is_listening(id).then(NamingClientReport::default);
         };
         let mut bytes = 0;
         let mut services = Vec::new();
@@ -169,10 +171,10 @@ impl Subscribers {
             let names = (service.namespace(), service.group(), service.name());
             bytes += 20 + names.0.len() + names.1.len() + names.2.len();
             services.push((names.0.to_owned(), names.1.to_owned(), names.2.to_owned()));
-            bytes > ANSWER_BYTES_MAX
+            bytes > RESPONSE_BYTES_MAX
         });
         let who = &watcher.who;
-        Some(ClientOfNode {
+        Some(NamingClientReport {
             is_connected: true,
             ip: who.ip.to_string(),
             port: who.port,
@@ -226,17 +228,17 @@ impl Subscribers {
         let targets = self.udp_push.targets(clock::now());
         targets
             .iter()
-            .any(|target| beating(target.ip(), target.port()) == id)
+            .any(|target| heartbeat_client_id(target.ip(), target.port()) == id)
     }
 
-    fn found_published(&self, id: &str) -> Vec<(ServiceKey, Endpoint, Stamp)> {
+    fn find_published(&self, id: &str) -> Vec<(ServiceKey, Endpoint, Stamp)> {
         let mut found: Vec<(ServiceKey, Endpoint, Stamp)> = Vec::new();
         self.registry.scan_all(|registry, service| {
             for (endpoint, publisher, since) in registry.publishers(service) {
                 let is_known = found
                     .last()
                     .is_some_and(|(other, place, _)| other == service && place == endpoint);
-                if !is_known && is_called(endpoint, &publisher, id) {
+                if !is_known && has_client_id(endpoint, &publisher, id) {
                     found.push((service.clone(), endpoint.clone(), since));
                 }
             }
@@ -245,24 +247,24 @@ impl Subscribers {
     }
 }
 
-fn unknown(id: &str) -> Error {
+fn client_not_found(id: &str) -> Error {
     Error::NotFound(format!("clientId [ {id} ] not exist"))
 }
 
-fn beating(ip: impl std::fmt::Display, port: u16) -> String {
+fn heartbeat_client_id(ip: impl std::fmt::Display, port: u16) -> String {
     format!("{ip}:{port}#true")
 }
 
 fn id_of(Endpoint { ip, port, .. }: &Endpoint, publisher: &Publisher) -> String {
     match publisher {
-        Publisher::Beats => beating(ip, *port),
+        Publisher::Beats => heartbeat_client_id(ip, *port),
         Publisher::Persistent => format!("{ip}:{port}#false"),
         Publisher::Connection(id) => id.to_string(),
     }
 }
 
 /// Equivalent to `id_of(..) == id` but without allocating, because it is called for every instance.
-fn is_called(endpoint: &Endpoint, publisher: &Publisher, id: &str) -> bool {
+fn has_client_id(endpoint: &Endpoint, publisher: &Publisher, id: &str) -> bool {
     let end = match publisher {
         Publisher::Connection(own) => return **own == *id,
         Publisher::Beats => "#true",
@@ -277,7 +279,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_name_their_clients() {
+    fn client_ids_identify_clients() {
         let endpoint = Endpoint::new("10.0.0.1", 80, "c");
         let connection = Publisher::Connection("1_10.0.0.1_80".into());
         for (publisher, id) in [
@@ -286,7 +288,7 @@ mod tests {
             (connection, "1_10.0.0.1_80"),
         ] {
             assert_eq!(id_of(&endpoint, &publisher), id);
-            assert!(is_called(&endpoint, &publisher, id), "{id}");
+            assert!(has_client_id(&endpoint, &publisher, id), "{id}");
             for other in [
                 "",
                 "10.0.0.1:81#true",
@@ -294,7 +296,7 @@ mod tests {
                 ":80#true",
                 "10.0.0.1:x#true",
             ] {
-                assert!(!is_called(&endpoint, &publisher, other), "{other}");
+                assert!(!has_client_id(&endpoint, &publisher, other), "{other}");
             }
         }
     }

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use super::ServiceRegistry;
-use domain::access::{Resource, Visible};
+use domain::access::{Resource, VisibilityFilter};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use domain::naming::{InstanceView, Registry};
 use engine::error::{Error, Result};
 
-use super::lists::{Listed, ServiceFilter, ServiceState, Window};
+use super::lists::{ListedService, ServiceFilter, ServiceState, Window};
 
 /// Maximum number of instances that a partial address may match. A search with more results is rejected, since the list
 /// would be too long to read.
@@ -16,7 +16,7 @@ const INSTANCES_MAX: usize = 1_000;
 
 /// An instance of a machine.
 #[derive(Clone, Debug)]
-pub struct OfMachine {
+pub struct MachineInstance {
     /// The service.
     pub service: ServiceKey,
     /// Address and cluster of the instance.
@@ -36,7 +36,7 @@ pub struct OfMachine {
 pub struct FoundServices {
     /// The requested range of results. Services without a healthy instance come first, then those with failing
     /// instances.
-    pub listed: Vec<Listed>,
+    pub listed: Vec<ListedService>,
     /// Total number of matching services.
     pub count: usize,
     /// Number of matching services with problems, which are listed first.
@@ -49,7 +49,7 @@ pub struct FoundServices {
 
 /// Selects one or more machines. Host names are case-insensitive, as in DNS.
 #[derive(Clone, Copy, Debug)]
-pub struct Machines<'a> {
+pub struct MachineFilter<'a> {
     text: &'a str,
     /// Whether the address must match exactly. `10.0.0.1` must not match `10.0.0.12`.
     is_whole: bool,
@@ -57,21 +57,21 @@ pub struct Machines<'a> {
     only_out: bool,
 }
 
-impl<'a> Machines<'a> {
+impl<'a> MachineFilter<'a> {
     /// The machine with this IP address or host name, or the instance with this `address:port`.
-    pub fn whole(text: &'a str) -> Machines<'a> {
-        Machines {
+    pub fn exact(text: &'a str) -> MachineFilter<'a> {
+        MachineFilter {
             text,
             is_whole: true,
             only_out: false,
         }
     }
 
-    /// Like [`Machines::whole`] if the text is an IP address, with or without a port. Otherwise selects all whose
+    /// Like [`MachineFilter::exact`] if the text is an IP address, with or without a port. Otherwise selects all whose
     /// `address:port` contains the text.
-    pub fn searched(text: &'a str) -> Machines<'a> {
+    pub fn from_search(text: &'a str) -> MachineFilter<'a> {
         let is_whole = address::ip(address::split(text).0).is_some();
-        Machines {
+        MachineFilter {
             text,
             is_whole,
             only_out: false,
@@ -79,14 +79,14 @@ impl<'a> Machines<'a> {
     }
 
     /// Restricts the selection to instances that were taken offline.
-    pub fn taken_out(self) -> Machines<'a> {
-        Machines {
+    pub fn only_offline(self) -> MachineFilter<'a> {
+        MachineFilter {
             only_out: true,
             ..self
         }
     }
 
-    fn include(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
+    fn matches(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
         if self.is_whole {
             let (host, port) = address::split(self.text);
             return port.is_none_or(|port| port == endpoint.port) && address::same_host(&endpoint.ip, host);
@@ -103,12 +103,12 @@ impl<'a> Machines<'a> {
 
 impl ServiceRegistry {
     /// Services that match and that the client may see. Visits all services of the namespaces.
-    pub fn services_found(
+    pub fn search_services(
         &self,
         namespaces: &[NamespaceId],
         wanted: &ServiceFilter,
         window: Window,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> FoundServices {
         let everything = Window {
             skip: 0,
@@ -132,7 +132,11 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There are more than `INSTANCES_MAX` instances, and the text is not a complete address.
-    pub fn instances_at(&self, machines: Machines<'_>, visible: &Visible) -> Result<Vec<OfMachine>> {
+    pub fn instances_at(
+        &self,
+        machines: MachineFilter<'_>,
+        visible: &VisibilityFilter,
+    ) -> Result<Vec<MachineInstance>> {
         let most = if machines.is_whole {
             usize::MAX
         } else {
@@ -140,7 +144,7 @@ impl ServiceRegistry {
         };
         let mut found = Vec::new();
         let mut buffer = String::new();
-        let mut matches = |endpoint: &Endpoint| machines.include(endpoint, &mut buffer);
+        let mut matches = |endpoint: &Endpoint| machines.matches(endpoint, &mut buffer);
         self.scan_all(|registry: &Registry, service| {
             // Nearly all services have no such instance, so this comes first.
             if found.len() > most
@@ -162,7 +166,7 @@ impl ServiceRegistry {
                 if is_meant(&seen) && matches(endpoint) {
                     let set = registry.overlay(service);
                     let set = set.and_then(|set| set.instances.get(endpoint));
-                    found.push(OfMachine {
+                    found.push(MachineInstance {
                         until_ms: set.and_then(|set| set.until_ms),
                         is_taken_out: set.is_some_and(|set| set.enabled == Some(false)),
                         service: service.clone(),

@@ -9,17 +9,17 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::questions::{InstanceName, OtherNodes, Question};
+use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
 use crate::service::shared::Shared;
 use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, Probes};
 
 /// Maximum number of instances, and total bytes of their names, in a peer query. For additional instances, only local
 /// details are shown.
-const ASKED_MAX: usize = 1_000;
-const ASKED_BYTES_MAX: usize = 512 << 10;
+const QUERIED_INSTANCES_MAX: usize = 1_000;
+const QUERY_BYTES_MAX: usize = 512 << 10;
 /// Number of instances that are looked up under one lock of the registry.
-const LOOK_AT_ONCE: usize = 1_000;
+const LOOKUP_BATCH_SIZE: usize = 1_000;
 
 /// What is known about the health of an instance. Times are given as ages, because clocks of nodes differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,14 +64,14 @@ impl HealthReport {
 }
 
 /// Timeout for the reports of peers.
-const OTHERS_WITHIN: Duration = Duration::from_secs(1);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reports about the health of instances, for operators.
 #[derive(Debug)]
 pub struct HealthReports {
     registry: Arc<ServiceRegistry>,
     probes: Arc<Probes>,
-    others: OtherNodes,
+    others: PeerQuerier,
 }
 
 impl HealthReports {
@@ -86,29 +86,29 @@ impl HealthReports {
 
     /// The health reports of these instances from all nodes, in the same order.
     pub async fn of(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
-        let mut reports = self.here(instances);
+        let mut reports = self.local_reports(instances);
         if instances.is_empty() {
             return reports;
         }
         let mut bytes = 0;
         let asked = instances
             .iter()
-            .take(ASKED_MAX)
+            .take(QUERIED_INSTANCES_MAX)
             .map(|(service, endpoint)| InstanceName::of(service, endpoint));
         let asked = asked.take_while(|name| {
             bytes += name.bytes();
-            bytes <= ASKED_BYTES_MAX
+            bytes <= QUERY_BYTES_MAX
         });
-        let question = Question::Health {
+        let question = PeerQuery::Health {
             instances: asked.collect(),
         };
         // An unreachable member would only delay the response.
-        let connected = self.registry.discovery.living();
+        let connected = self.registry.discovery.reachable_members();
         let ask = self
             .others
-            .ask_those::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
+            .query_selected::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
         // A list without the reports of other nodes is better than a late one.
-        let others = tokio::time::timeout(OTHERS_WITHIN, ask).await.unwrap_or_default();
+        let others = tokio::time::timeout(PEER_TIMEOUT, ask).await.unwrap_or_default();
         for (_, answer) in others {
             for (report, other) in reports.iter_mut().zip(answer.unwrap_or_default()) {
                 report.merge(other);
@@ -125,17 +125,17 @@ impl HealthReports {
     }
 
     /// Handles the query of a peer.
-    pub(in crate::service) fn answer(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
+    pub(in crate::service) fn handle_query(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
         let instances: Vec<_> = instances.iter().map(InstanceName::key).collect();
-        self.here(&instances)
+        self.local_reports(&instances)
     }
 
-    fn here(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
+    fn local_reports(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
         let mut reports = Vec::with_capacity(instances.len());
-        for some in instances.chunks(LOOK_AT_ONCE) {
+        for some in instances.chunks(LOOKUP_BATCH_SIZE) {
             self.registry.discovery.with_registry(|registry, now_ms| {
                 reports.extend(some.iter().map(|(service, endpoint)| {
-                    let facts = registry.health_facts(service, endpoint);
+                    let facts = registry.health_details(service, endpoint);
                     let age = |at_ms: u64| now_ms.saturating_sub(at_ms);
                     facts.map_or_else(HealthReport::default, |facts| HealthReport {
                         healthy: facts.healthy,
@@ -170,7 +170,7 @@ mod tests {
     use domain::model::NamespaceId;
 
     #[test]
-    fn the_newest_is_told_and_an_age_belongs_to_the_health_shown_here() {
+    fn merge_keeps_newest_and_ignores_age_of_different_health() {
         let check = |age_ms| CheckReport {
             age_ms,
             ..CheckReport::default()
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn names_lead_to_their_instances() {
+    fn instance_names_round_trip() {
         let service = ServiceKey::new(&NamespaceId::new("dev"), "g", "s");
         let key = (service, Endpoint::new("10.0.0.1", 80, "c"));
         assert_eq!(InstanceName::of(&key.0, &key.1).key(), key);

@@ -12,17 +12,17 @@ use regex::{Regex, RegexBuilder};
 
 use super::ServiceRegistry;
 use crate::service::bugs;
-use domain::access::{Resource, Visible};
+use domain::access::{Resource, VisibilityFilter};
 use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, Page, PageRequest, ServiceKey};
-use domain::naming::{ClusterMetadata, InstanceView, Registry, ServiceMetadata, Tally};
-use engine::error::{Error, NamingRefusal, Result};
+use domain::naming::{ClusterMetadata, InstanceView, Registry, ServiceCounts, ServiceMetadata};
+use engine::error::{Error, NamingRejection, Result};
 
 /// Maximum size of a compiled regular expression.
 const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 
 /// Number of names that are visited under one lock.
-const SCAN_AT_ONCE: usize = 1_000;
+const SCAN_BATCH_SIZE: usize = 1_000;
 
 /// A range of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,13 +62,13 @@ pub struct ServiceFilter {
 
 impl ServiceFilter {
     /// Returns a predicate that matches the name and group of a service.
-    pub fn of_names(&self) -> impl Fn(&ServiceKey) -> bool {
-        let part = |text| NamePart::new(text, self.ignores_case);
+    pub fn name_predicate(&self) -> impl Fn(&ServiceKey) -> bool {
+        let part = |text| NameMatcher::new(text, self.ignores_case);
         let (name, group) = (part(&self.name), part(&self.group));
-        move |service| name.is_in(service.name()) && group.is_in(service.group())
+        move |service| name.matches(service.name()) && group.matches(service.group())
     }
 
-    fn takes_all(&self) -> bool {
+    fn matches_all(&self) -> bool {
         let texts = [&self.name, &self.group, &self.instance];
         texts.iter().all(|text| text.is_empty()) && !self.with_instances
     }
@@ -76,11 +76,11 @@ impl ServiceFilter {
 
 /// A service in a list.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Listed {
+pub struct ListedService {
     /// Name of the service.
     pub service: ServiceKey,
     /// The service's numbers of instances and clusters.
-    pub tally: Tally,
+    pub tally: ServiceCounts,
     /// Protection threshold: if the share of healthy instances is at or below this, all are shown as healthy.
     pub protect_threshold: f64,
 }
@@ -96,7 +96,7 @@ pub enum ServiceState {
     Fine,
 }
 
-impl Listed {
+impl ListedService {
     /// Whether the service needs attention.
     pub fn state(&self) -> ServiceState {
         match &self.tally {
@@ -115,7 +115,7 @@ impl Listed {
 
 /// A service with its settings.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Described {
+pub struct ServiceDescription {
     /// Name of the service.
     pub service: ServiceKey,
     /// The service's settings; the defaults if it was only created by registrations.
@@ -134,14 +134,14 @@ impl ServiceRegistry {
         namespace: &NamespaceId,
         group: &str,
         mut window: Window,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> (usize, Vec<ServiceKey>) {
         bugs::page(&mut window.skip);
         self.discovery.with_registry(|registry, _| {
             let Some(services) = registry.listed_in(namespace, group) else {
                 return (0, Vec::new());
             };
-            if !visible.is_everything() {
+            if !visible.is_unrestricted() {
                 let seen = services
                     .iter()
                     .filter(|service| visible.shows(&Resource::service(service)));
@@ -159,7 +159,7 @@ impl ServiceRegistry {
         &self,
         like: &ServiceKey,
         page: PageRequest,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> Page<ServiceKey> {
         let window = Window {
             skip: page.offset(),
@@ -176,29 +176,29 @@ impl ServiceRegistry {
         namespace: &NamespaceId,
         wanted: &ServiceFilter,
         window: Window,
-        visible: &Visible,
-    ) -> (usize, Vec<Listed>) {
+        visible: &VisibilityFilter,
+    ) -> (usize, Vec<ListedService>) {
         // A longer page is collected below, so that requests of clients are served in between.
-        let is_short = window.take <= SCAN_AT_ONCE;
-        if is_short && wanted.takes_all() && visible.is_everything() {
+        let is_short = window.take <= SCAN_BATCH_SIZE;
+        if is_short && wanted.matches_all() && visible.is_unrestricted() {
             return self.discovery.with_registry(|registry, _| {
                 let shown = registry.listed_from(namespace, window.skip).take(window.take);
-                let shown = shown.map(|service| listed(registry, service));
+                let shown = shown.map(|service| listed_service(registry, service));
                 (registry.listed_count_of(namespace), shown.collect())
             });
         }
         let (mut count, mut found) = (0, Vec::new());
-        let is_named = wanted.of_names();
-        let instance = NamePart::new(&wanted.instance, wanted.ignores_case);
+        let is_named = wanted.name_predicate();
+        let instance = NameMatcher::new(&wanted.instance, wanted.ignores_case);
         self.scan(namespace, |registry, service| {
             if !is_named(service)
                 || !visible.shows(&Resource::service(service))
-                || !holds(registry, service, wanted, &instance)
+                || !service_matches(registry, service, wanted, &instance)
             {
                 return;
             }
             if count >= window.skip && found.len() < window.take {
-                found.push(listed(registry, service));
+                found.push(listed_service(registry, service));
             }
             count += 1;
         });
@@ -211,7 +211,7 @@ impl ServiceRegistry {
         &self,
         namespace: Option<&NamespaceId>,
         part: &str,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> Vec<(NamespaceId, Vec<ServiceKey>)> {
         let namespaces = match namespace {
             Some(namespace) => vec![namespace.clone()],
@@ -220,11 +220,11 @@ impl ServiceRegistry {
                 self.discovery.with_registry(look)
             }
         };
-        let part = NamePart::new(part, false);
+        let part = NameMatcher::new(part, false);
         let named = |namespace: NamespaceId| {
             let mut names = Vec::new();
             self.scan(&namespace, |_, service| {
-                if part.is_in(service.grouped()) && visible.shows(&Resource::service(service)) {
+                if part.matches(service.grouped()) && visible.shows(&Resource::service(service)) {
                     names.push(service.clone());
                 }
             });
@@ -246,7 +246,10 @@ impl ServiceRegistry {
         loop {
             let (seen, next) = self.discovery.with_registry(|registry, _| {
                 let (mut seen, mut next) = (0, None);
-                for service in registry.listed_after(namespace, last.as_ref()).take(SCAN_AT_ONCE) {
+                for service in registry
+                    .listed_after(namespace, last.as_ref())
+                    .take(SCAN_BATCH_SIZE)
+                {
                     visit(registry, service);
                     seen += 1;
                     next = Some(service);
@@ -254,14 +257,14 @@ impl ServiceRegistry {
                 (seen, next.cloned())
             });
             last = next;
-            if seen < SCAN_AT_ONCE {
+            if seen < SCAN_BATCH_SIZE {
                 return;
             }
         }
     }
 
     /// A service with its settings and clusters; `None` if it is not listed.
-    pub fn describe(&self, service: &ServiceKey) -> Option<Described> {
+    pub fn describe(&self, service: &ServiceKey) -> Option<ServiceDescription> {
         self.discovery.with_registry(|registry, _| {
             if !registry.is_listed(service) {
                 return None;
@@ -270,11 +273,11 @@ impl ServiceRegistry {
             let mut clusters = overlay.clusters;
             for (endpoint, _) in registry.instances(service) {
                 if !clusters.contains_key(&endpoint.cluster) {
-                    clusters.insert(Arc::clone(&endpoint.cluster), unset_cluster());
+                    clusters.insert(Arc::clone(&endpoint.cluster), default_cluster_metadata());
                 }
             }
             let ephemeral = registry.listed_kind(service) == Some(domain::naming::Kind::Ephemeral);
-            Some(Described {
+            Some(ServiceDescription {
                 service: service.clone(),
                 set: overlay.service.unwrap_or(ServiceMetadata {
                     ephemeral,
@@ -289,9 +292,9 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There is no such listed service.
-    pub fn described(&self, service: &ServiceKey) -> Result<Described> {
+    pub fn require_description(&self, service: &ServiceKey) -> Result<ServiceDescription> {
         self.describe(service).ok_or_else(|| Error::Naming {
-            refusal: NamingRefusal::NoService,
+            refusal: NamingRejection::NoService,
             text: format!(
                 "service not found, namespace: {}, serviceName: {}",
                 service.namespace_id(),
@@ -337,7 +340,7 @@ impl ServiceRegistry {
 }
 
 /// The default settings of a cluster.
-pub fn unset_cluster() -> ClusterMetadata {
+pub fn default_cluster_metadata() -> ClusterMetadata {
     ClusterMetadata {
         check_port: 80,
         use_instance_port: true,
@@ -346,7 +349,12 @@ pub fn unset_cluster() -> ClusterMetadata {
     }
 }
 
-fn holds(registry: &Registry, service: &ServiceKey, wanted: &ServiceFilter, part: &NamePart<'_>) -> bool {
+fn service_matches(
+    registry: &Registry,
+    service: &ServiceKey,
+    wanted: &ServiceFilter,
+    part: &NameMatcher<'_>,
+) -> bool {
     let mut instances = registry.instances(service);
     if wanted.instance.is_empty() {
         return !wanted.with_instances || instances.next().is_some();
@@ -358,18 +366,18 @@ fn holds(registry: &Registry, service: &ServiceKey, wanted: &ServiceFilter, part
     })
 }
 
-fn listed(registry: &Registry, service: &ServiceKey) -> Listed {
+fn listed_service(registry: &Registry, service: &ServiceKey) -> ListedService {
     let set = registry
         .overlay(service)
         .and_then(|overlay| overlay.service.as_ref());
     let clusters = registry.overlay(service).map(|overlay| &overlay.clusters);
-    let mut tally = registry.tally(service);
+    let mut tally = registry.service_counts(service);
     // A cluster with settings counts even if it has no instances.
     if let Some(clusters) = clusters.filter(|clusters| !clusters.is_empty()) {
         let used = registry.instances(service).map(|(place, _)| &place.cluster);
         tally.clusters = used.chain(clusters.keys()).collect::<BTreeSet<_>>().len();
     }
-    Listed {
+    ListedService {
         service: service.clone(),
         tally,
         protect_threshold: set.map_or(0.0, |set| set.protect_threshold),
@@ -377,14 +385,14 @@ fn listed(registry: &Registry, service: &ServiceKey) -> Listed {
 }
 
 /// A name filter: a substring or, as in Nacos, a regular expression.
-struct NamePart<'a> {
+struct NameMatcher<'a> {
     text: Cow<'a, str>,
     expression: Option<Regex>,
     ignores_case: bool,
 }
 
-impl NamePart<'_> {
-    fn new(text: &str, ignores_case: bool) -> NamePart<'_> {
+impl NameMatcher<'_> {
+    fn new(text: &str, ignores_case: bool) -> NameMatcher<'_> {
         // Dots occur in most names, and match the same names when treated literally.
         let is_expression = text.contains(['*', '+', '?', '|', '^', '$', '\\', '[', '(', '{']);
         let compile = || {
@@ -393,7 +401,7 @@ impl NamePart<'_> {
                 .size_limit(EXPRESSION_BYTES_MAX)
                 .build()
         };
-        NamePart {
+        NameMatcher {
             text: if ignores_case {
                 text.to_lowercase().into()
             } else {
@@ -412,7 +420,7 @@ impl NamePart<'_> {
         }
     }
 
-    fn is_in(&self, name: &str) -> bool {
+    fn matches(&self, name: &str) -> bool {
         let matches = |expression: &Regex| expression.is_match(name);
         self.contains(name) || self.expression.as_ref().is_some_and(matches)
     }
@@ -439,20 +447,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_found_by_parts_of_them() {
+    fn names_match_by_substring() {
         let parts = [
             "", "sv", "gg", "gg@@sv1", "sv.*", ".*", "g.*v.*1", "sv*", "*sv*", "g*1", "x|sv", "sv[0-9]$",
             r"\w*@@",
         ];
         for part in parts {
-            assert!(NamePart::new(part, false).is_in("gg@@sv1"), "{part}");
+            assert!(NameMatcher::new(part, false).matches("gg@@sv1"), "{part}");
             let capitals = part.replace("sv", "SV");
-            assert!(NamePart::new(&capitals, true).is_in("gg@@Sv1"), "{part}");
+            assert!(NameMatcher::new(&capitals, true).matches("gg@@Sv1"), "{part}");
         }
         for other in [
             "SV", "S.*", "sv2", "v.*g", "sv1.*sv1", "svx*", "^sv", "sv.$x", "(", "[a", r"\",
         ] {
-            assert!(!NamePart::new(other, false).is_in("gg@@sv1"), "{other}");
+            assert!(!NameMatcher::new(other, false).matches("gg@@sv1"), "{other}");
         }
     }
 

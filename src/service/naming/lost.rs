@@ -14,8 +14,8 @@ use tokio::sync::Notify;
 
 use super::subscribers::Subscribers;
 use crate::service::clients::Clients;
-use crate::service::questions::{NamedService, Question};
-use domain::access::{Resource, Visible};
+use crate::service::peer_queries::{NamedService, PeerQuery};
+use domain::access::{Resource, VisibilityFilter};
 use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
 use engine::clock;
@@ -24,11 +24,11 @@ use engine::clock;
 const SERVICES_MAX: usize = 1_000;
 
 /// Time for which a service stays in the list, in milliseconds.
-const KEPT_MS: i64 = 24 * 3_600_000;
+const RETENTION_MS: i64 = 24 * 3_600_000;
 
 /// Clients that reconnect, for example after a proxy restart, re-register their instances within this time. A service
 /// is only shown afterwards.
-const RETURN_WITHIN: Duration = Duration::from_secs(30);
+const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 
 /// Maximum number of services that are shown, and whose subscribers are counted.
 const SHOWN_MAX: usize = 20;
@@ -53,7 +53,7 @@ pub struct LostService {
 
 /// How a loss ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum LossResolution {
     /// The service has an instance again.
     Returned,
     /// An operator dismissed the loss.
@@ -66,7 +66,7 @@ pub struct Loss {
     /// The service, and when it was lost.
     pub lost: LostService,
     /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
-    pub end: Option<(i64, End)>,
+    pub end: Option<(i64, LossResolution)>,
 }
 
 /// The list of lost services, without locking or I/O.
@@ -84,7 +84,7 @@ struct LostList {
 impl LostList {
     fn add(&mut self, service: ServiceKey, last: Endpoint, now_ms: i64) {
         self.remove(&service);
-        let is_old = |lost: &LostService| lost.at_ms <= now_ms - KEPT_MS;
+        let is_old = |lost: &LostService| lost.at_ms <= now_ms - RETENTION_MS;
         while let Some(first) = self.services.first_entry()
             && (self.numbers.len() >= SERVICES_MAX || is_old(first.get()))
         {
@@ -109,10 +109,10 @@ impl LostList {
     }
 
     /// Removes a service because its loss has ended. A service that recovers immediately was never shown as lost.
-    fn end(&mut self, service: &ServiceKey, now_ms: i64, how: End) {
+    fn end(&mut self, service: &ServiceKey, now_ms: i64, how: LossResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
-        let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RETURN_WITHIN.as_millis() as i64;
+        let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
         let Some(lost) = lost.filter(was_shown) else {
             return;
         };
@@ -129,7 +129,7 @@ impl LostList {
             lost: lost.clone(),
             end: None,
         });
-        let from_ms = from_ms.max(now_ms - KEPT_MS);
+        let from_ms = from_ms.max(now_ms - RETENTION_MS);
         let mut all: Vec<_> = open.chain(self.ended.iter().cloned()).collect();
         all.retain(|loss| loss.lost.at_ms >= from_ms);
         all.sort_by_key(|loss| std::cmp::Reverse(loss.lost.at_ms));
@@ -138,12 +138,12 @@ impl LostList {
 
     /// Services that were lost longer ago than the grace period and have not recovered, newest first.
     fn still_lost(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
-        let shown = now_ms - KEPT_MS + 1..=now_ms - RETURN_WITHIN.as_millis() as i64;
+        let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
         let latest_first = self.services.values().rev();
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
     }
 
-    fn explain(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
+    fn set_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
         let number = self.numbers.get(service);
         if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
             (lost.subscribers, lost.configs) = (Some(count), configs);
@@ -173,7 +173,8 @@ impl LostServices {
                     self.changed.notify_one();
                 }
                 RegistryEvent::Appeared(service) => {
-                    self.lock().end(service, clock::wall_ms(), End::Returned);
+                    self.lock()
+                        .end(service, clock::wall_ms(), LossResolution::Returned);
                 }
                 _ => {}
             }
@@ -182,9 +183,9 @@ impl LostServices {
 
     /// The most recently lost services in these namespaces that match the search and that the caller may see, and their
     /// total number.
-    pub fn seen_by(
+    pub fn list_visible(
         &self,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         namespaces: &[NamespaceId],
         is_named: impl Fn(&ServiceKey) -> bool,
     ) -> (Vec<LostService>, usize) {
@@ -201,7 +202,7 @@ impl LostServices {
 
     /// Losses since a given time that the caller may see, newest first, including those that have ended. Limited to one
     /// day and `LOSSES_MAX`.
-    pub fn since(&self, from_ms: i64, visible: &Visible) -> Vec<Loss> {
+    pub fn since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<Loss> {
         let mut all = self.lock().since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.shows(&Resource::service(&loss.lost.service)));
         all.truncate(LOSSES_MAX);
@@ -217,7 +218,8 @@ impl LostServices {
 
     /// Removes a service from the list of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
-        self.lock().end(service, clock::wall_ms(), End::Dismissed);
+        self.lock()
+            .end(service, clock::wall_ms(), LossResolution::Dismissed);
     }
 
     fn lock(&self) -> MutexGuard<'_, LostList> {
@@ -230,7 +232,7 @@ impl Subscribers {
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.others
-            .broadcast(&Question::DismissLost(NamedService::of(service)))
+            .broadcast(&PeerQuery::DismissLost(NamedService::of(service)))
             .await;
     }
 
@@ -238,14 +240,16 @@ impl Subscribers {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn explain_losses(&self, clients: &Clients) {
+    pub async fn collect_loss_details(&self, clients: &Clients) {
         loop {
             self.lost.changed.notified().await;
-            tokio::time::sleep(RETURN_WITHIN + Duration::from_secs(1)).await;
+            tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
             while let Some(lost) = self.uncounted() {
-                let count = self.watchers_everywhere(&lost.service, 0).await.count;
-                let configs = clients.last_read(&lost.service, &lost.last.ip, lost.at_ms).await;
-                self.lost.lock().explain(&lost.service, count, configs);
+                let count = self.cluster_subscribers(&lost.service, 0).await.count;
+                let configs = clients
+                    .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
+                    .await;
+                self.lost.lock().set_details(&lost.service, count, configs);
             }
         }
     }
@@ -261,7 +265,7 @@ impl Subscribers {
 mod tests {
     use super::*;
 
-    const RETURN_MS: i64 = RETURN_WITHIN.as_millis() as i64;
+    const RECONNECT_GRACE_MS: i64 = RECONNECT_GRACE.as_millis() as i64;
 
     fn service(name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", name)
@@ -278,44 +282,51 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_service_is_shown_until_it_comes_back_or_a_day_is_over() {
+    fn lost_service_is_shown_until_recovery_or_one_day() {
         let mut list = LostList::default();
         list.add(service("a"), last(), 0);
-        assert_eq!(names(&list, RETURN_MS - 1), [""; 0], "it may come back at once");
+        assert_eq!(
+            names(&list, RECONNECT_GRACE_MS - 1),
+            [""; 0],
+            "it may come back at once"
+        );
         list.add(service("b"), last(), 10);
         list.add(service("c"), last(), 20);
-        assert_eq!(names(&list, 20 + RETURN_MS), ["c", "b", "a"]);
+        assert_eq!(names(&list, 20 + RECONNECT_GRACE_MS), ["c", "b", "a"]);
         list.remove(&service("b"));
         list.add(service("a"), last(), 30);
-        assert_eq!(names(&list, 30 + RETURN_MS), ["a", "c"], "lost again");
-        assert_eq!(names(&list, 20 + KEPT_MS), ["a"]);
-        list.add(service("d"), last(), 30 + KEPT_MS);
+        assert_eq!(names(&list, 30 + RECONNECT_GRACE_MS), ["a", "c"], "lost again");
+        assert_eq!(names(&list, 20 + RETENTION_MS), ["a"]);
+        list.add(service("d"), last(), 30 + RETENTION_MS);
         assert_eq!((list.services.len(), list.numbers.len()), (1, 1));
     }
 
     #[test]
-    fn losses_that_have_ended_are_remembered_for_a_day() {
+    fn ended_losses_are_kept_for_one_day() {
         let mut list = LostList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last(), at_ms);
         }
-        list.end(&service("quick"), 21, End::Returned);
-        list.end(&service("a"), RETURN_MS, End::Returned);
-        list.end(&service("b"), 10 + RETURN_MS, End::Dismissed);
+        list.end(&service("quick"), 21, LossResolution::Returned);
+        list.end(&service("a"), RECONNECT_GRACE_MS, LossResolution::Returned);
+        list.end(&service("b"), 10 + RECONNECT_GRACE_MS, LossResolution::Dismissed);
         let told = |from_ms, now_ms| -> Vec<_> {
             let all = list.since(from_ms, now_ms).into_iter();
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
                 .collect()
         };
-        let (b, d) = (("b".to_owned(), Some(End::Dismissed)), ("d".to_owned(), None));
-        let a = ("a".to_owned(), Some(End::Returned));
-        assert_eq!(told(0, 30 + RETURN_MS), [d.clone(), b.clone(), a]);
-        assert_eq!(told(5, 30 + RETURN_MS), [d.clone(), b]);
-        assert_eq!(told(0, 20 + KEPT_MS), [d]);
+        let (b, d) = (
+            ("b".to_owned(), Some(LossResolution::Dismissed)),
+            ("d".to_owned(), None),
+        );
+        let a = ("a".to_owned(), Some(LossResolution::Returned));
+        assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
+        assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
+        assert_eq!(told(0, 20 + RETENTION_MS), [d]);
     }
 
     #[test]
-    fn the_list_is_bounded() {
+    fn list_is_bounded() {
         let mut list = LostList::default();
         for number in 0..SERVICES_MAX + 2 {
             list.add(service(&number.to_string()), last(), 0);
@@ -324,17 +335,20 @@ mod tests {
             (list.services.len(), list.numbers.len()),
             (SERVICES_MAX, SERVICES_MAX)
         );
-        assert_eq!(names(&list, RETURN_MS).last().map(String::as_str), Some("2"));
+        assert_eq!(
+            names(&list, RECONNECT_GRACE_MS).last().map(String::as_str),
+            Some("2")
+        );
     }
 
     #[test]
     fn subscribers_are_counted_once_for_each_loss() {
         let mut list = LostList::default();
         list.add(service("a"), last(), 0);
-        list.explain(&service("a"), 12, Vec::new());
-        list.explain(&service("gone"), 1, Vec::new());
+        list.set_details(&service("a"), 12, Vec::new());
+        list.set_details(&service("gone"), 1, Vec::new());
         let counts = |list: &LostList| -> Vec<_> {
-            let shown = list.still_lost(RETURN_MS);
+            let shown = list.still_lost(RECONNECT_GRACE_MS);
             shown.map(|lost| lost.subscribers).collect()
         };
         assert_eq!(counts(&list), [Some(12)]);
@@ -343,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_ends_without_a_deregistration_is_lost() {
+    fn deregistered_service_is_not_lost() {
         let lost = LostServices::default();
         let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
             service: service(name),
@@ -359,17 +373,24 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_are_shown_and_all_are_counted() {
+    fn latest_losses_are_shown_and_all_are_counted() {
         let lost = LostServices::default();
-        let longer_ago = clock::wall_ms() - RETURN_MS;
+        let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
         for number in 0..SHOWN_MAX + 3 {
             lost.lock().add(service(&number.to_string()), last(), longer_ago);
         }
-        let (latest, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], |_| true);
+        let (latest, count) =
+            lost.list_visible(&VisibilityFilter::everything(), &[NamespaceId::default()], |_| {
+                true
+            });
         assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));
         assert_eq!(latest[0].service, service("22"));
         let is_oldest = |name: &ServiceKey| *name == service("0");
-        let (found, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], is_oldest);
+        let (found, count) = lost.list_visible(
+            &VisibilityFilter::everything(),
+            &[NamespaceId::default()],
+            is_oldest,
+        );
         assert_eq!(
             (found.len(), count),
             (1, 1),

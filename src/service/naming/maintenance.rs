@@ -24,12 +24,12 @@ impl ServiceRegistry {
     ) -> Result<usize> {
         if until_ms.is_some() {
             self.log
-                .needs_level(ACCESS_LEVEL, "taking instances offline for a limited time needs")?;
+                .require_level(ACCESS_LEVEL, "taking instances offline for a limited time needs")?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
         self.discovery.with_registry(|registry, _| {
             for (service, endpoint) in chosen {
-                let place = registry.place_of(&service, &endpoint);
+                let place = registry.find_endpoint(&service, &endpoint);
                 if registry.instance(&service, &place).is_some() {
                     services.entry(service).or_default().push(place);
                 }
@@ -51,7 +51,7 @@ impl ServiceRegistry {
     }
 
     /// Times at which these instances are re-enabled automatically, as Unix time in milliseconds.
-    pub fn put_back_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
+    pub fn reenable_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
         self.discovery.with_registry(|registry, _| {
             let set = registry.overlay(service);
             let until = |place: &&Endpoint| set?.instances.get(*place)?.until_ms;

@@ -66,7 +66,7 @@ impl Subscribers {
             .filter(|(service, _)| self.registry.discovery.is_responsible(service));
         let checked: usize = here.map(|(_, count)| count).sum();
         let beating = instances.saturating_sub(persistent + kept);
-        let machine = process::machine();
+        let machine = process::machine_load();
         NamingMetrics {
             status: self.registry.status(),
             service_count: services,
@@ -85,12 +85,12 @@ impl Subscribers {
     }
 
     /// Adds the metrics of the registry.
-    pub(in crate::service) fn naming_page(&self, page: &mut Page) {
+    pub(in crate::service) fn render_naming_metrics(&self, page: &mut Page) {
         let (services, instances) = self
             .registry
             .discovery
             .with_registry(|registry, _| (registry.listed_count(), registry.instance_count()));
-        let figures = self.registry.discovery.figures();
+        let figures = self.registry.discovery.stats();
         for (family, value) in [
             (&names::NAMING_SERVICES, services),
             (&names::NAMING_INSTANCES, instances),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::ServiceRegistry;
 use super::lost::LostServices;
 use crate::service::metrics::Metrics;
-use crate::service::questions::{OtherNodes, Question};
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use crate::service::shared::Shared;
 use domain::model::ServiceKey;
 use engine::clock;
@@ -45,16 +45,16 @@ impl Subscriber {
 /// Subscribers of a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Watchers {
+pub struct SubscriberList {
     /// Total number.
     pub count: usize,
     /// The first subscribers, sorted by address.
     pub first: Vec<Subscriber>,
-    /// True if `first` was truncated because of `ANSWER_BYTES_MAX`.
+    /// True if `first` was truncated because of `RESPONSE_BYTES_MAX`.
     pub is_cut: bool,
 }
 
-impl Watchers {
+impl SubscriberList {
     /// The subscribers of a page.
     ///
     /// # Errors
@@ -65,7 +65,7 @@ impl Watchers {
                 "there are {} subscribers, but only the first {} MiB from each node can be listed: request an \
                  earlier page",
                 self.count,
-                ANSWER_BYTES_MAX >> 20
+                RESPONSE_BYTES_MAX >> 20
             )));
         }
         let all = self.first.len();
@@ -76,13 +76,13 @@ impl Watchers {
 
 /// Maximum size of the subscriber list that a node returns for a service, in bytes. Pages beyond it are rejected. Also
 /// limits the list of services that a node returns for a subscriber.
-pub(super) const ANSWER_BYTES_MAX: usize = 6 << 20;
+pub(super) const RESPONSE_BYTES_MAX: usize = 6 << 20;
 
 /// The naming clients of this node, with their subscriptions and registrations.
 #[derive(Debug)]
 pub struct Subscribers {
     pub(super) registry: Arc<ServiceRegistry>,
-    pub(super) others: OtherNodes,
+    pub(super) others: PeerQuerier,
     /// The services that clients subscribe to over gRPC.
     pub(in crate::service) naming_push: Arc<NamingPush>,
     /// Clients that are notified of changes of services over UDP.
@@ -115,15 +115,15 @@ impl Subscribers {
     }
 
     /// Subscribers of a service on all nodes: their number, and the `first` of them by address.
-    pub async fn watchers_everywhere(&self, service: &ServiceKey, first: usize) -> Watchers {
-        let question = Question::Subscribers {
+    pub async fn cluster_subscribers(&self, service: &ServiceKey, first: usize) -> SubscriberList {
+        let question = PeerQuery::Subscribers {
             namespace: service.namespace().to_owned(),
             group: service.group().to_owned(),
             service: service.name().to_owned(),
             first,
         };
-        let mut all = self.watchers(service, first);
-        for (_, others) in self.others.ask::<Watchers>(&question).await {
+        let mut all = self.local_subscribers(service, first);
+        for (_, others) in self.others.query::<SubscriberList>(&question).await {
             let others = others.unwrap_or_default();
             all.count += others.count;
             all.is_cut |= others.is_cut;
@@ -135,19 +135,19 @@ impl Subscribers {
     }
 
     /// Number of subscribers of a service on this node, and the `first` of them by address.
-    pub fn watchers(&self, service: &ServiceKey, first: usize) -> Watchers {
+    pub fn local_subscribers(&self, service: &ServiceKey, first: usize) -> SubscriberList {
         let mut all = self.of(service);
         let count = all.len();
         all.truncate(first);
         let mut bytes = 0;
         let fit = all.iter().take_while(|one| {
             bytes += one.cost_bytes();
-            bytes <= ANSWER_BYTES_MAX
+            bytes <= RESPONSE_BYTES_MAX
         });
         let fit = fit.count();
         let is_cut = fit < all.len();
         all.truncate(fit);
-        Watchers {
+        SubscriberList {
             count,
             first: all,
             is_cut,

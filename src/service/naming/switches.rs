@@ -31,7 +31,7 @@ use engine::error::{Error, Result};
 
 /// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short one would
 /// overload the servers.
-const BEAT_INTERVAL_MIN_MS: u64 = 1_000;
+const HEARTBEAT_INTERVAL_MIN_MS: u64 = 1_000;
 /// Maximum number of prefixes in `limitedUrlMap`. Every request is compared with all of them.
 const LIMITED_URLS_MAX: usize = 100;
 
@@ -201,7 +201,9 @@ impl Switches {
     pub(in crate::service) fn set(&mut self, entry: &str, value: &str) -> Result<()> {
         match entry {
             "distroThreshold" => self.distro_threshold = positive(entry, value)?,
-            "clientBeatInterval" => self.client_beat_interval = at_least(entry, value, BEAT_INTERVAL_MIN_MS)?,
+            "clientBeatInterval" => {
+                self.client_beat_interval = at_least(entry, value, HEARTBEAT_INTERVAL_MIN_MS)?
+            }
             "pushVersion" => self.set_push_version(value)?,
             "pushCacheMillis" => self.default_push_cache_millis = at_least(entry, value, 10_000)?,
             "defaultCacheMillis" => self.default_cache_millis = at_least(entry, value, 1_000)?,
@@ -254,7 +256,7 @@ impl Switches {
 
 /// The current switches of this node and the origin of their values.
 #[derive(Debug)]
-pub struct Board {
+pub struct SwitchStore {
     current: ArcSwap<Switches>,
     values: Mutex<SetValues>,
     /// Applies some of the switches.
@@ -287,13 +289,13 @@ impl SetValues {
     }
 }
 
-impl Board {
+impl SwitchStore {
     /// Reads the switches from the replicated state. Blocks the thread.
     ///
     /// # Errors
     /// The state cannot be read.
-    pub fn open(state: Arc<Reader>, discovery: Arc<Discovery>) -> Result<Arc<Board>> {
-        let board = Board {
+    pub fn open(state: Arc<Reader>, discovery: Arc<Discovery>) -> Result<Arc<SwitchStore>> {
+        let board = SwitchStore {
             current: ArcSwap::default(),
             values: Mutex::default(),
             discovery,
@@ -321,7 +323,7 @@ impl Board {
                         value = &**value,
                         "changed a naming switch on all nodes"
                     );
-                    self.show(&values);
+                    self.publish(&values);
                 }
                 Event::Reloaded { .. } => {
                     if let Err(error) = self.reload() {
@@ -338,19 +340,19 @@ impl Board {
         let read = read.map_err(|error| Error::Internal(error.to_string()))?;
         let mut values = self.lock();
         values.everywhere = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
-        self.show(&values);
+        self.publish(&values);
         Ok(())
     }
 
-    fn set_here(&self, name: Box<str>, value: &str) {
+    fn set_local(&self, name: Box<str>, value: &str) {
         tracing::warn!(name = &*name, value, "changed a naming switch on this node");
         let mut values = self.lock();
         values.here.insert(name, value.into());
-        self.show(&values);
+        self.publish(&values);
     }
 
     /// IMPORTANT: must be called under the lock, so that the newest values are published last.
-    fn show(&self, values: &SetValues) {
+    fn publish(&self, values: &SetValues) {
         let switches = values.switches();
         self.discovery.set_expiry(switches.health_check_enabled);
         self.current.store(Arc::new(switches));
@@ -381,7 +383,7 @@ impl ServiceRegistry {
         }
         let name = name_of(entry, value);
         if here {
-            self.board.set_here(name, value);
+            self.board.set_local(name, value);
             return Ok(());
         }
         let value = value.into();
@@ -515,7 +517,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn switches_take_what_they_can_have_and_stay_otherwise() {
+    fn switches_accept_valid_values_and_reject_others() {
         let mut switches = Switches::default();
         for (entry, value) in [
             ("check", "false"),
@@ -561,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_set_here_counts_before_what_the_log_says() {
+    fn local_value_overrides_replicated_value() {
         let mut values = SetValues::default();
         let entries = [
             ("check", "false"),
@@ -582,7 +584,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_of_the_java_server() {
+    fn values_parse_as_in_java_server() {
         let refusal = |entry, value| Switches::default().set(entry, value).unwrap_err().to_string();
         assert_eq!(
             refusal("distroThreshold", "-1"),
@@ -593,7 +595,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_numbers() {
+    fn versions_parse_as_numbers() {
         assert_eq!(version_parts("1.0.12"), Some([1, 0, 12]));
         assert_eq!(version_parts("1.4.2-SNAPSHOT"), Some([1, 4, 2]));
         assert_eq!(version_parts("1.4"), None);

@@ -29,11 +29,11 @@ use crate::service::naming;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use engine::clock;
-use engine::discovery::Form;
-use engine::push::{UdpDue, UdpTarget, UdpWho};
+use engine::discovery::ResponseFormat;
+use engine::push::{UdpClientInfo, UdpNotification, UdpTarget};
 
 /// Maximum number of datagrams sent before other events are handled.
-const AT_ONCE: usize = 64;
+const SEND_BATCH_SIZE: usize = 64;
 /// Datagrams of at least this size are compressed with gzip, which clients detect by its header.
 const COMPRESSED_FROM_BYTES: usize = 1_024;
 /// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must poll for them.
@@ -45,11 +45,11 @@ const LARGE_BYTES: usize = 64 << 10;
 /// Maximum size of an acknowledgement. Real ones have less than a hundred bytes.
 const ACK_BYTES_MAX: usize = 1_024;
 /// Interval at which expired subscriptions are removed.
-const SWEEP: Duration = Duration::from_secs(5);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The UDP subscription parameters of a list request.
 #[derive(Clone, Copy, Debug)]
-pub struct UdpWish<'a> {
+pub struct UdpSubscribeRequest<'a> {
     /// The service.
     pub service: &'a ServiceKey,
     /// The cluster and health filter of the client.
@@ -68,7 +68,7 @@ pub struct UdpWish<'a> {
 
 impl Subscribers {
     /// Subscribes a client to notifications if it can receive them.
-    pub fn subscribe_udp(&self, wish: &UdpWish<'_>) {
+    pub fn subscribe_udp(&self, wish: &UdpSubscribeRequest<'_>) {
         if wish.port == 0 {
             return;
         }
@@ -77,7 +77,7 @@ impl Subscribers {
         let is_own =
             wish.claimed_ip.trim().is_empty() || reported.is_some_and(|ip| ip.to_canonical() == peer);
         let switches = self.registry.switches();
-        if !is_own || !switches.push_enabled || !listens(&switches, wish.agent) {
+        if !is_own || !switches.push_enabled || !supports_udp_push(&switches, wish.agent) {
             return;
         }
         let target = UdpTarget {
@@ -85,7 +85,7 @@ impl Subscribers {
             clusters: wish.filter.clusters.clone(),
         };
         let short = |text: &str| text.chars().take(128).collect::<String>().into_boxed_str();
-        let who = UdpWho {
+        let who = UdpClientInfo {
             agent: short(wish.agent),
             app: short(wish.app),
         };
@@ -107,7 +107,7 @@ impl Subscribers {
             // because the Node SDK reads the number as a floating-point value and sends it back.
             reference: u64::try_from(clock::wall_ms()).unwrap_or_default() * 1_000,
         };
-        let mut sweeps_at = clock::now() + SWEEP;
+        let mut sweeps_at = clock::now() + SWEEP_INTERVAL;
         let mut buffer = [0; ACK_BYTES_MAX];
         let failures = FailureLog::new("receiving acknowledgements over UDP");
         loop {
@@ -125,7 +125,7 @@ impl Subscribers {
             }
             let now = clock::now();
             if now >= sweeps_at {
-                sweeps_at = now + SWEEP;
+                sweeps_at = now + SWEEP_INTERVAL;
                 push.sweep(now);
             }
             sender.send_due(now).await;
@@ -143,19 +143,19 @@ struct Sender {
 
 impl Sender {
     fn on_ack(&self, datagram: &[u8], from: SocketAddr) {
-        let Some(reference) = acknowledged(datagram) else {
+        let Some(reference) = parse_ack(datagram) else {
             return;
         };
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let subscribers = &self.subscribers;
         if let Some(cost) = subscribers.udp_push.acknowledged(clock::now(), from, reference) {
-            subscribers.naming_push.metrics.acknowledged(cost);
+            subscribers.naming_push.metrics.record_ack(cost);
         }
     }
 
     async fn send_due(&mut self, now: Instant) {
         loop {
-            let (due, given_up) = self.subscribers.udp_push.take(now, AT_ONCE);
+            let (due, given_up) = self.subscribers.udp_push.take(now, SEND_BATCH_SIZE);
             let failed = &self.subscribers.naming_push.metrics.failed;
             failed.fetch_add(given_up, std::sync::atomic::Ordering::Relaxed);
             if due.is_empty() {
@@ -172,7 +172,7 @@ impl Sender {
     }
 
     /// Sends the current list of each service. Subscribers with the same clusters get the same bytes.
-    async fn send(&mut self, due: Vec<UdpDue>) {
+    async fn send(&mut self, due: Vec<UdpNotification>) {
         let mut made: HashMap<(ServiceKey, Box<str>), (u64, Option<Bytes>)> = HashMap::new();
         for due in due {
             let (service, target) = &due;
@@ -181,7 +181,7 @@ impl Sender {
                 Some(made) => made.clone(),
                 None => {
                     self.reference += 1;
-                    let datagram = self.make(service, &target.clusters).await;
+                    let datagram = self.build_datagram(service, &target.clusters).await;
                     let entry = (self.reference, datagram);
                     made.insert(key, entry.clone());
                     entry
@@ -194,12 +194,12 @@ impl Sender {
         }
     }
 
-    async fn make(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
+    async fn build_datagram(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
         let filter = naming::filter(clusters, false).ok()?;
         let json = self
             .subscribers
             .registry
-            .query(service, &filter, Form::Http)
+            .query(service, &filter, ResponseFormat::Http)
             .ok()?;
         let reference = self.reference;
         if json.len() < LARGE_BYTES {
@@ -211,7 +211,7 @@ impl Sender {
 }
 
 /// True for an SDK that can receive datagrams, in a version that understands them.
-fn listens(switches: &Switches, agent: &str) -> bool {
+fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
     const SDKS: [(&str, Sdk); 6] = [
         ("Nacos-Java-Client", Sdk::Java),
         ("Nacos-DNS", Sdk::Java),
@@ -250,7 +250,7 @@ fn datagram(service_json: &[u8], reference: u64) -> Option<Bytes> {
 }
 
 /// The reference in an acknowledgement, where it may be a string or a number; `None` for any other datagram.
-fn acknowledged(datagram: &[u8]) -> Option<u64> {
+fn parse_ack(datagram: &[u8]) -> Option<u64> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Ack<'a> {
@@ -277,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sdks_that_listen() {
+    fn udp_capable_sdks_are_recognized() {
         let switches = Switches::default();
         for agent in [
             "Nacos-Java-Client:v1.4.2",
@@ -287,7 +287,7 @@ mod tests {
             "Nacos-DNS:v0.9.9-SNAPSHOT",
             "Nacos-CSharp-Client:v0.9.0",
         ] {
-            assert!(listens(&switches, agent), "{agent}");
+            assert!(supports_udp_push(&switches, agent), "{agent}");
         }
         for agent in [
             "",
@@ -298,12 +298,12 @@ mod tests {
             "Nacos-Python-Client:1.0.0",
             "Nacos-Server:v2.0.0",
         ] {
-            assert!(!listens(&switches, agent), "{agent}");
+            assert!(!supports_udp_push(&switches, agent), "{agent}");
         }
     }
 
     #[test]
-    fn datagrams_are_compressed_when_they_are_large_and_never_too_large() {
+    fn large_datagrams_are_compressed_and_size_limited() {
         let small = datagram(br#"{"name":"g@@s"}"#, 7).unwrap();
         let text = r#"{"type":"dom","data":"{\"name\":\"g@@s\"}","lastRefTime":7}"#;
         assert_eq!(small, text.as_bytes());
@@ -326,8 +326,8 @@ mod tests {
     }
 
     #[test]
-    fn acknowledgements_are_read_and_nothing_else_is() {
-        let ack = |text: &str| acknowledged(text.as_bytes());
+    fn only_acknowledgements_are_parsed() {
+        let ack = |text: &str| parse_ack(text.as_bytes());
         let text = r#"{"type": "push-ack", "lastRefTime":"1795342252852000000", "data":""}"#;
         assert_eq!(ack(text), Some(1_795_342_252_852_000_000));
         assert_eq!(ack(r#"{"type":"push-ack","lastRefTime":12}"#), Some(12));
@@ -343,6 +343,6 @@ mod tests {
         ] {
             assert_eq!(ack(other), None, "{other}");
         }
-        assert_eq!(acknowledged(b"\xff\xfe"), None);
+        assert_eq!(parse_ack(b"\xff\xfe"), None);
     }
 }

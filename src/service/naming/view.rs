@@ -25,7 +25,7 @@ impl ServiceRegistry {
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<InstanceView> {
         let found = self.discovery.with_registry(|registry, _| {
             // The address may be spelled differently.
-            let place = registry.place_of(service, endpoint);
+            let place = registry.find_endpoint(service, endpoint);
             let place = if place.cluster == endpoint.cluster {
                 &place
             } else {
@@ -57,14 +57,14 @@ impl ServiceRegistry {
     /// True if an ephemeral instance has this address.
     pub fn has_ephemeral(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         self.discovery.with_registry(|registry, _| {
-            let found = registry.instance(service, &registry.place_of(service, endpoint));
+            let found = registry.instance(service, &registry.find_endpoint(service, endpoint));
             found.is_some_and(|seen| seen.ephemeral)
         })
     }
 
     /// Number of services known to this node.
     pub fn service_count(&self) -> usize {
-        self.discovery.figures().services
+        self.discovery.stats().services
     }
 
     /// True if this node is responsible for the heartbeats and health checks of a service.

@@ -18,17 +18,20 @@ use super::subscribers::Subscribers;
 use domain::model::ServiceKey;
 use domain::naming::Stamp;
 use engine::clock;
-use engine::push::{Due, Outbox, Retries, RunningPushes, WatcherTask, Which};
+use engine::push::{ItemSelection, MarkedItems, Outbox, PushRetryPolicy, RunningPushes, WatcherTask};
 use engine::shared_json::SharedJson;
 
 /// Sends messages to a client.
 pub trait NamingPusher: Sized {
     /// Sends the JSON of a service after the future is first polled. Completes with true if the client has acknowledged
     /// it, and with false if it has not within a few seconds or if sending failed.
-    fn carry(&self, service: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn send_notification(
+        &self,
+        service: SharedJson,
+    ) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 
     /// Sends a liveness probe. Completes with true once the client has responded; otherwise the connection is closed.
-    fn prove(&self) -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn probe_liveness(&self) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
 /// Maximum total size of a client's unacknowledged pushes, in bytes. Above this limit no more are sent. A single push
@@ -36,7 +39,7 @@ pub trait NamingPusher: Sized {
 const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 
 /// A push in flight.
-struct Sent {
+struct InFlightPush {
     subject: WatcherTask,
     /// The state of the service that the push contains.
     state: Stamp,
@@ -47,19 +50,19 @@ struct Sent {
 /// Pushes in flight and their total size.
 #[derive(Default)]
 struct Unacknowledged {
-    pushes: RunningPushes<Sent>,
+    pushes: RunningPushes<InFlightPush>,
     bytes: usize,
 }
 
 impl Unacknowledged {
-    fn add(&mut self, sent: Sent, push: impl Future<Output = bool> + Send + 'static) {
+    fn add(&mut self, sent: InFlightPush, push: impl Future<Output = bool> + Send + 'static) {
         self.bytes += sent.bytes;
         self.pushes.add(sent, push);
     }
 
     /// As [`RunningPushes::ended`].
-    async fn ended(&mut self) -> Vec<(Sent, bool)> {
-        let ended = self.pushes.ended().await;
+    async fn ended(&mut self) -> Vec<(InFlightPush, bool)> {
+        let ended = self.pushes.next_completed().await;
         self.bytes -= ended.iter().map(|(sent, _)| sent.bytes).sum::<usize>();
         ended
     }
@@ -84,22 +87,22 @@ async fn serve(
     retried: &AtomicU64,
     may_push: impl Fn() -> bool,
 ) {
-    let mut outbox = Outbox::new(Retries::STEADY);
+    let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
     let mut under_way = Unacknowledged::default();
     loop {
         send_all(client, pusher, &mut outbox, &mut under_way, &may_push);
         retried.fetch_add(outbox.take_retries(), Relaxed);
         let rest_ends = outbox.wakes_at();
         tokio::select! {
-            due = client.watcher().marks.due() => note(client, due, &mut outbox),
+            due = client.watcher().marks.due() => enqueue_changes(client, due, &mut outbox),
             ended = under_way.ended() => {
                 // Marks are read before the probe response is processed: a deregistration that arrived before the
                 // response requires a new probe.
                 if let Some(due) = client.watcher().marks.take() {
-                    note(client, due, &mut outbox);
+                    enqueue_changes(client, due, &mut outbox);
                 }
                 for (sent, taken) in ended {
-                    note_end(client, sent, taken, &mut outbox);
+                    on_push_result(client, sent, taken, &mut outbox);
                 }
             }
             () = tokio::time::sleep_until(rest_ends.unwrap_or_else(clock::now)), if rest_ends.is_some() => {
@@ -123,28 +126,28 @@ fn send_all(
         let at = clock::now();
         match &subject {
             WatcherTask::Proof => {
-                let sent = Sent {
+                let sent = InFlightPush {
                     subject,
                     state: Stamp::default(),
                     at,
                     bytes: 0,
                 };
-                under_way.add(sent, pusher.prove());
+                under_way.add(sent, pusher.probe_liveness());
             }
             WatcherTask::Service(service) if !may_push() || !client.registry_is_ready_for(service) => {
                 let _again = outbox.failed(&subject, at);
             }
-            WatcherTask::Service(service) => match client.news(service) {
+            WatcherTask::Service(service) => match client.pending_push(service) {
                 Some((state, json)) => {
                     let delay = at.saturating_duration_since(since);
                     client.metrics().delay.observe(delay);
-                    let sent = Sent {
+                    let sent = InFlightPush {
                         subject,
                         state,
                         at,
                         bytes: json.size_bytes(),
                     };
-                    under_way.add(sent, pusher.carry(json));
+                    under_way.add(sent, pusher.send_notification(json));
                 }
                 None => outbox.drop_sent(&subject),
             },
@@ -153,8 +156,8 @@ fn send_all(
 }
 
 /// Handles the result of a push or probe.
-fn note_end(client: &NamingClient, sent: Sent, taken: bool, outbox: &mut Outbox<WatcherTask>) {
-    let Sent {
+fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox: &mut Outbox<WatcherTask>) {
+    let InFlightPush {
         subject, state, at, ..
     } = sent;
     let now = clock::now();
@@ -167,8 +170,8 @@ fn note_end(client: &NamingClient, sent: Sent, taken: bool, outbox: &mut Outbox<
         }
         (WatcherTask::Service(service), true) => {
             let cost = now.saturating_duration_since(at);
-            client.metrics().acknowledged(cost);
-            client.knows(service, state);
+            client.metrics().record_ack(cost);
+            client.record_known_state(service, state);
             outbox.acked(&subject);
         }
         (WatcherTask::Service(service), false) => {
@@ -184,18 +187,20 @@ fn note_end(client: &NamingClient, sent: Sent, taken: bool, outbox: &mut Outbox<
 }
 
 /// Adds changed services to the outbox.
-fn note(client: &NamingClient, due: Due<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
+fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
     // Marks for all subjects are never set here.
-    let Which::Some(subjects) = due.which else { return };
+    let ItemSelection::Some(subjects) = due.which else {
+        return;
+    };
     for subject in subjects {
         match &subject {
             WatcherTask::Proof => outbox.mark(subject, due.since),
-            WatcherTask::Service(service) => note_service(client, service.clone(), due.since, outbox),
+            WatcherTask::Service(service) => enqueue_service(client, service.clone(), due.since, outbox),
         }
     }
 }
 
-fn note_service(
+fn enqueue_service(
     client: &NamingClient,
     service: ServiceKey,
     since: Instant,

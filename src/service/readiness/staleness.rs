@@ -9,7 +9,7 @@ use raft::{Index, NodeId};
 use tokio::time::Instant;
 
 /// Time for which a condition must be observed. The first observation comes up to a second after the condition begins.
-const LASTING: Duration = Duration::from_secs(4);
+const CONDITION_DURATION_MIN: Duration = Duration::from_secs(4);
 
 /// Minimum number of observations of a condition. After a pause of the entire process, two observations can be far
 /// apart.
@@ -96,7 +96,7 @@ impl Streak {
         let (since, count) = self.0.unwrap_or((now, 0));
         self.0 = holds.then_some((since, count.saturating_add(1)));
         self.0
-            .is_some_and(|(since, count)| count >= OBSERVATIONS_MIN && now - since >= LASTING)
+            .is_some_and(|(since, count)| count >= OBSERVATIONS_MIN && now - since >= CONDITION_DURATION_MIN)
     }
 }
 
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn node_without_progress_lags_until_it_has_caught_up() {
+    fn node_without_progress_lags_until_caught_up() {
         let mut node = Node::new();
         assert_eq!(node.after(4, 10, true, Some(20)), Staleness::None);
         assert_eq!(node.after(1, 10, true, Some(20)), Staleness::Lagging);
@@ -155,14 +155,14 @@ mod tests {
     }
 
     #[test]
-    fn first_write_after_an_idle_hour_is_no_lag() {
+    fn first_write_after_idle_hour_is_not_lag() {
         let mut node = Node::new();
         node.after(3_600, 10, true, Some(10));
         assert_eq!(node.after(1, 10, true, Some(11)), Staleness::None);
     }
 
     #[test]
-    fn pause_of_the_process_is_no_lag() {
+    fn process_pause_is_not_lag() {
         let mut node = Node::new();
         node.after(1, 10, true, Some(11));
         node.now += Duration::from_secs(60);
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn node_without_a_leader_is_isolated_unless_a_peer_is_ahead() {
+    fn leaderless_node_is_isolated_unless_peer_is_ahead() {
         let mut node = Node::new();
         assert_eq!(node.after(4, 10, false, None), Staleness::None);
         assert_eq!(node.after(1, 10, false, None), Staleness::Isolated);

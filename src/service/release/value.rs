@@ -2,7 +2,7 @@
 
 use domain::ai::resource::Put;
 use domain::config::batch::{Expected, Step, StepChange};
-use domain::config::{ConfigId, EarlierChange, Expectation, Publish, Removal};
+use domain::config::{ConfigId, Expectation, ImportedChange, Publish, Removal};
 use domain::model::{Md5, NamespaceId};
 use domain::state::{BATCH_STEPS_MAX, Command};
 
@@ -20,7 +20,7 @@ pub struct Publication {
 
 impl Publication {
     /// Attaches the config's history from another registry.
-    pub(in crate::service) fn with_earlier(mut self, earlier: Vec<EarlierChange>) -> Publication {
+    pub(in crate::service) fn with_history(mut self, earlier: Vec<ImportedChange>) -> Publication {
         self.publish.earlier = earlier;
         self
     }

@@ -6,11 +6,11 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::{HOOKS_MAX, Webhooks};
-use crate::service::questions::Question;
+use crate::service::peer_queries::PeerQuery;
 use engine::error::Result;
 
 /// Maximum number of attempts that are kept per webhook.
-const KEPT_MAX: usize = 50;
+const ATTEMPTS_PER_HOOK_MAX: usize = 50;
 
 /// An attempt to send a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -34,20 +34,20 @@ pub struct Attempt {
 pub(in crate::service) struct Attempts(Mutex<[(String, VecDeque<Attempt>); HOOKS_MAX as usize]>);
 
 impl Attempts {
-    pub(super) fn note(&self, number: u32, hook: &str, attempt: Attempt) {
+    pub(super) fn record(&self, number: u32, hook: &str, attempt: Attempt) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (id, kept) = &mut all[(number % HOOKS_MAX) as usize];
         if id != hook {
             hook.clone_into(id);
             kept.clear();
         }
-        if kept.len() == KEPT_MAX {
+        if kept.len() == ATTEMPTS_PER_HOOK_MAX {
             kept.pop_front();
         }
         kept.push_back(attempt);
     }
 
-    /// Handles [`Question::Deliveries`].
+    /// Handles [`PeerQuery::Deliveries`].
     pub(in crate::service) fn of(&self, hook: &str) -> Vec<Attempt> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.iter().filter(|(id, _)| id == hook);
@@ -61,15 +61,15 @@ impl Webhooks {
     /// # Errors
     /// There is no hook with this number.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<Attempt>> {
-        let id = self.known(number)?.id;
+        let id = self.require_hook(number)?.id;
         let mut all = self.attempts.of(&id);
         let others = self
             .others
-            .ask_connected::<Vec<Attempt>>(&Question::Deliveries(id))
+            .query_connected::<Vec<Attempt>>(&PeerQuery::Deliveries(id))
             .await;
         all.extend(others.into_iter().flatten());
         all.sort_by_key(|attempt| std::cmp::Reverse(attempt.at_ms));
-        all.truncate(KEPT_MAX);
+        all.truncate(ATTEMPTS_PER_HOOK_MAX);
         Ok(all)
     }
 }

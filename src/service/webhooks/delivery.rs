@@ -9,12 +9,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
+use super::alerts::{Findings, HookAlerts};
 use super::attempts::Attempt;
 use super::filter::Filter;
 use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
-use super::sender::{ReceiverAnswer, Sender};
-use super::troubles::{Findings, Troubles};
+use super::sender::{ReceiverResponse, Sender};
 use crate::service::caller::Caller;
 use crate::service::documents;
 use crate::service::failure_log::FailureLog;
@@ -26,11 +26,11 @@ use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
 /// Interval at which new rows are read.
-const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// Changes are batched until there was none for [`CHECK_EVERY`], but no longer than this.
-const GATHER_MAX: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Changes are batched until there was none for [`POLL_INTERVAL`], but no longer than this.
+const BATCH_DELAY_MAX: Duration = Duration::from_secs(30);
 /// Backoff delays after failed attempts; the last one is repeated.
-const AGAIN_AFTER: [Duration; 3] = [
+const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(5),
     Duration::from_secs(30),
     Duration::from_mins(10),
@@ -38,11 +38,11 @@ const AGAIN_AFTER: [Duration; 3] = [
 /// The server stops retrying after failing for this long.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 /// The position is written to the log at most this often.
-const STORE_EVERY: Duration = Duration::from_secs(10);
+const STORE_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which the position is written even if nothing was sent.
-const STORE_IDLE_EVERY: Duration = Duration::from_mins(10);
-/// Maximum retry delay that a receiver can request. The minimum is the first of [`AGAIN_AFTER`].
-const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
+const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
+/// Maximum retry delay that a receiver can request. The minimum is the first of [`RETRY_DELAYS`].
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 /// Status with which a receiver requests no more messages.
 const GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
@@ -60,8 +60,8 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
     let mut delivery: Option<Delivery> = None;
     let failures = FailureLog::new("reading or storing the changes for a webhook");
     loop {
-        webhooks.until(|webhooks| webhooks.is_on(number)).await;
-        sleep(CHECK_EVERY).await;
+        webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
+        sleep(POLL_INTERVAL).await;
         let stepped = async {
             delivery = Delivery::current(&webhooks, number, delivery.take())?;
             match &mut delivery {
@@ -105,7 +105,7 @@ struct Delivery {
     /// The position that is stored in the log.
     stored: Progress,
     stored_at: Instant,
-    gathered: Gathered,
+    gathered: PendingBatch,
     /// Number of the first row that was not read.
     read: u64,
     /// Maximum number of changes, and of alerts, in a message. Halved when the receiver reports that a message is too
@@ -120,12 +120,12 @@ struct Delivery {
 }
 
 /// The batch for the next message.
-struct Gathered {
+struct PendingBatch {
     /// Rows of the audit log with their numbers.
     changes: Vec<(u64, Record)>,
     /// Added to the numbers of rows in messages.
     offset: u64,
-    troubles: Troubles,
+    troubles: HookAlerts,
     /// The latest findings that `troubles` has processed.
     noted: Option<Arc<Findings>>,
     /// When the first of the changes was read.
@@ -157,10 +157,10 @@ impl Delivery {
             read: progress.next,
             stored: progress.clone(),
             stored_at: now,
-            gathered: Gathered {
+            gathered: PendingBatch {
                 changes: Vec::new(),
                 offset: 0,
-                troubles: Troubles::new(progress.troubles.clone()),
+                troubles: HookAlerts::new(progress.troubles.clone()),
                 noted: None,
                 since: now,
             },
@@ -176,19 +176,20 @@ impl Delivery {
         if self.progress.is_stopped {
             return self.store(webhooks).await;
         }
-        self.note_troubles(webhooks, registry);
+        self.queue_alerts(webhooks, registry);
         let now = clock::now();
         if now < self.due {
             return self.store(webhooks).await;
         }
-        let is_quiet = self.gather(webhooks).await?;
-        let is_late = now >= self.gathered.since + GATHER_MAX || self.gathered.changes.len() >= CHANGES_MAX;
+        let is_quiet = self.read_changes(webhooks).await?;
+        let is_late =
+            now >= self.gathered.since + BATCH_DELAY_MAX || self.gathered.changes.len() >= CHANGES_MAX;
         let has_troubles = !self.gathered.troubles.waiting.is_empty();
         if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
         } else if (is_quiet || is_late || has_troubles) && webhooks.pace.admit(&self.hook, now) {
             self.send(webhooks).await;
-            if self.keep_troubles() || self.progress.is_stopped {
+            if self.update_stored_alerts() || self.progress.is_stopped {
                 // Store immediately, so that a new leader rarely repeats a message.
                 return self.store_now(webhooks).await;
             }
@@ -197,21 +198,21 @@ impl Delivery {
     }
 
     /// Queues the alerts that were raised or resolved since the leader's last check.
-    fn note_troubles(&mut self, webhooks: &Webhooks, registry: &Discovery) {
-        let Gathered { troubles, noted, .. } = &mut self.gathered;
+    fn queue_alerts(&mut self, webhooks: &Webhooks, registry: &Discovery) {
+        let PendingBatch { troubles, noted, .. } = &mut self.gathered;
         let is_new = |found: &Arc<Findings>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
         let Some(found) = webhooks.findings.load_full().filter(is_new) else {
             return;
         };
         let has_instances =
             |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
-        self.progress.missed += troubles.note(&self.hook.filter, &found, has_instances);
+        self.progress.missed += troubles.update(&self.hook.filter, &found, has_instances);
         *noted = Some(found);
-        self.keep_troubles();
+        self.update_stored_alerts();
     }
 
     /// Copies the alerts that the receiver knows into the position. Returns true if they changed.
-    fn keep_troubles(&mut self) -> bool {
+    fn update_stored_alerts(&mut self) -> bool {
         let known = self.gathered.troubles.to_store();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
             return false;
@@ -221,7 +222,7 @@ impl Delivery {
     }
 
     /// Reads the next rows. Returns true if none of them is for this hook.
-    async fn gather(&mut self, webhooks: &Webhooks) -> Result<bool> {
+    async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.gathered.changes.len();
         while self.gathered.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
@@ -273,7 +274,7 @@ impl Delivery {
             status: answered.status,
             error: answered.error.clone(),
         };
-        webhooks.attempts.note(self.number, &self.hook.id, attempt);
+        webhooks.attempts.record(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
             self.gathered.changes.drain(..count);
             self.progress = Progress {
@@ -294,18 +295,18 @@ impl Delivery {
             self.changes_max = count.max(notices) / 2;
             return;
         }
-        self.note_failure(webhooks, answered, now_ms);
+        self.record_failure(webhooks, answered, now_ms);
     }
 
     /// Decides when to retry the message, if at all.
-    fn note_failure(&mut self, webhooks: &Webhooks, answered: ReceiverAnswer, now_ms: i64) {
+    fn record_failure(&mut self, webhooks: &Webhooks, answered: ReceiverResponse, now_ms: i64) {
         let now = clock::now();
         if let Some(asked) = answered.retry_after {
-            let pause = asked.clamp(AGAIN_AFTER[0], ASKED_PAUSE_MAX);
+            let pause = asked.clamp(RETRY_DELAYS[0], RETRY_AFTER_MAX);
             webhooks.pace.pause(&self.hook, now, pause);
             self.due = now + pause;
         } else {
-            let pause = AGAIN_AFTER.get(self.attempts).or(AGAIN_AFTER.last());
+            let pause = RETRY_DELAYS.get(self.attempts).or(RETRY_DELAYS.last());
             self.due = now + pause.copied().unwrap_or_default();
             self.attempts += 1;
         }
@@ -319,7 +320,7 @@ impl Delivery {
     /// Writes the position to the log if that is due.
     async fn store(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
-        if self.progress == self.stored || now < self.stored_at + STORE_EVERY {
+        if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {
             return Ok(());
         }
         let is_idle = Progress {
@@ -327,7 +328,7 @@ impl Delivery {
             ..self.progress.clone()
         } == self.stored;
         let has_sent = self.sent_at.is_some_and(|sent| sent >= self.stored_at);
-        if is_idle && !has_sent && now < self.stored_at + STORE_IDLE_EVERY {
+        if is_idle && !has_sent && now < self.stored_at + IDLE_STORE_INTERVAL {
             return Ok(());
         }
         self.store_now(webhooks).await
@@ -336,7 +337,7 @@ impl Delivery {
     /// Stores nothing if the hook was resumed in the meantime; the next delivery starts from the resumed position.
     async fn store_now(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
-        let seen = webhooks.documents.seen::<Progress>(&self.number);
+        let seen = webhooks.documents.current::<Progress>(&self.number);
         let resumed = documents::value::<Progress>(&seen)?.unwrap_or_default().resumed;
         if resumed == self.progress.resumed
             && webhooks

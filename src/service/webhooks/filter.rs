@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use domain::access::Resource;
 use domain::ai::mcp;
 use domain::config::Pattern;
-use domain::kinds::{Action, StoredKind, Subject, Topic};
-use domain::proposal::Proposed;
+use domain::kinds::{Action, AuditSubject, StoredKind, Topic};
+use domain::proposal::ProposedChange;
 use domain::state::{ReadError, Record};
 
 /// A kind of event.
@@ -51,14 +51,14 @@ impl Filter {
     pub(super) fn select(
         &self,
         mut record: Record,
-        proposed: impl FnOnce(u64) -> Result<Vec<Proposed>, ReadError>,
+        proposed: impl FnOnce(u64) -> Result<Vec<ProposedChange>, ReadError>,
     ) -> Result<Option<Record>, ReadError> {
         let Some(action) = Action::from_name(&record.action) else {
             // The namespace of the row cannot be determined.
             let is_told = self.has_kind(Kind::Administration) && self.namespace_id.is_empty();
             return Ok(is_told.then_some(record));
         };
-        let subject = Subject::of(action, &record.target);
+        let subject = AuditSubject::of(action, &record.target);
         let kind = match subject.kind.topic() {
             Some(Topic::Config) => Kind::Config,
             Some(Topic::Proposal) => Kind::Proposal,
@@ -71,7 +71,9 @@ impl Filter {
             return Ok(Some(record));
         }
         // The row of a proposal names only its first config. The hook gets the first one that matches its filter.
-        let Some((id, rest)) = Record::proposal_in(&record.target).filter(|_| kind == Kind::Proposal) else {
+        let Some((id, rest)) =
+            Record::parse_proposal_number(&record.target).filter(|_| kind == Kind::Proposal)
+        else {
             return Ok(None);
         };
         let configs = proposed(id)?;
@@ -91,11 +93,11 @@ impl Filter {
 
     /// Whether the patterns match a string of the form `namespace:group:type/name`.
     pub(super) fn covers_resource(&self, kind: StoredKind, text: &str) -> bool {
-        Subject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
+        AuditSubject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
     }
 
     /// Whether the patterns match the namespace, group and name of a subject, as far as it has them.
-    fn covers(&self, subject: Subject<'_>) -> bool {
+    fn covers(&self, subject: AuditSubject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
             // The namespace of a permission is itself a pattern.
@@ -114,7 +116,7 @@ mod tests {
     use super::*;
 
     /// The target that a hook for the namespace `dev` gets. Every proposal has a config in `prod` and one in `dev`.
-    fn told(action: Action, target: &str) -> Option<String> {
+    fn delivered_target(action: Action, target: &str) -> Option<String> {
         let filter = Filter {
             namespace_id: "dev".to_owned(),
             ..Filter::default()
@@ -124,11 +126,11 @@ mod tests {
             target: target.to_owned(),
             ..Record::default()
         };
-        let config = |namespace: &str| Proposed {
+        let config = |namespace: &str| ProposedChange {
             namespace_id: namespace.to_owned(),
             group_name: "g".to_owned(),
             data_id: "a".to_owned(),
-            ..Proposed::default()
+            ..ProposedChange::default()
         };
         let proposed = |id| {
             Ok(if id == 7 {
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hook_for_a_namespace_hears_of_no_other() {
+    fn namespace_filter_excludes_other_namespaces() {
         for (action, target) in [
             (Action::ConfigRemove, "NS:g:config/a variant beta"),
             (Action::ServiceCreate, "NS:g:naming/vault"),
@@ -162,12 +164,16 @@ mod tests {
             (Action::PermissionGrant, "team NS:*:* rw"),
         ] {
             let own = target.replace("NS", "dev");
-            assert_eq!(told(action, &own), Some(own.clone()));
-            assert_eq!(told(action, &target.replace("NS", "prod")), None, "{target}");
+            assert_eq!(delivered_target(action, &own), Some(own.clone()));
+            assert_eq!(
+                delivered_target(action, &target.replace("NS", "prod")),
+                None,
+                "{target}"
+            );
         }
-        assert!(told(Action::PermissionGrant, "team *:*:* r").is_some());
-        assert!(told(Action::UserCreate, "ann").is_some());
-        let shared = told(Action::ProposalOpen, "prod:g:config/a proposal 7 and 1 more");
+        assert!(delivered_target(Action::PermissionGrant, "team *:*:* r").is_some());
+        assert!(delivered_target(Action::UserCreate, "ann").is_some());
+        let shared = delivered_target(Action::ProposalOpen, "prod:g:config/a proposal 7 and 1 more");
         assert_eq!(shared.as_deref(), Some("dev:g:config/a proposal 7 and 1 more"));
     }
 }

@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chat_programs_accept_a_message_by_the_code_in_their_answer() {
+    fn chat_result_code_decides_acceptance() {
         for (form, answer, why) in [
             (Format::DingTalk, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_called_by_the_reason_of_a_change() {
+    fn change_reason_cannot_mention_users() {
         assert_eq!(plain_for_slack("a & <!channel>"), "a &amp; &lt;!channel&gt;");
         assert_eq!(
             without_mentions("<@boss> <at id=all> <AT> a<b"),

@@ -6,13 +6,13 @@ use std::net::IpAddr;
 use http::Uri;
 use serde::{Deserialize, Serialize};
 
+use super::alerts::Alert;
 use super::filter::Filter;
 use super::format::Format;
 use super::sentences::Language;
-use super::troubles::Trouble;
-use domain::kinds::document::{Document, Seen, WEBHOOK};
+use domain::kinds::document::{Document, DocumentSnapshot, WEBHOOK};
 use engine::error::{Error, Result};
-use engine::probe::Guard;
+use engine::probe::AddressGuard;
 
 /// Maximum length of names and patterns, in bytes.
 const TEXT_MAX: usize = 256;
@@ -98,7 +98,7 @@ impl Hook {
     }
 
     /// Rejects an address that would be blocked at delivery time.
-    pub(super) fn check_address(&self, guard: &Guard) -> Result<()> {
+    pub(super) fn check_address(&self, guard: &AddressGuard) -> Result<()> {
         if client::http::Url::parse(&self.url).is_err() {
             return Err(Error::Invalid(
                 "invalid webhook URL: check the port, and encode / in a password as %2F".to_owned(),
@@ -190,7 +190,7 @@ pub(super) struct Progress {
     pub(super) resumed: u64,
     /// The active alerts that the hook has been notified of.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) troubles: BTreeSet<Trouble>,
+    pub(super) troubles: BTreeSet<Alert>,
 }
 
 impl Document for Progress {
@@ -203,7 +203,7 @@ impl Document for Progress {
 
 impl Progress {
     /// A position at this row that replaces the one that was read, and restarts the delivery.
-    pub(super) fn starting_at(next: u64, seen: &Seen) -> Progress {
+    pub(super) fn starting_at(next: u64, seen: &DocumentSnapshot) -> Progress {
         // No delivery runs with a position that cannot be read, so its count does not matter.
         let before = seen.value::<Progress>().ok().flatten();
         Progress {
@@ -220,15 +220,15 @@ mod tests {
 
     /// The guard has tests of its own; nothing is contacted here.
     #[test]
-    fn an_address_that_would_be_refused_at_each_message_is_refused_at_once() {
-        let is_refused = |url: &str, guard: &Guard| {
+    fn blocked_address_is_rejected_when_hook_is_saved() {
+        let is_refused = |url: &str, guard: &AddressGuard| {
             let hook = Hook {
                 url: url.to_owned(),
                 ..Hook::default()
             };
             hook.check_address(guard).is_err()
         };
-        let guard = Guard::default();
+        let guard = AddressGuard::default();
         for refused in [
             "http://127.0.0.1/x",
             "https://127.0.0.1:8443",
@@ -245,7 +245,7 @@ mod tests {
         ] {
             assert!(!is_refused(fine, &guard), "{fine}");
         }
-        let here = Guard::new(
+        let here = AddressGuard::new(
             vec!["127.0.0.0/8".parse().expect("a network")],
             vec![1..=u16::MAX],
         );

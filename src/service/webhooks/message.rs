@@ -3,12 +3,12 @@
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
+use super::alerts::AlertNotice;
 use super::sentences::Language;
-use super::troubles::TroubleNotice;
 use crate::service::node::ThisNode;
-use domain::kinds::{Action, StoredKind, Subject};
+use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
-use domain::syntax::without_quotes;
+use domain::syntax::without_content_excerpt;
 
 /// Maximum number of changes in a message. An import of this many configs is one message.
 pub(super) const CHANGES_MAX: usize = 10_000;
@@ -36,7 +36,7 @@ pub(super) struct Message {
     changes: Vec<ReportedChange>,
     /// Alerts that were raised or resolved since the last message.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    troubles: Vec<TroubleNotice>,
+    troubles: Vec<AlertNotice>,
 }
 
 /// A change, without any content.
@@ -78,7 +78,7 @@ pub(super) fn changes(
     node: &ThisNode,
     records: &[(u64, Record)],
     offset: u64,
-    troubles: &[TroubleNotice],
+    troubles: &[AlertNotice],
     missed: u64,
     now_ms: i64,
 ) -> Message {
@@ -104,7 +104,7 @@ pub(super) fn changes(
                 action: record.action.clone(),
                 target: record.target.clone(),
                 // Nodes of version 0.3 append complete syntax errors to reasons.
-                reason: without_quotes(&record.reason).to_owned(),
+                reason: without_content_excerpt(&record.reason).to_owned(),
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
                 release: Some(record.release).filter(|id| *id != 0),
@@ -116,9 +116,9 @@ pub(super) fn changes(
 
 /// The console page that shows the diff.
 fn link(node: &ThisNode, record: &Record) -> Option<String> {
-    let subject = Subject::of(Action::from_name(&record.action)?, &record.target);
+    let subject = AuditSubject::of(Action::from_name(&record.action)?, &record.target);
     let page = match subject.kind {
-        StoredKind::Proposal => format!("proposals/{}", Record::proposal_in(&record.target)?.0),
+        StoredKind::Proposal => format!("proposals/{}", Record::parse_proposal_number(&record.target)?.0),
         StoredKind::Config => {
             let (group, data_id) = subject.item?;
             format!("config/{}/{group}/{data_id}/history", subject.namespace?)
@@ -136,8 +136,9 @@ impl Message {
             (_, 0 | 1) => ["{0}:", "{0}："],
             _ => ["{0}: there are {1} changes.", "{0}：共有 {1} 项变更。"],
         };
-        let mut lines = vec![language.say(head, &[&self.cluster, &self.changes.len().to_string()])];
-        let counted = |wording, count: u64| (count > 0).then(|| language.say(wording, &[&count.to_string()]));
+        let mut lines = vec![language.render(head, &[&self.cluster, &self.changes.len().to_string()])];
+        let counted =
+            |wording, count: u64| (count > 0).then(|| language.render(wording, &[&count.to_string()]));
         let beyond = |count: usize| count.saturating_sub(LINES_MAX) as u64;
         lines.extend(counted(
             ["Earlier changes skipped: {0}.", "此前的 {0} 项已被略过。"],
@@ -147,7 +148,7 @@ impl Message {
             self.troubles
                 .iter()
                 .take(LINES_MAX)
-                .map(|notice| language.trouble(notice)),
+                .map(|notice| language.alert(notice)),
         );
         lines.extend(counted(
             ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
@@ -176,7 +177,7 @@ impl Message {
     /// The deduplication key of the message within its hook. Receivers drop a message whose ID they have seen, so the
     /// key is the same if and only if the content is. Alerts and tests have no numbers, so `round` distinguishes them
     /// from identical earlier ones.
-    pub(super) fn mark(&self, round: u64) -> String {
+    pub(super) fn dedup_key(&self, round: u64) -> String {
         let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
         let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);
         let content = serde_json::json!([numbers, self.troubles, self.missed, round]);
@@ -191,8 +192,8 @@ impl Message {
 
 #[cfg(test)]
 mod tests {
+    use super::super::alerts::Alert;
     use super::super::filter::Kind;
-    use super::super::troubles::Trouble;
     use super::*;
 
     fn message(numbers: &[u64], nodes: &[&str], sent_ms: i64) -> Message {
@@ -200,8 +201,8 @@ mod tests {
             number,
             ..ReportedChange::default()
         };
-        let notice = |node: &&str| TroubleNotice {
-            trouble: Trouble {
+        let notice = |node: &&str| AlertNotice {
+            trouble: Alert {
                 kind: Kind::Node,
                 target: (*node).to_owned(),
                 reason: String::new(),
@@ -220,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_keeps_its_id_until_its_content_changes() {
+    fn message_id_changes_only_with_content() {
         let contents: [(&[u64], &[&str]); 5] = [
             (&[2], &[]),
             (&[1, 2], &[]),
@@ -228,8 +229,9 @@ mod tests {
             (&[], &["a"]),
             (&[], &["a", "b"]),
         ];
-        let marks =
-            |sent_ms, round| contents.map(|(numbers, nodes)| message(numbers, nodes, sent_ms).mark(round));
+        let marks = |sent_ms, round| {
+            contents.map(|(numbers, nodes)| message(numbers, nodes, sent_ms).dedup_key(round))
+        };
         assert_eq!(marks(1, 7), marks(2, 7));
         assert_eq!(
             std::collections::BTreeSet::from(marks(1, 7)).len(),

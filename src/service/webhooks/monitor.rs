@@ -7,22 +7,22 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Webhooks;
+use super::alerts::{Alert, Findings};
 use super::filter::Kind;
-use super::troubles::{Findings, Trouble};
 use crate::service::access::Access;
 use crate::service::backup::Backups;
-use crate::service::naming::proxied::Proxied;
+use crate::service::naming::proxied::ProxiedClients;
 use crate::service::node::ThisNode;
-use crate::service::questions::{OtherNodes, Question};
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
 use domain::state::LEVEL_4;
 use engine::clock;
 use engine::discovery::Discovery;
 
 /// Interval of the leader's checks. A node must be unreachable twice in a row, so that a restart is not reported.
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Time for which a locked-out address counts as an active alert, in milliseconds.
-const REFUSED_MS: i64 = 300_000;
+const LOCKOUT_ALERT_MS: i64 = 300_000;
 
 /// The background task that collects alerts, with the services that it queries.
 pub struct Monitor {
@@ -33,13 +33,13 @@ pub struct Monitor {
     /// Reports whether backups fail.
     pub backups: Arc<Backups>,
     /// Reports the proxies that have failed.
-    pub proxied: Arc<Proxied>,
+    pub proxied: Arc<ProxiedClients>,
     /// Returns the services that have lost all instances.
     pub lost_services: Box<dyn Fn() -> Vec<ServiceKey> + Send + Sync>,
     /// Reports the members that this node is connected to.
     pub discovery: Arc<Discovery>,
     /// Queries the alerts that only other nodes know.
-    pub others: OtherNodes,
+    pub others: PeerQuerier,
 }
 
 impl Monitor {
@@ -51,18 +51,18 @@ impl Monitor {
             if !webhooks.has_hooks() {
                 silent.clear();
                 webhooks.findings.store(None);
-                webhooks.until(Webhooks::has_hooks).await;
+                webhooks.wait_until(Webhooks::has_hooks).await;
             }
-            sleep(CHECK_EVERY).await;
+            sleep(CHECK_INTERVAL).await;
             if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
                 silent.clear();
                 webhooks.findings.store(None);
                 continue;
             }
-            let mut found = troubles_here(&self.access, &self.backups, &self.proxied, &webhooks.node);
+            let mut found = local_alerts(&self.access, &self.backups, &self.proxied, &webhooks.node);
             for others in self
                 .others
-                .ask_connected::<BTreeSet<Trouble>>(&Question::Troubles {})
+                .query_connected::<BTreeSet<Alert>>(&PeerQuery::Troubles {})
                 .await
             {
                 found.extend(others);
@@ -70,7 +70,7 @@ impl Monitor {
             // A leader of an older version could not read a stored position with this kind.
             found.retain(|trouble| trouble.kind != Kind::Proxy || webhooks.state.feature_level() >= LEVEL_4);
             found.extend(self.lost_services());
-            let now_silent = self.silent_nodes();
+            let now_silent = self.unreachable_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
             webhooks.findings.store(Some(Arc::new(Findings {
@@ -80,9 +80,9 @@ impl Monitor {
         }
     }
 
-    fn lost_services(&self) -> impl Iterator<Item = Trouble> {
+    fn lost_services(&self) -> impl Iterator<Item = Alert> {
         let lost = (self.lost_services)().into_iter();
-        lost.map(|service| Trouble {
+        lost.map(|service| Alert {
             kind: Kind::Service,
             target: domain::access::Resource::service(&service).to_string(),
             reason: String::new(),
@@ -90,13 +90,13 @@ impl Monitor {
     }
 
     /// Members that this node has no connection to.
-    fn silent_nodes(&self) -> BTreeSet<Trouble> {
-        let living = self.discovery.living();
+    fn unreachable_nodes(&self) -> BTreeSet<Alert> {
+        let living = self.discovery.reachable_members();
         let status = self.webhooks.log.consensus().status();
         let members = status.raft.configuration.members.values();
         let silent = members.filter(|member| !living.contains(&member.id.0));
         silent
-            .map(|member| Trouble {
+            .map(|member| Alert {
                 kind: Kind::Node,
                 target: format!("{} ({})", member.id.0, member.address),
                 reason: String::new(),
@@ -105,30 +105,30 @@ impl Monitor {
     }
 }
 
-/// The alerts that only this node knows. Handles [`Question::Troubles`].
-pub(in crate::service) fn troubles_here(
+/// The alerts that only this node knows. Handles [`PeerQuery::Troubles`].
+pub(in crate::service) fn local_alerts(
     access: &Access,
     backups: &Backups,
-    proxied: &Proxied,
+    proxied: &ProxiedClients,
     node: &ThisNode,
-) -> BTreeSet<Trouble> {
-    let since_ms = clock::wall_ms() - REFUSED_MS;
+) -> BTreeSet<Alert> {
+    let since_ms = clock::wall_ms() - LOCKOUT_ALERT_MS;
     let refused = access.locked_out_since(since_ms).into_iter();
     let mut found: BTreeSet<_> = refused
-        .map(|address| Trouble {
+        .map(|address| Alert {
             kind: Kind::Login,
             target: address,
             reason: String::new(),
         })
         .collect();
-    found.extend(proxied.failed().into_iter().map(|proxy| Trouble {
+    found.extend(proxied.failed_proxies().into_iter().map(|proxy| Alert {
         kind: Kind::Proxy,
         target: proxy.to_string(),
         reason: String::new(),
     }));
     let failure = backups.results().failure;
     if !failure.is_empty() {
-        found.insert(Trouble {
+        found.insert(Alert {
             kind: Kind::Backup,
             target: node.address(),
             reason: failure.chars().take(200).collect(),

@@ -14,15 +14,15 @@ use super::message::Message;
 use super::sentences::Language;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
-use engine::probe::Guard;
+use engine::probe::AddressGuard;
 use engine::settings::Proxy;
 
 /// Timeout for a request, including its response.
-const WITHIN: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of response bytes that are read.
-const ANSWER_MAX: usize = 64 << 10;
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Maximum length of the response excerpt that is shown, in characters.
-const SHOWN_MAX: usize = 500;
+const EXCERPT_CHARS_MAX: usize = 500;
 
 /// A random secret for signatures.
 pub(super) fn new_secret(key: [u8; 32]) -> String {
@@ -32,7 +32,7 @@ pub(super) fn new_secret(key: [u8; 32]) -> String {
 /// The response of a receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ReceiverAnswer {
+pub struct ReceiverResponse {
     /// Whether the receiver accepted the message.
     pub is_accepted: bool,
     /// HTTP status of the response; `None` if there was no response.
@@ -50,7 +50,7 @@ pub struct ReceiverAnswer {
 #[derive(Clone, Debug)]
 pub struct Egress {
     /// Restricts the addresses that receivers may have.
-    pub guard: Guard,
+    pub guard: AddressGuard,
     /// The proxy, if there is one.
     pub proxy: Option<Proxy>,
 }
@@ -64,7 +64,7 @@ pub(super) struct Sender {
     target: String,
     /// Prefix of the message IDs.
     id: String,
-    /// Random; changes with each message that is accepted. See [`Message::mark`].
+    /// Random; changes with each message that is accepted. See [`Message::dedup_key`].
     round: u64,
     client: Result<HttpClient, String>,
 }
@@ -85,17 +85,22 @@ impl Sender {
         }
     }
 
-    pub(super) async fn send(&mut self, message: &Message) -> ReceiverAnswer {
-        let sent = tokio::time::timeout(WITHIN, self.exchange(message)).await;
-        let late = || Err(format!("no complete response within {} s", WITHIN.as_secs()));
+    pub(super) async fn send(&mut self, message: &Message) -> ReceiverResponse {
+        let sent = tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(message)).await;
+        let late = || {
+            Err(format!(
+                "no complete response within {} s",
+                REQUEST_TIMEOUT.as_secs()
+            ))
+        };
         sent.unwrap_or_else(|_| late())
-            .unwrap_or_else(|error| ReceiverAnswer {
+            .unwrap_or_else(|error| ReceiverResponse {
                 error,
-                ..ReceiverAnswer::default()
+                ..ReceiverResponse::default()
             })
     }
 
-    async fn exchange(&mut self, message: &Message) -> Result<ReceiverAnswer, String> {
+    async fn exchange(&mut self, message: &Message) -> Result<ReceiverResponse, String> {
         let now_ms = clock::wall_ms();
         let Payload { query, body } = self.form.payload(message, self.language, &self.secret, now_ms);
         let separator = if self.target.contains('?') { "&" } else { "?" };
@@ -107,7 +112,7 @@ impl Sender {
             .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, "rnacos");
         if self.form == Format::Plain {
-            let id = format!("{}-{}", self.id, message.mark(self.round));
+            let id = format!("{}-{}", self.id, message.dedup_key(self.round));
             let seconds = now_ms.div_euclid(1_000);
             request = request
                 .header("webhook-signature", signature(&self.secret, &id, seconds, &body))
@@ -124,7 +129,7 @@ impl Sender {
             .await
             .map_err(|error| without_path(&error))?
             .into_parts();
-        let read = body.whole().await;
+        let read = body.read_to_end().await;
         // For the plain format only the status matters, so its receivers may return any body.
         let body = match (read, self.form) {
             (Ok(body), _) => body,
@@ -138,11 +143,14 @@ impl Sender {
         if accepted.is_ok() {
             self.round = rand::random();
         }
-        Ok(ReceiverAnswer {
+        Ok(ReceiverResponse {
             retry_after: retry_after(&head.headers, clock::wall_ms()),
             is_accepted: accepted.is_ok(),
             status: Some(head.status.as_u16()),
-            answer: String::from_utf8_lossy(&body).chars().take(SHOWN_MAX).collect(),
+            answer: String::from_utf8_lossy(&body)
+                .chars()
+                .take(EXCERPT_CHARS_MAX)
+                .collect(),
             error: accepted.err().unwrap_or_default(),
         })
     }
@@ -180,9 +188,9 @@ fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
         proxy: proxy.map(Url::parse).transpose()?,
         rule: AddressRule::new(move |address, port| guard.allows(address, port)),
         limits: Limits {
-            connect: WITHIN,
-            answer: WITHIN,
-            body_bytes: ANSWER_MAX,
+            connect: REQUEST_TIMEOUT,
+            answer: REQUEST_TIMEOUT,
+            body_bytes: RESPONSE_BYTES_MAX,
         },
         ..Route::to(url)
     })
@@ -202,9 +210,9 @@ mod tests {
 
     /// `client::http` applies this guard to each address of a host name, as its tests show. Nothing is contacted here.
     #[test]
-    fn messages_are_sent_under_the_rule_for_addresses() {
+    fn address_guard_applies_to_deliveries() {
         let egress = Egress {
-            guard: Guard::default(),
+            guard: AddressGuard::default(),
             proxy: None,
         };
         let url = "http://receiver.example/hook";
@@ -226,13 +234,13 @@ mod tests {
     }
 
     #[test]
-    fn listed_receivers_are_reached_without_the_proxy() {
+    fn listed_receivers_bypass_proxy() {
         let settings = [
             ("RNACOS_HTTP_PROXY", "http://proxy:3128"),
             ("RNACOS_NO_PROXY", "corp.example"),
         ];
         let egress = Egress {
-            guard: Guard::default(),
+            guard: AddressGuard::default(),
             proxy: engine::settings::Settings::with(&settings)
                 .expect("settings")
                 .operation
@@ -244,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_is_given_in_seconds_or_as_a_date() {
+    fn retry_after_accepts_seconds_and_dates() {
         for (text, seconds) in [
             ("45", Some(45)),
             ("Thu, 01 Jan 1970 00:02:00 GMT", Some(60)),
@@ -262,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn signatures_are_those_of_the_reference_library() {
+    fn signatures_match_reference_library() {
         let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
         let (id, body) = ("msg_p5jXN8AQM9LWM0D4loKWxJek", br#"{"test": 2432232314}"#);
         let expected = "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::alerts::{Alert, AlertNotice};
 use super::filter::Kind;
-use super::troubles::{Trouble, TroubleNotice};
-use domain::kinds::{Action, StoredKind, Subject};
+use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
 
 /// Language of chat messages.
@@ -20,10 +20,10 @@ pub enum Language {
 }
 
 /// A message template in English and in Chinese. `{0}`, `{1}` and `{2}` are placeholders.
-pub(super) type Wording = [&'static str; 2];
+pub(super) type SentenceTemplate = [&'static str; 2];
 
 /// Notes that the audit log appends to a name, with their Chinese translations.
-const NOTES: [Wording; 11] = [
+const NOTES: [SentenceTemplate; 11] = [
     ["variant ", "灰度版本 "],
     ["cluster ", "集群 "],
     ["taken out until ", "已下线，直到 "],
@@ -48,7 +48,7 @@ impl Language {
     }
 
     /// Renders a template in this language. Braces in the values are left unchanged.
-    pub(super) fn say(self, [english, chinese]: Wording, values: &[&str]) -> String {
+    pub(super) fn render(self, [english, chinese]: SentenceTemplate, values: &[&str]) -> String {
         let wording = if self == Language::Chinese {
             chinese
         } else {
@@ -70,13 +70,13 @@ impl Language {
     pub(super) fn change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
         let deed = match Action::from_name(action) {
             Some(action) => {
-                let subject = Subject::of(action, target);
+                let subject = AuditSubject::of(action, target);
                 let [first, second] = self.values(subject, action, target);
-                self.say(wording(action, subject.kind, target), &[&first, &second])
+                self.render(action_template(action, subject.kind, target), &[&first, &second])
             }
-            None => self.say(["performed {0} on {1}", "对 {1} 执行了 {0}"], &[action, target]),
+            None => self.render(["performed {0} on {1}", "对 {1} 执行了 {0}"], &[action, target]),
         };
-        let who = self.say(
+        let who = self.render(
             if who.is_empty() {
                 ["The server", "服务器"]
             } else {
@@ -85,8 +85,8 @@ impl Language {
             &[who],
         );
         match reason {
-            "" => self.say(["{0} {1}.", "{0} {1}。"], &[&who, &deed]),
-            _ => self.say(
+            "" => self.render(["{0} {1}.", "{0} {1}。"], &[&who, &deed]),
+            _ => self.render(
                 ["{0} {1}. Reason: {2}", "{0} {1}。原因：{2}"],
                 &[&who, &deed, reason],
             ),
@@ -94,8 +94,8 @@ impl Language {
     }
 
     /// The sentence for an alert.
-    pub(super) fn trouble(self, notice: &TroubleNotice) -> String {
-        let Trouble { kind, target, reason } = &notice.trouble;
+    pub(super) fn alert(self, notice: &AlertNotice) -> String {
+        let Alert { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {
             (Kind::Service, false) => ["Service {0} has no instances left.", "服务 {0} 已没有任何实例。"],
             (Kind::Service, true) => ["Service {0} has instances again.", "服务 {0} 又有实例了。"],
@@ -118,20 +118,20 @@ impl Language {
             (Kind::Config | Kind::Proposal | Kind::Administration, _) => ["{0}", "{0}"],
         };
         let service = (*kind == Kind::Service).then(|| self.resource(target)).flatten();
-        self.say(wording, &[service.as_deref().unwrap_or(target), reason])
+        self.render(wording, &[service.as_deref().unwrap_or(target), reason])
     }
 
     /// The placeholder values for the template of a row.
-    fn values(self, subject: Subject<'_>, action: Action, target: &str) -> [String; 2] {
+    fn values(self, subject: AuditSubject<'_>, action: Action, target: &str) -> [String; 2] {
         let pair =
             |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
         let only = |value: String| [value, String::new()];
         let namespace = subject.namespace.unwrap_or_default();
         match subject.kind {
             StoredKind::Proposal => {
-                let (id, more) = Record::proposal_in(target).unwrap_or_default();
+                let (id, more) = Record::parse_proposal_number(target).unwrap_or_default();
                 let (first, _) = target.rsplit_once(" proposal ").unwrap_or_default();
-                let rules = || self.say(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
+                let rules = || self.render(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
                 [
                     id.to_string(),
                     self.resource(first).unwrap_or_else(rules) + &self.notes(more),
@@ -163,31 +163,32 @@ impl Language {
 
     /// Renders a string that begins with `namespace:group:type/name` in human-readable form.
     fn resource(self, text: &str) -> Option<String> {
-        let subject = Subject::of_resource(StoredKind::Config, text)?;
+        let subject = AuditSubject::of_resource(StoredKind::Config, text)?;
         let (_, behind) = text.split_once('/')?;
         let (name, notes) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
         let named = match subject.item {
-            Some((group, _)) => self.say(
+            Some((group, _)) => self.render(
                 ["{0} ({1} / {2})", "{0}（{1} / {2}）"],
                 &[name, subject.namespace?, group],
             ),
-            None => self.say(["{0} ({1})", "{0}（{1}）"], &[name, subject.namespace?]),
+            None => self.render(["{0} ({1})", "{0}（{1}）"], &[name, subject.namespace?]),
         };
         Some(match notes.trim_start() {
             "" => named,
-            notes => self.say(["{0}, {1}", "{0}，{1}"], &[&named, &self.notes(notes)]),
+            notes => self.render(["{0}, {1}", "{0}，{1}"], &[&named, &self.notes(notes)]),
         })
     }
 
     fn notes(self, notes: &str) -> String {
-        let translate = |text: String, wording: &Wording| text.replace(wording[0], &self.say(*wording, &[]));
+        let translate =
+            |text: String, wording: &SentenceTemplate| text.replace(wording[0], &self.render(*wording, &[]));
         NOTES.iter().fold(notes.to_owned(), translate)
     }
 }
 
 /// The template for an action. [`Language::values`] provides the values.
 #[rustfmt::skip]
-fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
+fn action_template(action: Action, kind: StoredKind, target: &str) -> SentenceTemplate {
     use Action as A;
     match action {
         A::ConfigPublish => ["published the config {0}", "发布了配置 {0}"],
@@ -251,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_are_sentences_in_both_languages() {
+    fn changes_render_in_both_languages() {
         for (action, target, english, chinese) in [
             (
                 "config.publish",
@@ -308,9 +309,9 @@ mod tests {
     }
 
     #[test]
-    fn both_languages_use_the_same_values() {
+    fn both_languages_use_same_placeholders() {
         for &action in Action::ALL {
-            let [english, chinese] = wording(action, StoredKind::Switch, "");
+            let [english, chinese] = action_template(action, StoredKind::Switch, "");
             for value in ["{0}", "{1}"] {
                 assert_eq!(english.contains(value), chinese.contains(value), "{action:?}");
             }

@@ -9,12 +9,12 @@ use bytes::Bytes;
 use raft::{Configuration, Incarnation, LogBase, Member, NodeId};
 
 use super::{BackupFile, Row};
-use crate::dir::{self, Lock, Paths};
+use crate::data_dir::{DataDir, InitStage, InitialContents};
+use crate::dir::{self, DataDirLock, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::Faults;
-use crate::folder::{Beginning, Folder, Stage};
 use crate::hard_state::BaseRecord;
-use crate::space::{Room, statvfs};
+use crate::space::{DiskBudget, statvfs};
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
 /// Margin for the timestamps of instance lists. Clients of the old cluster ignore lists with a lower timestamp than
@@ -45,7 +45,7 @@ pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> 
         root: dir.as_ref().to_owned(),
     };
     if dir::exists(&paths.root)? {
-        dir::refuse_foreign(&paths)?;
+        dir::reject_foreign_files(&paths)?;
         let is_used = dir::exists(&paths.format())? || dir::exists(&paths.mark())?;
         if is_used && !dir::exists(&paths.restoring())? {
             return Err(OpenError::HoldsData { folder: paths.root });
@@ -53,7 +53,7 @@ pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> 
     }
     let mut folders = paths.root.ancestors();
     let existing = folders.find(|folder| folder.is_dir()).unwrap_or(Path::new("."));
-    Room::new(statvfs(existing), None)
+    DiskBudget::new(statvfs(existing), None)
         .check_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
     Ok(())
@@ -76,25 +76,25 @@ pub fn restore(
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
-    dir::make_folder(&paths.root)?;
-    dir::refuse_foreign(&paths)?;
-    let lock = Lock::take(&paths)?;
+    dir::create_directory_durably(&paths.root)?;
+    dir::reject_foreign_files(&paths)?;
+    let lock = DataDirLock::take(&paths)?;
     if dir::exists(&paths.restoring())? {
         remove_unfinished(&paths).map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
     }
-    let mut folder = Folder::read(paths.clone(), lock, Faults::default())?;
-    if folder.stage()? != Stage::Empty {
+    let mut folder = DataDir::read(paths.clone(), lock, Faults::default())?;
+    if folder.stage()? != InitStage::Empty {
         return Err(OpenError::HoldsData { folder: paths.root });
     }
     // The restored data needs about as much space as the file.
-    Room::new(statvfs(&paths.root), None)
+    DiskBudget::new(statvfs(&paths.root), None)
         .check_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
     let (stream, point) = file.stream()?;
     let configuration = only_member(node);
-    dir::write_whole_file(&paths.restoring(), b"")?;
+    dir::write_file_atomically(&paths.restoring(), b"")?;
     folder.begin(node.id, node.incarnation, Some(node.cluster_id))?;
-    let beginning = Beginning {
+    let beginning = InitialContents {
         first: None,
         base: BaseRecord {
             base: point,
@@ -121,15 +121,15 @@ pub fn restore(
         return Err(damage);
     }
     filled?;
-    WatermarkFile::in_folder(&paths.root).store(clients_will_return(node.now_ms))?;
+    WatermarkFile::in_directory(&paths.root).store(watermark_awaiting_clients(node.now_ms))?;
     fs::remove_file(paths.restoring())
         .map_err(|source| OpenError::io("cannot remove", paths.restoring(), source))?;
-    dir::sync_folder(&paths.root)?;
+    dir::sync_directory(&paths.root)?;
     Ok(point)
 }
 
 /// Makes the node wait for the clients of the old cluster before it reports their instances as missing.
-fn clients_will_return(now_ms: u64) -> Watermark {
+fn watermark_awaiting_clients(now_ms: u64) -> Watermark {
     Watermark {
         reserved: now_ms.saturating_add(STAMPS_AHEAD_MS),
         in_use: true,
@@ -153,15 +153,15 @@ fn only_member(node: &NewNode) -> Configuration {
 /// Removes the data of an unfinished restore. The backup contains all of it.
 fn remove_unfinished(paths: &Paths) -> io::Result<()> {
     for folder in [paths.wal(), paths.state(), paths.snapshots()] {
-        missing_is_fine(fs::remove_dir_all(folder))?;
+        ignore_not_found(fs::remove_dir_all(folder))?;
     }
     for file in [paths.format(), paths.members(), paths.mark()] {
-        missing_is_fine(fs::remove_file(file))?;
+        ignore_not_found(fs::remove_file(file))?;
     }
     Ok(())
 }
 
-fn missing_is_fine(done: io::Result<()>) -> io::Result<()> {
+fn ignore_not_found(done: io::Result<()>) -> io::Result<()> {
     match done {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         done => done,

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::dir;
 use crate::error::StorageError;
 use crate::platform::{self, FileExt as _};
@@ -37,10 +37,10 @@ const TRAILER_BYTES: usize = 6 + 16 + 8 + 8;
 const END_BYTES: u64 = 4 << 10;
 
 /// Size of the chunks in which a table is verified.
-const PIECE_BYTES: usize = 1 << 20;
+const VERIFY_CHUNK_BYTES: usize = 1 << 20;
 
 /// Description of the corruption in a file, as a sentence that names the file.
-pub(crate) type Damage = String;
+pub(crate) type CorruptionMessage = String;
 
 /// The current list of a keyspace's tables.
 pub(crate) struct Manifest {
@@ -53,7 +53,7 @@ impl Manifest {
     ///
     /// # Errors
     /// The outer error is an OS error.
-    pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, Damage>, StorageError> {
+    pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, CorruptionMessage>, StorageError> {
         let path = keyspace.join("current");
         let Some(current) = dir::read(&path)? else {
             return Ok(Err(missing(&path)));
@@ -64,7 +64,7 @@ impl Manifest {
                 "{path} has size {found}, expected {CURRENT_BYTES} bytes"
             )));
         }
-        let mut fields = Fields(&current);
+        let mut fields = FieldReader(&current);
         let (number, checksum, kind) = (fields.u64(), fields.u128(), fields.u8());
         let path = keyspace.join(format!("v{number}"));
         let Some(list) = dir::read(&path)? else {
@@ -80,7 +80,10 @@ impl Manifest {
     /// Rewrites `current` to reference the newest manifest whose tables are all intact. Returns false if there is none.
     pub(crate) fn restore_current(keyspace: &Path) -> Result<bool, StorageError> {
         let names = dir::list(keyspace)?;
-        let mut numbers: Vec<u64> = names.iter().filter_map(|path| list_number(path)).collect();
+        let mut numbers: Vec<u64> = names
+            .iter()
+            .filter_map(|path| parse_manifest_number(path))
+            .collect();
         numbers.sort_unstable();
         for number in numbers.into_iter().rev() {
             let list = dir::read(&keyspace.join(format!("v{number}")))?.unwrap_or_default();
@@ -89,7 +92,7 @@ impl Manifest {
             };
             if super::verify_all(&tables)?.is_empty() {
                 let current = [&number.to_le_bytes()[..], &xxh3_128(&list).to_le_bytes(), &[0]].concat();
-                dir::write_whole_file(&keyspace.join("current"), &current)?;
+                dir::write_file_atomically(&keyspace.join("current"), &current)?;
                 return Ok(true);
             }
         }
@@ -98,8 +101,8 @@ impl Manifest {
 }
 
 /// Parses the number in the file name of a manifest.
-pub(super) fn list_number(path: &Path) -> Option<u64> {
-    dir::number(path.file_name()?.to_str()?.strip_prefix('v')?)
+pub(super) fn parse_manifest_number(path: &Path) -> Option<u64> {
+    dir::parse_canonical_number(path.file_name()?.to_str()?.strip_prefix('v')?)
 }
 
 /// A table that a manifest lists.
@@ -111,29 +114,29 @@ pub(crate) struct TableFile {
 
 impl TableFile {
     /// Checks the end of the file. fjall trusts the numbers there, and can run out of memory if they are wrong.
-    pub(crate) fn check_end(&self) -> Result<Option<Damage>, StorageError> {
+    pub(crate) fn check_end(&self) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| {
             let size = file.metadata()?.len();
             let offset = size.saturating_sub(END_BYTES);
             let mut end = vec![0; (size - offset) as usize];
             file.read_exact_at(&mut end, offset)?;
-            Ok(contents(&end, offset).is_some())
+            Ok(table_of_contents(&end, offset).is_some())
         })
     }
 
     /// Verifies the checksum of the entire file.
-    pub(crate) fn verify(&self) -> Result<Option<Damage>, StorageError> {
+    pub(crate) fn verify(&self) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| self.has_checksum(file, &mut |_| ControlFlow::Continue(())))
     }
 
     /// Like [`TableFile::verify`], but bypasses the page cache. After each chunk, `pause` is called with the time that
     /// the chunk took. If `pause` breaks, no corruption is reported.
-    pub(crate) fn verify_slowly(
+    pub(crate) fn verify_throttled(
         &self,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
-    ) -> Result<Option<Damage>, StorageError> {
+    ) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| {
-            platform::forget_cached(file)?;
+            platform::evict_from_page_cache(file)?;
             self.has_checksum(file, pause)
         })
     }
@@ -141,7 +144,7 @@ impl TableFile {
     fn check(
         &self,
         is_intact: impl FnOnce(&File) -> io::Result<bool>,
-    ) -> Result<Option<Damage>, StorageError> {
+    ) -> Result<Option<CorruptionMessage>, StorageError> {
         match File::open(&self.path).and_then(|file| is_intact(&file)) {
             Ok(is_intact) => Ok((!is_intact).then(|| mismatch(&self.path))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Some(missing(&self.path))),
@@ -154,7 +157,7 @@ impl TableFile {
         file: &File,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
     ) -> io::Result<bool> {
-        let (mut hasher, mut buffer, mut offset) = (Xxh3Default::new(), vec![0; PIECE_BYTES], 0);
+        let (mut hasher, mut buffer, mut offset) = (Xxh3Default::new(), vec![0; VERIFY_CHUNK_BYTES], 0);
         loop {
             let begun = Instant::now();
             let read = file.read_at(&mut buffer, offset)?;
@@ -170,22 +173,22 @@ impl TableFile {
     }
 }
 
-fn missing(path: &Path) -> Damage {
+fn missing(path: &Path) -> CorruptionMessage {
     format!("{} is missing", path.display())
 }
 
-fn mismatch(path: &Path) -> Damage {
+fn mismatch(path: &Path) -> CorruptionMessage {
     format!("{} does not match its checksum", path.display())
 }
 
 /// Parses the tables in a manifest; `None` if it is malformed.
 fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
-    let mut fields = Fields(list.get(section(contents(list, 0)?, b"tables")?)?);
+    let mut fields = FieldReader(list.get(section(table_of_contents(list, 0)?, b"tables")?)?);
     let mut tables = Vec::new();
     for _level in 0..fields.u8() {
         for _run in 0..fields.u8() {
             for _table in 0..fields.u32() {
-                let mut entry = Fields(fields.bytes(ENTRY_BYTES)?);
+                let mut entry = FieldReader(fields.bytes(ENTRY_BYTES)?);
                 let (number, _kind, checksum) = (entry.u64(), entry.u8(), entry.u128());
                 let path = keyspace.join("tables").join(number.to_string());
                 tables.push(TableFile { path, checksum });
@@ -196,18 +199,18 @@ fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
 }
 
 /// Verifies and returns the table of contents in `end`, the part of a file that starts at `offset`.
-fn contents(end: &[u8], offset: u64) -> Option<&[u8]> {
+fn table_of_contents(end: &[u8], offset: u64) -> Option<&[u8]> {
     let (before, trailer) = end.split_last_chunk::<TRAILER_BYTES>()?;
-    let mut fields = Fields(trailer.strip_prefix(b"SFA!\x01\x00")?);
+    let mut fields = FieldReader(trailer.strip_prefix(b"SFA!\x01\x00")?);
     let (checksum, start) = (fields.u128(), fields.u64());
     let contents = before.get(usize::try_from(start.checked_sub(offset)?).ok()?..)?;
     (xxh3_128(contents) == checksum).then_some(contents)
 }
 
 fn section(contents: &[u8], wanted: &[u8]) -> Option<Range<usize>> {
-    let mut fields = Fields(contents.strip_prefix(b"TOC!")?);
+    let mut fields = FieldReader(contents.strip_prefix(b"TOC!")?);
     for _ in 0..fields.u32() {
-        let mut head = Fields(fields.bytes(8 + 8 + 2)?);
+        let mut head = FieldReader(fields.bytes(8 + 8 + 2)?);
         let (start, length) = (
             usize::try_from(head.u64()).ok()?,
             usize::try_from(head.u64()).ok()?,

@@ -39,7 +39,7 @@ fn value(tree: &Tree, key: &str) -> Option<String> {
 }
 
 #[test]
-fn without_a_worker_no_table_is_written_and_recovered_memtables_are_counted() {
+fn no_flush_without_worker_and_recovered_memtables_are_counted() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     // More flush requests than fit into the worker's queue.
@@ -54,7 +54,7 @@ fn without_a_worker_no_table_is_written_and_recovered_memtables_are_counted() {
 }
 
 #[test]
-fn the_worker_writes_a_sealed_memtable() {
+fn worker_flushes_sealed_memtable() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), true);
     tree.keyspace.insert("a", "1").unwrap();
@@ -70,7 +70,7 @@ fn the_worker_writes_a_sealed_memtable() {
 }
 
 #[test]
-fn an_ingestion_writes_the_memtable_first_and_wins_over_it() {
+fn ingestion_flushes_and_overrides_memtable() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     tree.keyspace.insert("a", "journal").unwrap();
@@ -84,7 +84,7 @@ fn an_ingestion_writes_the_memtable_first_and_wins_over_it() {
 }
 
 #[test]
-fn each_ingestion_is_a_run_with_a_higher_number_and_its_time() {
+fn ingestion_creates_run_with_higher_number_and_timestamp() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     let begun = SystemTime::now() - Duration::from_secs(1);
@@ -101,7 +101,7 @@ fn each_ingestion_is_a_run_with_a_higher_number_and_its_time() {
 }
 
 #[test]
-fn merging_everything_leaves_the_live_rows_in_the_last_level() {
+fn full_merge_leaves_live_rows_in_last_level() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     let large = "x".repeat(100_000);
@@ -119,7 +119,7 @@ fn merging_everything_leaves_the_live_rows_in_the_last_level() {
 }
 
 #[test]
-fn a_failed_merge_leaves_the_old_tables_valid_and_can_be_repeated() {
+fn failed_merge_keeps_old_tables_and_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     store(&tree, &[("a", "1")]);
@@ -137,7 +137,7 @@ fn a_failed_merge_leaves_the_old_tables_valid_and_can_be_repeated() {
 }
 
 #[test]
-fn the_leveled_strategy_merges_runs_when_they_are_due() {
+fn leveled_strategy_merges_runs_at_threshold() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     store(&tree, &[("a", "1")]);
@@ -151,7 +151,7 @@ fn the_leveled_strategy_merges_runs_when_they_are_due() {
 }
 
 #[test]
-fn only_whole_tables_are_dropped_and_the_newest_stays() {
+fn only_entire_tables_are_dropped_and_newest_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     for keys in [["a", "b"], ["c", "d"], ["e", "f"]] {
@@ -165,7 +165,7 @@ fn only_whole_tables_are_dropped_and_the_newest_stays() {
 }
 
 #[test]
-fn replaced_tables_stay_until_the_last_snapshot_ends() {
+fn replaced_tables_are_kept_until_last_snapshot_is_dropped() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     store(&tree, &[("a", "1")]);
@@ -183,7 +183,7 @@ fn replaced_tables_stay_until_the_last_snapshot_ends() {
 }
 
 #[test]
-fn a_manifest_lists_the_maximum_number_of_runs() {
+fn manifest_supports_maximum_run_count() {
     let dir = tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
         .unwrap();

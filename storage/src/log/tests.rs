@@ -17,7 +17,7 @@ impl Wal {
 
 /// The worker is blocked in its first flush while 64 MiB are written. The writer must stop, and continue after the flush.
 #[test]
-fn memtables_are_bounded_while_flushes_stand_still() {
+fn memtables_are_bounded_while_flushes_stall() {
     use fjall::AbstractTree;
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
@@ -27,7 +27,7 @@ fn memtables_are_bounded_while_flushes_stand_still() {
         let wal = wal.clone();
         move || write_and_watch(&wal, 64)
     });
-    while !writing.is_finished() && wal.read(|open| open.log.sealed_memtables()) <= SEALED_MAX {
+    while !writing.is_finished() && wal.read(|open| open.log.sealed_memtables()) <= SEALED_MEMTABLES_MAX {
         std::thread::yield_now();
     }
     drop(flushes);
@@ -36,19 +36,19 @@ fn memtables_are_bounded_while_flushes_stand_still() {
         active_max <= MEMTABLE_BYTES + (2 << 20),
         "{active_max} bytes in one"
     );
-    assert!(sealed_max <= SEALED_MAX + 1, "{sealed_max} memtables");
+    assert!(sealed_max <= SEALED_MEMTABLES_MAX + 1, "{sealed_max} memtables");
 }
 
 /// `hard` gets a record with every batch, so no journal can be deleted before its memtable is flushed as well.
 #[test]
-fn a_pause_frees_memtables_and_sealed_journals() {
+fn idle_flush_frees_memtables_and_sealed_journals() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
     // The first flush after 64 MB completes a journal.
     write_and_watch(&wal, 80);
     while wal.read(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
         wal.check().unwrap();
-        wal.rest().unwrap();
+        wal.flush_when_idle().unwrap();
         std::thread::yield_now();
     }
     assert!(wal.entry(Index(1)).unwrap().is_some());
@@ -56,13 +56,13 @@ fn a_pause_frees_memtables_and_sealed_journals() {
 }
 
 #[test]
-fn a_log_without_a_worker_writes_no_table() {
+fn log_without_worker_writes_no_table() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
     wal.reopen(false, &Faults::default()).unwrap();
     write_and_watch(&wal, 20);
-    wal.rest().unwrap();
-    assert!(!crate::folder::has_tables(&wal.folder).unwrap());
+    wal.flush_when_idle().unwrap();
+    assert!(!crate::data_dir::has_tables(&wal.folder).unwrap());
     wal.reopen(true, &Faults::default()).unwrap();
     assert_eq!(wal.walk(LogBase::default(), Index(20)).last.id.index, Index(20));
 }
@@ -76,7 +76,7 @@ fn write_and_watch(wal: &Wal, batches: u64) -> (u64, usize) {
         previous = entry.checksum;
         let change = WalChange {
             entries: vec![entry],
-            hard: Some(HardRecord::default()),
+            hard: Some(HardStateRecord::default()),
             ..WalChange::default()
         };
         wal.commit(&change).unwrap();
@@ -153,14 +153,14 @@ impl Model {
 
 fn open(folder: &Path) -> Wal {
     let root = folder.to_owned();
-    let lock = Lock::take(&Paths { root }).unwrap();
+    let lock = DataDirLock::take(&Paths { root }).unwrap();
     Wal::open(&folder.join("wal"), &Arc::new(lock), true).unwrap()
 }
 
 /// Entries are appended, truncated at the end, and compacted at the front. Each time the log is reopened, including
 /// data that is only in its journals, it contains exactly the expected entries.
 #[test]
-fn a_log_never_lacks_an_entry_that_was_not_cut_off() {
+fn reopened_log_keeps_all_uncompacted_entries() {
     for seed in 0..4 {
         let (dir, mut dice) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(seed));
         let (wal, entries) = (open(dir.path()), BTreeMap::new());
@@ -174,7 +174,7 @@ fn a_log_never_lacks_an_entry_that_was_not_cut_off() {
             match dice.random_range(0..20) {
                 0 => model.truncate(&mut dice),
                 1..=5 => model.cut(&mut dice),
-                6 => model.wal.rest().unwrap(),
+                6 => model.wal.flush_when_idle().unwrap(),
                 7 => {
                     drop(model.wal);
                     model.wal = open(dir.path());

@@ -5,13 +5,13 @@ use std::time::{Duration, SystemTime};
 use crate::internals::Levels;
 
 /// Number of runs that triggers a merge, because reading the history has to search each run.
-const RUNS_DUE: usize = 32;
+const MERGE_TRIGGER_RUNS: usize = 32;
 
 /// Number of runs at which fjall's strategy starts merging. It also sets the size of the first level: 64 MiB per run.
 pub(super) const LEVELED_RUNS: u8 = 12;
 
 /// Total size of the runs that triggers a merge. Each merge also rewrites older rows, so frequent merges cost more CPU.
-const RUN_BYTES_DUE: u64 = 256 << 20;
+const MERGE_TRIGGER_BYTES: u64 = 256 << 20;
 
 /// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds.
 /// A scan keeps one block of each run in memory, and a block is as large as its largest row.
@@ -19,7 +19,7 @@ const TIGHT_BYTES_MIN: u64 = 64 << 20;
 const TIGHT_BYTES_MAX: u64 = 192 << 20;
 
 /// Space is tight unless the volume has this much more than the next merge needs.
-pub(super) const AMPLE_BYTES: u64 = 4 * RUN_BYTES_DUE;
+pub(super) const MERGE_HEADROOM_BYTES: u64 = 4 * MERGE_TRIGGER_BYTES;
 
 /// Memory use of a scan above which memory counts as tight. An idle node then merges its runs.
 pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
@@ -31,11 +31,11 @@ const SMALL_BYTES_MAX: u64 = 1 << 30;
 pub(crate) const GARBAGE_BYTES_MIN: u64 = 4 << 20;
 
 /// An idle node runs a full merge when a table has been unmerged for this long per GiB of the tables.
-const UNMERGED_MAX: Duration = Duration::from_secs(12 * 3_600);
+const UNMERGED_AGE_MAX: Duration = Duration::from_secs(12 * 3_600);
 
 /// A merge strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Plan {
+pub(super) enum MergePlan {
     /// Merge all tables into the last level. Only this is guaranteed to free the space of deleted rows.
     All,
     /// Use the strategy of fjall, which merges the runs into the first level that has tables.
@@ -53,47 +53,52 @@ impl Levels {
 
     /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the deleted and overwritten
     /// rows, or `None` under load, when more of them would follow immediately.
-    pub(super) fn plan(&self, quiet_garbage: Option<u64>, is_tight: bool, now: SystemTime) -> Option<Plan> {
+    pub(super) fn plan(
+        &self,
+        quiet_garbage: Option<u64>,
+        is_tight: bool,
+        now: SystemTime,
+    ) -> Option<MergePlan> {
         let (all, waited) = (self.all_bytes(), now.duration_since(self.unmerged_since?));
-        let patience = UNMERGED_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
+        let patience = UNMERGED_AGE_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
         // A time far in the future comes from a wrong clock, which must not postpone the merge.
         let is_old = waited.unwrap_or_else(|ahead| ahead.duration()) >= patience;
         if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
-            return Some(Plan::All);
+            return Some(MergePlan::All);
         }
         let bytes_due = match is_tight {
             true => (all - self.run_bytes).clamp(TIGHT_BYTES_MIN, TIGHT_BYTES_MAX),
-            false => RUN_BYTES_DUE,
+            false => MERGE_TRIGGER_BYTES,
         };
-        (self.runs >= RUNS_DUE || self.run_bytes >= bytes_due).then(|| self.usual_plan())
+        (self.runs >= MERGE_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.regular_plan())
     }
 
     /// Whether a scan needs much memory that a short merge would save. `largest_bytes` sums the largest row of each run.
     pub(super) fn has_large_rows(&self, largest_bytes: u64) -> bool {
-        largest_bytes >= SCAN_BYTES_MAX && self.usual_plan() == Plan::All
+        largest_bytes >= SCAN_BYTES_MAX && self.regular_plan() == MergePlan::All
     }
 
     /// The regular merge for runs that are due. The volume must reserve the space for it.
-    pub(super) fn usual_plan(&self) -> Plan {
+    pub(super) fn regular_plan(&self) -> MergePlan {
         match self.all_bytes() <= SMALL_BYTES_MAX {
-            true => Plan::All,
-            false => Plan::Leveled,
+            true => MergePlan::All,
+            false => MergePlan::Leveled,
         }
     }
 
     /// Maximum size that this merge writes.
-    pub(super) fn cost(&self, plan: Plan) -> u64 {
+    pub(super) fn cost(&self, plan: MergePlan) -> u64 {
         let first_level = self.level_bytes.iter().find(|bytes| **bytes > 0);
         match plan {
-            Plan::All => self.all_bytes(),
-            Plan::Leveled => self.run_bytes + first_level.unwrap_or(&0),
+            MergePlan::All => self.all_bytes(),
+            MergePlan::Leveled => self.run_bytes + first_level.unwrap_or(&0),
         }
     }
 
     /// Whether merging is so far behind that the next run must wait. Both plans have work to do then.
     pub(crate) fn is_overdue(&self) -> bool {
         let is_too_large = self.run_bytes >= 2 * TIGHT_BYTES_MAX && self.runs >= usize::from(LEVELED_RUNS);
-        is_too_large || self.runs >= RUNS_DUE + RUNS_DUE / 2
+        is_too_large || self.runs >= MERGE_TRIGGER_RUNS + MERGE_TRIGGER_RUNS / 2
     }
 }
 
@@ -102,39 +107,48 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1 << 20;
-    const THEN: SystemTime = SystemTime::UNIX_EPOCH;
+    const WRITTEN_AT: SystemTime = SystemTime::UNIX_EPOCH;
 
     fn levels(runs: usize, run_mib: u64, last_mib: u64) -> Levels {
         Levels {
             runs,
             run_bytes: run_mib * MIB,
             level_bytes: vec![0, last_mib * MIB],
-            unmerged_since: (runs > 0).then_some(THEN),
+            unmerged_since: (runs > 0).then_some(WRITTEN_AT),
         }
     }
 
     #[test]
-    fn runs_are_due_by_number_and_by_size() {
-        assert_eq!(levels(31, 250, 500).plan(None, false, THEN), None);
-        assert_eq!(levels(32, 1, 500).plan(None, false, THEN), Some(Plan::All));
-        assert_eq!(levels(4, 80, 40).plan(None, false, THEN), None);
-        assert_eq!(levels(4, 80, 40).plan(None, true, THEN), Some(Plan::All));
+    fn merge_is_triggered_by_run_count_and_size() {
+        assert_eq!(levels(31, 250, 500).plan(None, false, WRITTEN_AT), None);
         assert_eq!(
-            levels(10, 260, 3_000).plan(None, false, THEN),
-            Some(Plan::Leveled)
+            levels(32, 1, 500).plan(None, false, WRITTEN_AT),
+            Some(MergePlan::All)
+        );
+        assert_eq!(levels(4, 80, 40).plan(None, false, WRITTEN_AT), None);
+        assert_eq!(
+            levels(4, 80, 40).plan(None, true, WRITTEN_AT),
+            Some(MergePlan::All)
+        );
+        assert_eq!(
+            levels(10, 260, 3_000).plan(None, false, WRITTEN_AT),
+            Some(MergePlan::Leveled)
         );
         assert!(levels(20, 400, 500).is_overdue() && !levels(1, 900, 0).is_overdue());
     }
 
     #[test]
-    fn a_quiet_node_merges_for_much_garbage_and_after_a_while() {
-        assert_eq!(levels(1, 1, 3_000).plan(Some(900 * MIB), false, THEN), None);
+    fn idle_node_merges_on_garbage_or_age() {
+        assert_eq!(levels(1, 1, 3_000).plan(Some(900 * MIB), false, WRITTEN_AT), None);
         assert_eq!(
-            levels(1, 1, 3_000).plan(Some(1_100 * MIB), false, THEN),
-            Some(Plan::All)
+            levels(1, 1, 3_000).plan(Some(1_100 * MIB), false, WRITTEN_AT),
+            Some(MergePlan::All)
         );
-        let later = THEN + UNMERGED_MAX;
-        assert_eq!(levels(1, 1, 500).plan(Some(0), false, later), Some(Plan::All));
+        let later = WRITTEN_AT + UNMERGED_AGE_MAX;
+        assert_eq!(
+            levels(1, 1, 500).plan(Some(0), false, later),
+            Some(MergePlan::All)
+        );
         assert_eq!(levels(1, 1, 500).plan(None, false, later), None);
         assert_eq!(levels(1, 1, 3_000).plan(Some(0), false, later), None);
         assert_eq!(levels(0, 0, 500).plan(Some(400 * MIB), false, later), None);

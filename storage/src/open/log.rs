@@ -7,12 +7,12 @@ use std::sync::atomic::AtomicU64;
 use raft::{Boot, Configuration, Index, LogBase};
 
 use super::Opening;
-use crate::database::Survey;
+use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
 use crate::finding::Finding;
-use crate::hard_state::{BaseRecord, HardRecord};
-use crate::journal::{self, Database, FolderScan};
+use crate::hard_state::{BaseRecord, HardStateRecord};
+use crate::journal::{self, Database, JournalRepairs};
 use crate::log::{Chain, LogReader, Wal, WalChange, base_of};
 use crate::membership::{self, Memberships};
 use crate::platform;
@@ -20,12 +20,12 @@ use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 
 /// Size of the batches in which a log is copied.
-const COPY_BYTES: usize = 4 << 20;
+const COPY_BATCH_BYTES: usize = 4 << 20;
 
 /// The log found in the data directory, and the planned changes.
 pub(super) struct Log {
     pub(super) wal: Wal,
-    pub(super) hard: HardRecord,
+    pub(super) hard: HardStateRecord,
     /// The base of the log after the planned changes.
     pub(super) base: BaseRecord,
     pub(super) chain: Chain,
@@ -69,7 +69,7 @@ impl Log {
 impl Opening {
     /// Opens the log and walks its chain. A log that cannot be opened is quarantined. The base of the new one is then
     /// determined from the state tables.
-    pub(super) fn open_log(&mut self, survey: Survey) -> Result<Log, OpenError> {
+    pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<Log, OpenError> {
         let survey = self.restore_manifests(survey, Database::Wal)?;
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
@@ -85,7 +85,7 @@ impl Opening {
             (Ok(None), _) => {
                 return self.replace_log("the hard state or base record is missing or corrupt".to_owned());
             }
-            (Err(error), Some(damage)) if !error.is_of_system() => return self.replace_log(damage.clone()),
+            (Err(error), Some(damage)) if !error.is_os_error() => return self.replace_log(damage.clone()),
             (Err(error), _) => return Err(error.into()),
         };
         self.boot = self.boot.max(Boot(hard.boot.0 + 1));
@@ -104,7 +104,7 @@ impl Opening {
     fn walk(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
         let mut chain = wal.walk(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
-            let damage = damage.filter(|_| !error.is_of_system()).ok_or(error)?;
+            let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;
             chain.broken = Some(damage.to_owned());
         }
         Ok(chain)
@@ -124,25 +124,27 @@ impl Opening {
 
     fn scan_log(&mut self) -> Result<(), OpenError> {
         let wal = self.folder.paths.wal();
-        let scan = journal::scan_folder(&wal, Database::Wal)?;
+        let scan = journal::scan_journals(&wal, Database::Wal)?;
         if !scan.missing.is_empty() {
-            self.refuse_lone_damaged(&format!("the log is corrupt: {}", scan.describe()))?;
+            self.fail_if_corrupt_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
         }
         if scan.is_damaged() {
-            self.suspect(format!("the log is corrupt: {}", scan.describe()))?;
+            self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
             // A crash can corrupt the log or the mark, but not both. So one of them was corrupted in another way.
-            self.suspect("a slot of the mark file and the end of the log are both unreadable".to_owned())?;
+            self.mark_suspect(
+                "a slot of the mark file and the end of the log are both unreadable".to_owned(),
+            )?;
         }
-        self.refuse_lone()?;
-        self.apply_cuts(&scan)?;
-        Ok(journal::write_again(&wal, &self.folder.faults)?)
+        self.fail_if_only_voter()?;
+        self.truncate_journals(&scan)?;
+        Ok(journal::rewrite_newest_journal(&wal, &self.folder.faults)?)
     }
 
-    pub(super) fn apply_cuts(&mut self, scan: &FolderScan) -> Result<(), OpenError> {
+    pub(super) fn truncate_journals(&mut self, scan: &JournalRepairs) -> Result<(), OpenError> {
         for cut in &scan.torn {
-            let copy = self.cut(cut, false)?;
+            let copy = self.truncate_journal(cut, false)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
             self.findings.push(Finding::TornTail {
                 journal,
@@ -152,7 +154,7 @@ impl Opening {
             });
         }
         for cut in &scan.damaged {
-            let copy = self.cut(cut, true)?;
+            let copy = self.truncate_journal(cut, true)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
             self.findings.push(Finding::Damage {
                 journal,
@@ -164,23 +166,27 @@ impl Opening {
         Ok(())
     }
 
-    fn cut(&self, cut: &journal::Cut, whole: bool) -> Result<std::path::PathBuf, StorageError> {
-        journal::apply_cut(&self.folder.paths, cut, whole, &self.folder.faults)
+    fn truncate_journal(
+        &self,
+        cut: &journal::JournalTruncation,
+        whole: bool,
+    ) -> Result<std::path::PathBuf, StorageError> {
+        journal::quarantine_and_truncate(&self.folder.paths, cut, whole, &self.folder.faults)
     }
 
     fn replace_log(&mut self, reason: String) -> Result<Log, OpenError> {
         let text = format!("the log is unusable: {reason}");
-        self.refuse_lone_damaged(&text)?;
-        self.suspect(text)?;
+        self.fail_if_corrupt_only_voter(&text)?;
+        self.mark_suspect(text)?;
         let path = self.folder.paths.wal();
-        if let Some(moved) = dir::move_aside(&self.folder.paths, &path)? {
+        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &path)? {
             self.findings.push(Finding::LogMoved { reason, moved });
         }
         let wal = self.open_wal(&path)?;
-        dir::sync_folder(&self.folder.paths.root)?;
+        dir::sync_directory(&self.folder.paths.root)?;
         Ok(Log {
             wal,
-            hard: HardRecord::default(),
+            hard: HardStateRecord::default(),
             base: BaseRecord::default(),
             chain: Chain::after(LogBase::default()),
             restart: true,
@@ -190,9 +196,9 @@ impl Opening {
 
     /// Makes a log with a corrupt table start at the applied position, if it is intact from there on. The state
     /// includes all earlier entries, so nothing is lost.
-    pub(super) fn skip_damage(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
+    pub(super) fn skip_corrupt_prefix(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
         let applied = tables.applied();
-        let Some(membership) = membership::in_force_at(&self.memberships, applied.id.index) else {
+        let Some(membership) = membership::effective_at(&self.memberships, applied.id.index) else {
             return Ok(());
         };
         if log.damage.is_none() || log.chain.broken.is_none() || applied.id.index <= log.chain.last.id.index {
@@ -216,15 +222,15 @@ impl Opening {
         if !memberships.is_empty() {
             self.memberships = memberships;
         }
-        self.refuse_lone()?;
+        self.fail_if_only_voter()?;
         let Some(reason) = &log.chain.broken else {
             return Ok(());
         };
         let text = format!("the log is incomplete: {reason}");
         if log.damage.is_some() {
-            self.refuse_lone_damaged(&text)?;
+            self.fail_if_corrupt_only_voter(&text)?;
         }
-        self.suspect(text)
+        self.mark_suspect(text)
     }
 
     /// Checks that the log contains everything that was synced according to the mark.
@@ -248,7 +254,7 @@ impl Opening {
             return Ok(());
         }
         let end = log.last().id;
-        self.suspect(format!(
+        self.mark_suspect(format!(
             "the log was synced up to entry {} of term {}, but that entry is missing and the log now ends at entry \
              {} of term {}",
             synced.id.index, synced.id.term, end.index, end.term
@@ -276,7 +282,7 @@ impl Opening {
         let reader = LogReader::new(log.wal, Arc::new(AtomicU64::new(next.0)));
         while next < end {
             let entries = reader
-                .entries(next..end, COPY_BYTES)
+                .entries(next..end, COPY_BATCH_BYTES)
                 .map_err(|error| match error {
                     ReadError::Storage(error) => error,
                     other => StorageError::Panicked(other.to_string()),
@@ -289,11 +295,11 @@ impl Opening {
         }
         copy.commit(records)?;
         drop((reader, copy));
-        dir::sync_folder(&paths.root)?;
-        let moved = dir::move_aside(&paths, &paths.wal())?;
+        dir::sync_directory(&paths.root)?;
+        let moved = dir::move_to_quarantine(&paths, &paths.wal())?;
         finish_rewrite(&paths)?;
         if let Some(moved) = moved {
-            crate::recover::note_last_entry(&moved, log.chain.last.id)?;
+            crate::recover::record_last_entry(&moved, log.chain.last.id)?;
             self.findings.push(Finding::LogMoved { reason, moved });
         }
         log.wal = self.open_wal(&paths.wal())?;
@@ -314,5 +320,5 @@ pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     } else {
         dir::rename(&copy, &paths.wal())?;
     }
-    dir::sync_folder(&paths.root)
+    dir::sync_directory(&paths.root)
 }

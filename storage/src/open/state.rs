@@ -4,7 +4,7 @@ use raft::{Configuration, Index, LogBase};
 
 use super::Opening;
 use super::log::Log;
-use crate::database::Survey;
+use crate::database::DatabaseScan;
 use crate::error::{OpenError, StorageError};
 use crate::finding::Finding;
 use crate::journal::{self, Database};
@@ -13,12 +13,16 @@ use crate::table::Tables;
 use crate::{StateLayout, dir, membership};
 
 /// The open tables, or a description of the corruption that makes them unusable.
-pub(super) type Found = Result<Tables, String>;
+pub(super) type TablesOrCorruption = Result<Tables, String>;
 
 impl Opening {
     /// Opens the tables. Corruption within a table only makes them unusable if they can be rebuilt, if a repair was
     /// requested, or if they cannot be opened. Otherwise the node serves the readable rows.
-    pub(super) fn open_state(&mut self, survey: Survey, log: &Log) -> Result<Found, OpenError> {
+    pub(super) fn open_state(
+        &mut self,
+        survey: DatabaseScan,
+        log: &Log,
+    ) -> Result<TablesOrCorruption, OpenError> {
         let survey = self.restore_manifests(survey, Database::State)?;
         if !survey.damage.is_empty() {
             return Ok(Err(survey.damage.join("; ")));
@@ -29,18 +33,18 @@ impl Opening {
                 return Ok(Err(damage.join("; ")));
             }
         }
-        let scan = journal::scan_folder(&self.folder.paths.state(), Database::State)?;
+        let scan = journal::scan_journals(&self.folder.paths.state(), Database::State)?;
         if scan.is_damaged() {
             return Ok(Err(scan.describe()));
         }
-        self.apply_cuts(&scan)?;
+        self.truncate_journals(&scan)?;
         survey.prepare(&self.folder.paths, &mut self.findings)?;
         let opened = Tables::open(&self.folder.context(self.room.clone()));
         match opened.and_then(|tables| tables.map(|it| it.installing().map(|_| it)).transpose()) {
             Ok(Some(tables)) => Ok(Ok(tables)),
             Ok(None) => Ok(Err("the applied index record is corrupt".to_owned())),
             Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} marker is corrupt"))),
-            Err(error) if error.is_of_system() => Err(error.into()),
+            Err(error) if error.is_os_error() => Err(error.into()),
             Err(error) => match survey.verify()?.join("; ") {
                 damage if damage.is_empty() => Err(error.into()),
                 damage => Ok(Err(damage)),
@@ -62,7 +66,7 @@ impl Opening {
             Ok(found) => self
                 .memberships
                 .extend(found.map(|members| (tables.applied().id.index, members))),
-            Err(error) if error.is_of_system() => return Err(error.into()),
+            Err(error) if error.is_os_error() => return Err(error.into()),
             // Startup detects the corruption again when it loads the state.
             Err(_damaged) => {}
         }
@@ -70,18 +74,22 @@ impl Opening {
     }
 
     /// Replaces unusable tables, and reconciles the applied position of the tables with the log.
-    pub(super) fn settle_state(&mut self, log: &mut Log, found: Found) -> Result<Tables, OpenError> {
+    pub(super) fn recover_state(
+        &mut self,
+        log: &mut Log,
+        found: TablesOrCorruption,
+    ) -> Result<Tables, OpenError> {
         let tables = match found {
             Ok(tables) => tables,
             Err(reason) => self.replace_state(log, reason)?,
         };
         let tables = self.finish_install(log, tables)?;
-        self.meet_log(log, tables)
+        self.reconcile_with_log(log, tables)
     }
 
     /// Whether the log begins with the first entry, or continues from a snapshot.
     fn can_rebuild(&self, log: &Log) -> Result<bool, StorageError> {
-        Ok(log.base.base == LogBase::default() || self.meeting_snapshot(log)?.is_some())
+        Ok(log.base.base == LogBase::default() || self.snapshot_matching_log(log)?.is_some())
     }
 
     /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
@@ -91,21 +99,21 @@ impl Opening {
             let text = format!(
                 "the state tables are unusable ({reason}), and no snapshot is available to rebuild them"
             );
-            self.refuse_lone_damaged(&text)?;
-            self.suspect(text)?;
+            self.fail_if_corrupt_only_voter(&text)?;
+            self.mark_suspect(text)?;
             log.restart_at(LogBase::default(), self.newest_membership());
         }
-        if let Some(moved) = dir::move_aside(&self.folder.paths, &self.folder.paths.state())? {
+        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.state())? {
             self.findings.push(Finding::StateMoved { reason, moved });
         }
         let tables = Tables::open(&self.folder.context(self.room.clone()))?;
-        dir::sync_folder(&self.folder.paths.root)?;
+        dir::sync_directory(&self.folder.paths.root)?;
         Ok(tables.ok_or(StorageError::StateRecord { what: "applied" })?)
     }
 
     /// The newest snapshot, if the log can continue from it: it is not older than the log's base, and its last entry is
     /// in the log or after its end.
-    fn meeting_snapshot(&self, log: &Log) -> Result<Option<SnapshotFile>, StorageError> {
+    fn snapshot_matching_log(&self, log: &Log) -> Result<Option<SnapshotFile>, StorageError> {
         let Some(file) = self.snapshots.latest_file() else {
             return Ok(None);
         };
@@ -126,17 +134,17 @@ impl Opening {
                 self.findings.push(Finding::StateInstalled(installed.id.index));
                 Ok(tables)
             }
-            _ => self.give_up_state(log, tables, "the snapshot that was being installed is missing"),
+            _ => self.discard_state(log, tables, "the snapshot that was being installed is missing"),
         }
     }
 
-    fn give_up_state(&mut self, log: &mut Log, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
+    fn discard_state(&mut self, log: &mut Log, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
         drop(tables);
         self.replace_state(log, reason.to_owned())
     }
 
     /// Checks that the applied position is in the log.
-    fn meet_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    fn reconcile_with_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
         let applied = tables.applied();
         let base = log.base.base;
         if applied.id.index < base.id.index {
@@ -145,11 +153,11 @@ impl Opening {
         match log.point_at(applied.id.index)? {
             Some(found) if found == applied => Ok(tables),
             Some(_) => {
-                self.suspect(format!(
+                self.mark_suspect(format!(
                     "log entry {} differs from the entry that was applied",
                     applied.id.index
                 ))?;
-                let tables = self.give_up_state(log, tables, "they have diverged from the log")?;
+                let tables = self.discard_state(log, tables, "they have diverged from the log")?;
                 if tables.applied().id.index < log.base.base.id.index {
                     return self.catch_up_state(log, tables);
                 }
@@ -157,13 +165,13 @@ impl Opening {
             }
             None => {
                 // The tables contain entries that are missing at the end of the log.
-                self.suspect(format!(
+                self.mark_suspect(format!(
                     "the log ends at entry {}, but the state tables are at entry {}",
                     log.last().id.index,
                     applied.id.index
                 ))?;
                 tables.sync()?;
-                self.restart_log(log, applied);
+                self.reset_log(log, applied);
                 Ok(tables)
             }
         }
@@ -171,34 +179,34 @@ impl Opening {
 
     /// Handles tables whose applied position is before the start of the log. A snapshot must fill the gap.
     fn catch_up_state(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
-        if let Some(file) = self.meeting_snapshot(log)? {
+        if let Some(file) = self.snapshot_matching_log(log)? {
             let installed = tables.install(&file)?;
             self.findings.push(Finding::StateInstalled(installed.id.index));
             if installed.id.index > log.last().id.index {
                 // This snapshot is complete and was sent by a leader, so everything in it is committed. The entries
                 // before it are not needed any more.
-                self.restart_log(log, installed);
+                self.reset_log(log, installed);
             }
             return Ok(tables);
         }
         let applied = tables.applied();
-        self.suspect(format!(
+        self.mark_suspect(format!(
             "the log starts after entry {}, but the state tables are at entry {}, and no snapshot covers the gap",
             log.base.base.id.index, applied.id.index
         ))?;
         tables.sync()?;
-        self.restart_log(log, applied);
+        self.reset_log(log, applied);
         Ok(tables)
     }
 
-    fn restart_log(&mut self, log: &mut Log, point: LogBase) {
+    fn reset_log(&mut self, log: &mut Log, point: LogBase) {
         // If this node may continue because it is the only voter, it remains so, even if the state has not reached the
         // latest membership.
-        let is_lone = membership::is_lone(&self.memberships, self.mark.node_id);
+        let is_lone = membership::is_only_voter(&self.memberships, self.mark.node_id);
         let newest = self.memberships.last().map(|(_, configuration)| configuration);
         let known = match newest.filter(|_| is_lone) {
             Some(newest) => Some(newest.clone()),
-            None => membership::in_force_at(&self.memberships, point.id.index).cloned(),
+            None => membership::effective_at(&self.memberships, point.id.index).cloned(),
         };
         let membership = known.map(|configuration| (point.id.index, configuration));
         log.restart_at(point, membership.or_else(|| self.newest_membership()));

@@ -81,7 +81,7 @@ mod tests {
     const GIB: u64 = 1 << 30;
 
     #[test]
-    fn a_quota_is_a_smaller_volume() {
+    fn quota_reduces_volume_size() {
         let volume = Volume {
             free_bytes: 50 * GIB,
             total_bytes: 100 * GIB,
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lower_limit_counts() {
+    fn lower_limit_applies() {
         assert_eq!(limit_of([None, None]), None);
         assert_eq!(limit_of([Some(0), Some(0)]), None, "0 stands for none");
         assert_eq!(limit_of([Some(0), Some(2_000)]), Some(2_000 * BLOCK_BYTES));

@@ -17,12 +17,12 @@ use crate::space::{SpaceProbe, Volume};
 ///
 /// # Errors
 /// The directory cannot be opened, or the disk fails.
-pub fn sync_folder(folder: &Path) -> io::Result<()> {
+pub fn sync_directory(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
 /// A builder for directories that other users cannot read.
-pub fn private_folder() -> DirBuilder {
+pub fn private_dir_builder() -> DirBuilder {
     let mut builder = DirBuilder::new();
     builder.mode(0o700);
     builder
@@ -45,7 +45,7 @@ pub fn exhausted_limit(error: &io::Error) -> Option<FileLimit> {
 }
 
 /// Returns whether this process currently cannot open another file.
-pub(crate) fn no_file_is_free() -> bool {
+pub(crate) fn is_open_file_limit_reached() -> bool {
     File::open("/dev/null").is_err_and(|error| exhausted_limit(&error).is_some())
 }
 
@@ -85,12 +85,12 @@ pub(crate) fn next_data(file: &File, position: u64) -> Option<u64> {
 
 /// Evicts a file from the page cache, so that the next read comes from the disk.
 #[cfg(target_os = "linux")]
-pub(crate) fn forget_cached(file: &File) -> io::Result<()> {
+pub(crate) fn evict_from_page_cache(file: &File) -> io::Result<()> {
     Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn forget_cached(_: &File) -> io::Result<()> {
+pub(crate) fn evict_from_page_cache(_: &File) -> io::Result<()> {
     Ok(())
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
             total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
         };
         #[cfg(target_os = "linux")]
-        let volume = match lacks_inodes(&folder, &stat) {
+        let volume = match is_out_of_inodes(&folder, &stat) {
             true => Volume {
                 free_bytes: 0,
                 ..volume
@@ -120,7 +120,7 @@ pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
 /// A volume on which no file can be created is full, however many bytes are free. Some file systems always report zero
 /// free inodes, so this is verified by creating an unnamed temporary file.
 #[cfg(target_os = "linux")]
-fn lacks_inodes(folder: &Path, stat: &rustix::fs::StatVfs) -> bool {
+fn is_out_of_inodes(folder: &Path, stat: &rustix::fs::StatVfs) -> bool {
     use rustix::fs::{Mode, OFlags};
     /// Exceeds the number of files that flushes and merges create between two checks.
     const INODES_MIN: u64 = 64;

@@ -54,12 +54,12 @@ impl FileExt for File {
 }
 
 /// Does nothing: Windows has no documented call that syncs directory entries.
-pub fn sync_folder(_: &Path) -> io::Result<()> {
+pub fn sync_directory(_: &Path) -> io::Result<()> {
     Ok(())
 }
 
 /// A builder for directories, which inherit their permissions.
-pub fn private_folder() -> DirBuilder {
+pub fn private_dir_builder() -> DirBuilder {
     DirBuilder::new()
 }
 
@@ -73,7 +73,7 @@ pub fn exhausted_limit(_: &io::Error) -> Option<FileLimit> {
     None
 }
 
-pub(crate) fn no_file_is_free() -> bool {
+pub(crate) fn is_open_file_limit_reached() -> bool {
     false
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn next_data(_: &File, position: u64) -> Option<u64> {
     Some(position)
 }
 
-pub(crate) fn forget_cached(_: &File) -> io::Result<()> {
+pub(crate) fn evict_from_page_cache(_: &File) -> io::Result<()> {
     Ok(())
 }
 

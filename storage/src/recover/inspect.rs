@@ -5,11 +5,11 @@ use std::path::Path;
 
 use raft::{Configuration, Index, Member, NodeId};
 
-use crate::database::Survey;
+use crate::data_dir::DataDir;
+use crate::database::DatabaseScan;
 use crate::dir::{self, Format, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::folder::Folder;
-use crate::journal::{self, Database, FolderScan};
+use crate::journal::{self, Database, JournalRepairs};
 use crate::mark::{Mark, Slots};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
@@ -22,9 +22,9 @@ pub struct Inspection {
     /// Contents of the mark file.
     pub slots: Slots,
     /// Journals of the log.
-    pub log: FolderScan,
+    pub log: JournalRepairs,
     /// Journals of the state tables.
-    pub state: FolderScan,
+    pub state: JournalRepairs,
     /// One sentence for each corrupt or missing table, manifest and snapshot.
     pub damage: Vec<String>,
     /// Whether a state table is missing, or so corrupt that none of its rows can be read.
@@ -48,17 +48,17 @@ pub struct Inspection {
 /// # Errors
 /// The directory is empty, in use, unreadable, or belongs to a newer version.
 pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
-    let folder = Folder::open_read_only(dir)?;
+    let folder = DataDir::open_read_only(dir)?;
     let paths = &folder.paths;
-    if matches!(folder.stage(), Ok(crate::Stage::Empty)) && !dir::exists(&paths.aside())? {
+    if matches!(folder.stage(), Ok(crate::InitStage::Empty)) && !dir::exists(&paths.quarantine_dir())? {
         return Err(OpenError::Empty {
             folder: paths.root.clone(),
         });
     }
-    let log = journal::scan_folder(&paths.wal(), Database::Wal)?;
-    let state = journal::scan_folder(&paths.state(), Database::State)?;
-    let log_survey = Survey::with_ends(&paths.wal(), Database::Wal)?;
-    let state_survey = Survey::with_ends(&paths.state(), Database::State)?;
+    let log = journal::scan_journals(&paths.wal(), Database::Wal)?;
+    let state = journal::scan_journals(&paths.state(), Database::State)?;
+    let log_survey = DatabaseScan::with_quick_checks(&paths.wal(), Database::Wal)?;
+    let state_survey = DatabaseScan::with_quick_checks(&paths.state(), Database::State)?;
     let (damage, verified) = verify(paths, [&log_survey, &state_survey])?;
     let memberships = membership::load(&paths.members())?.unwrap_or_default();
     let node = folder.identity().map_or(NodeId(0), |(node, _, _)| node);
@@ -70,13 +70,13 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
         damage,
         is_state_unreadable: state_survey.damage.len() > state_survey.without_manifest.len(),
         verified,
-        aside: super::put_back::names(paths)?,
+        aside: super::unquarantine::quarantined_names(paths)?,
         journal_last: last_in_journals(&paths.wal())?,
         quarantined_logs: super::quarantined_logs(&paths.root)?,
         members: newest(&memberships)
             .map(|it| it.members.values().cloned().collect())
             .unwrap_or_default(),
-        lone: membership::is_lone(&memberships, node),
+        lone: membership::is_only_voter(&memberships, node),
     })
 }
 
@@ -85,7 +85,7 @@ fn newest(memberships: &Memberships) -> Option<&Configuration> {
 }
 
 /// Returns the corruption found in both databases and the snapshots, and the number of tables and snapshots.
-fn verify(paths: &Paths, surveys: [&Survey; 2]) -> Result<(Vec<String>, usize), StorageError> {
+fn verify(paths: &Paths, surveys: [&DatabaseScan; 2]) -> Result<(Vec<String>, usize), StorageError> {
     let (mut damage, mut verified) = (Vec::new(), 0);
     for survey in surveys {
         damage.extend(survey.verify()?);
@@ -203,7 +203,7 @@ fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Resu
     writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })
 }
 
-fn fmt_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &FolderScan) -> fmt::Result {
+fn fmt_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairs) -> fmt::Result {
     writeln!(f, "{name}: intact journal batches: {}", scan.batches)?;
     for cut in &scan.torn {
         let bytes = cut.ends_at.saturating_sub(cut.offset);

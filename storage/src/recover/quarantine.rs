@@ -9,16 +9,16 @@ use std::path::Path;
 use raft::{EntryId, Index, LogBase, Term};
 
 use crate::StateLayout;
-use crate::database::Survey;
+use crate::data_dir::DataDir;
+use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::folder::Folder;
 use crate::journal::{self, Database};
 use crate::log::{Wal, WalChange, base_of};
 
 /// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
 /// which would modify it.
-pub(super) const LAST_ENTRY: &str = "LAST";
+pub(super) const LAST_ENTRY_FILE: &str = "LAST";
 
 /// A log in `aside/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,9 +40,9 @@ impl std::fmt::Display for QuarantinedLog {
 }
 
 /// Records the last intact entry of a quarantined log.
-pub(crate) fn note_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
+pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
-    match dir::write_whole_file(&log.join(LAST_ENTRY), text.as_bytes()) {
+    match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
         // The journals provide nearly the same information.
         Err(error) if error.is_full() => Ok(()),
         written => written,
@@ -58,12 +58,13 @@ pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, St
         root: dir.as_ref().to_owned(),
     };
     let mut logs = Vec::new();
-    for name in super::put_back::names(&paths)? {
-        let path = paths.aside().join(&name);
+    for name in super::unquarantine::quarantined_names(&paths)? {
+        let path = paths.quarantine_dir().join(&name);
         if !name.ends_with("-wal") || !path.is_dir() {
             continue;
         }
-        let last = match dir::read(&path.join(LAST_ENTRY))?.and_then(|note| parse_note(&note)) {
+        let last = match dir::read(&path.join(LAST_ENTRY_FILE))?.and_then(|note| parse_last_entry_file(&note))
+        {
             Some(last) => last,
             None => EntryId {
                 term: Term(0),
@@ -80,7 +81,7 @@ pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, St
     Ok(logs)
 }
 
-fn parse_note(note: &[u8]) -> Option<EntryId> {
+fn parse_last_entry_file(note: &[u8]) -> Option<EntryId> {
     let (index, term) = std::str::from_utf8(note).ok()?.trim().split_once(' ')?;
     Some(EntryId {
         term: Term(term.parse().ok()?),
@@ -99,8 +100,8 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
         path: source.to_owned(),
         reason,
     };
-    let folder = Folder::open(dir)?;
-    let other = open_other(&folder, source).map_err(unusable)?;
+    let folder = DataDir::open(dir)?;
+    let other = open_source_log(&folder, source).map_err(unusable)?;
     let Some((_, base)) = other.records()? else {
         return Err(unusable("its first record is missing or corrupt".to_owned()));
     };
@@ -143,14 +144,16 @@ fn is_newer(one: EntryId, other: EntryId) -> bool {
     (one.term, one.index) > (other.term, other.index)
 }
 
-fn open_other(folder: &Folder, source: &Path) -> Result<Wal, String> {
+fn open_source_log(folder: &DataDir, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
     // Opening would create an empty database.
     if !source.join("keyspaces").is_dir() {
         return Err("no log found at this path".to_owned());
     }
-    let damage = Survey::with_ends(source, Database::Wal).map_err(text)?.damage;
-    let scan = journal::scan_folder(source, Database::Wal).map_err(text)?;
+    let damage = DatabaseScan::with_quick_checks(source, Database::Wal)
+        .map_err(text)?
+        .damage;
+    let scan = journal::scan_journals(source, Database::Wal).map_err(text)?;
     if !damage.is_empty() {
         return Err(damage.join("; "));
     }

@@ -6,24 +6,24 @@
 use crate::error::{OpenError, StorageError};
 use crate::finding::Finding;
 use crate::table::{KEY_BYTES_MAX, Table, TablesView};
-use crate::{Opened, membership};
+use crate::{OpenedStorage, membership};
 
 /// Sorts after all row keys, which consist of strings and numbers.
-const END: &[u8] = &[u8::MAX; 64];
+const KEY_UPPER_BOUND: &[u8] = &[u8::MAX; 64];
 
 /// Creates the snapshot. Returns a finding for each discarded range.
-pub(super) fn make_snapshot(
-    opened: &Opened,
+pub(super) fn create_snapshot(
+    opened: &OpenedStorage,
     may_lose: &[(Table, &'static str)],
 ) -> Result<Vec<Finding>, OpenError> {
     let view = opened.tables.view();
     let point = view.applied();
     let memberships = &opened.recovered.configurations;
-    let configuration = membership::in_force_at(memberships, point.id.index).cloned();
+    let configuration = membership::effective_at(memberships, point.id.index).cloned();
     let mut findings = Vec::new();
     opened
         .snapshots
-        .make_of(point, &configuration.unwrap_or_default(), |put| {
+        .create_from_rows(point, &configuration.unwrap_or_default(), |put| {
             for table in (1..=u8::MAX).map(Table) {
                 let mut next = Some(Vec::new());
                 while let Some(from) = next.take() {
@@ -37,8 +37,8 @@ pub(super) fn make_snapshot(
                     next = first_readable(&view, table, unreadable.clone())?;
                     findings.push(Finding::RowsLost {
                         table: name,
-                        from: text(&unreadable),
-                        to: next.as_deref().map_or_else(|| "the end".to_owned(), text),
+                        from: display_key(&unreadable),
+                        to: next.as_deref().map_or_else(|| "the end".to_owned(), display_key),
                     });
                 }
             }
@@ -54,13 +54,13 @@ fn copy(
     mut from: Vec<u8>,
     put: &mut crate::snapshot::PutRow<'_>,
 ) -> Result<Option<Vec<u8>>, StorageError> {
-    for row in view.scan_range(table, from.clone().as_slice()..END) {
+    for row in view.scan_range(table, from.clone().as_slice()..KEY_UPPER_BOUND) {
         match row {
             Ok((key, value)) => {
                 put(&key, &value)?;
                 from = [&key[..], &[0]].concat();
             }
-            Err(error) if error.is_of_system() => return Err(error),
+            Err(error) if error.is_os_error() => return Err(error),
             Err(_) => return Ok(Some(from)),
         }
     }
@@ -77,10 +77,10 @@ fn first_readable(
     let lowest = |prefix: &[u8], first: u16| {
         for byte in (first..=255).map(|byte| byte as u8) {
             match view
-                .scan_range(table, [prefix, &[byte]].concat().as_slice()..END)
+                .scan_range(table, [prefix, &[byte]].concat().as_slice()..KEY_UPPER_BOUND)
                 .next()
             {
-                Some(Err(error)) if error.is_of_system() => return Err(error),
+                Some(Err(error)) if error.is_os_error() => return Err(error),
                 Some(Err(_)) => {}
                 _ => return Ok(Some(byte)),
             }
@@ -103,7 +103,7 @@ fn first_readable(
     Ok(found.map(|byte| [&bad[..], &[byte]].concat()))
 }
 
-fn text(key: &[u8]) -> String {
+fn display_key(key: &[u8]) -> String {
     let words = key.split(|byte| *byte == 0).filter(|word| !word.is_empty());
     let words: Vec<String> = words.map(|word| word.escape_ascii().to_string()).collect();
     format!("\"{}\"", words.join(" "))

@@ -5,21 +5,21 @@ use std::io::{self, Read, Write};
 use bytes::{BufMut, Bytes};
 use raft::{Configuration, LogBase};
 
-use crate::codec::{Fields, PAYLOAD_BYTES_MAX};
+use crate::codec::{FieldReader, PAYLOAD_BYTES_MAX};
 use crate::hard_state::{put_base, take_base};
-use crate::table::{WHOLE_KEY_BYTES_MAX, is_user_key};
+use crate::table::{FULL_KEY_BYTES_MAX, is_user_key};
 
 /// Target size of a block. A larger row results in a larger block.
 pub const BLOCK_BYTES: usize = 256 << 10;
 
 /// Maximum accepted size of a block.
-const BLOCK_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + WHOLE_KEY_BYTES_MAX + 8;
+const BLOCK_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + FULL_KEY_BYTES_MAX + 8;
 
 /// Maximum accepted size of a membership.
 const MEMBERSHIP_BYTES_MAX: usize = 1 << 20;
 
 const MAGIC: &[u8; 8] = b"rnacosSN";
-const END: &[u8; 8] = b"rnacosND";
+const TRAILER_MAGIC: &[u8; 8] = b"rnacosND";
 const VERSION: u32 = 1;
 
 /// Reason why a stream is not a valid snapshot.
@@ -68,7 +68,7 @@ impl<R: Read> SnapshotStream<R> {
             finished: false,
         };
         let mut header = this.read(8 + 4 + 20 + 4)?;
-        let mut fields = Fields(&header);
+        let mut fields = FieldReader(&header);
         if fields.bytes(8) != Some(MAGIC) {
             return Err(StreamError::Damaged("invalid file header"));
         }
@@ -82,7 +82,7 @@ impl<R: Read> SnapshotStream<R> {
         }
         let membership = this.read(length)?;
         header.extend_from_slice(&membership);
-        let crc = Fields(&this.read(4)?).u32();
+        let crc = FieldReader(&this.read(4)?).u32();
         if crc32fast::hash(&header) != crc {
             return Err(StreamError::Damaged("header checksum mismatch"));
         }
@@ -114,14 +114,14 @@ impl<R: Read> SnapshotStream<R> {
 
     /// Reads the next block or the trailer.
     fn next_block(&mut self) -> Result<(), StreamError> {
-        let length = Fields(&self.read(4)?).u32();
+        let length = FieldReader(&self.read(4)?).u32();
         if length == 0 {
             return self.trailer();
         }
         if length as usize > BLOCK_BYTES_MAX {
             return Err(StreamError::Damaged("a block is too long"));
         }
-        let crc = Fields(&self.read(4)?).u32();
+        let crc = FieldReader(&self.read(4)?).u32();
         let block = self.read(length as usize)?;
         if block_crc(self.chain, &block) != crc {
             return Err(StreamError::Damaged("block checksum mismatch"));
@@ -133,9 +133,9 @@ impl<R: Read> SnapshotStream<R> {
 
     fn trailer(&mut self) -> Result<(), StreamError> {
         let trailer = self.read(8 + 8 + 4)?;
-        let mut fields = Fields(&trailer);
+        let mut fields = FieldReader(&trailer);
         let rows = fields.u64();
-        if fields.bytes(8) != Some(END) || fields.u32() != trailer_crc(self.chain, rows) {
+        if fields.bytes(8) != Some(TRAILER_MAGIC) || fields.u32() != trailer_crc(self.chain, rows) {
             return Err(StreamError::Damaged("the trailer does not match the data"));
         }
         if rows != self.rows || self.left != 0 {
@@ -152,7 +152,7 @@ impl<R: Read> SnapshotStream<R> {
             }
             self.next_block()?;
         }
-        let mut fields = Fields(&self.block);
+        let mut fields = FieldReader(&self.block);
         let key_length = fields.u32() as usize;
         let value_length = fields.u32() as usize;
         let end = 8usize.saturating_add(key_length).saturating_add(value_length);
@@ -259,7 +259,7 @@ impl<W: Write> SnapshotWriter<W> {
         let mut trailer = Vec::with_capacity(24);
         trailer.put_u32_le(0);
         trailer.put_u64_le(self.rows);
-        trailer.put_slice(END);
+        trailer.put_slice(TRAILER_MAGIC);
         trailer.put_u32_le(trailer_crc(self.chain, self.rows));
         self.write(&trailer)?;
         Ok((self.out, self.size, self.hasher.finalize()))

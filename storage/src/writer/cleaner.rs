@@ -14,7 +14,7 @@ use crate::log::Wal;
 
 /// Interval at which the thread checks again. Entries can be flushed to a table after their removal, and a full volume
 /// can delay a deletion.
-const AGAIN_AFTER: Duration = Duration::from_secs(5);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Cleaner {
     /// First index of the log.
@@ -31,7 +31,7 @@ impl Cleaner {
         let work = move || {
             loop {
                 wal.drop_before(Index(newest.load(Relaxed)))?;
-                if woken.recv_timeout(AGAIN_AFTER) == Err(RecvTimeoutError::Disconnected) {
+                if woken.recv_timeout(CLEANUP_INTERVAL) == Err(RecvTimeoutError::Disconnected) {
                     return Ok(());
                 }
             }

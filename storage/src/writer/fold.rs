@@ -10,7 +10,7 @@ use crate::log::base_of;
 use crate::membership::Memberships;
 
 /// Several writes combined into one change of the log.
-pub(super) struct Fold {
+pub(super) struct CoalescedWrites {
     /// Entries to be written. They are contiguous and end at `last`.
     pub(super) entries: VecDeque<Entry>,
     /// Durable entries from this index on are removed, or overwritten by `entries`.
@@ -29,9 +29,9 @@ pub(super) struct Fold {
     pub(super) changes_log: bool,
 }
 
-impl Fold {
-    pub(super) fn new(state: &WriterState) -> Fold {
-        Fold {
+impl CoalescedWrites {
+    pub(super) fn new(state: &WriterState) -> CoalescedWrites {
+        CoalescedWrites {
             entries: VecDeque::new(),
             removed_from: None,
             reset_to: None,

@@ -13,7 +13,8 @@ use raft::{
 };
 use storage::fault::Faults;
 use storage::{
-    ClusterId, Completion, Folder, LogReader, OpenError, Opened, Options, Snapshots, Tables, WriterHandle,
+    ClusterId, Completion, DataDir, LogReader, OpenError, OpenedStorage, Options, Snapshots, Tables,
+    WriterHandle,
 };
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xc1);
@@ -21,7 +22,7 @@ pub(crate) const NODE: NodeId = NodeId(1);
 pub(crate) const INCARNATION: Incarnation = Incarnation(77);
 
 /// Timeout for all waits. Only a failing test reaches it.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A membership of these voters.
 pub(crate) fn members(ids: &[u64]) -> Configuration {
@@ -44,24 +45,24 @@ pub(crate) fn members(ids: &[u64]) -> Configuration {
 }
 
 /// Initializes a data directory for node 1, whose first entry is the membership of `ids`.
-pub(crate) fn form(dir: &Path, ids: &[u64]) {
-    form_with(dir, ids, Faults::default()).expect("a folder can be formed");
+pub(crate) fn init_data_dir(dir: &Path, ids: &[u64]) {
+    init_data_dir_with(dir, ids, Faults::default()).expect("a folder can be formed");
 }
 
-pub(crate) fn form_with(dir: &Path, ids: &[u64], faults: Faults) -> Result<(), OpenError> {
-    let mut folder = Folder::open_with(dir, faults)?;
-    if folder.stage()? == storage::Stage::Empty {
+pub(crate) fn init_data_dir_with(dir: &Path, ids: &[u64], faults: Faults) -> Result<(), OpenError> {
+    let mut folder = DataDir::open_with(dir, faults)?;
+    if folder.stage()? == storage::InitStage::Empty {
         folder.begin(NODE, INCARNATION, Some(CLUSTER))?;
     }
     folder.finish(CLUSTER, Some(&members(ids)))
 }
 
-pub(crate) fn open(dir: &Path) -> Result<Opened, OpenError> {
+pub(crate) fn open(dir: &Path) -> Result<OpenedStorage, OpenError> {
     open_with(dir, Faults::default())
 }
 
-pub(crate) fn open_with(dir: &Path, faults: Faults) -> Result<Opened, OpenError> {
-    Folder::open_with(dir, faults)?.start(options())
+pub(crate) fn open_with(dir: &Path, faults: Faults) -> Result<OpenedStorage, OpenError> {
+    DataDir::open_with(dir, faults)?.start(options())
 }
 
 /// Options that report plenty of free space, regardless of the machine's disk.
@@ -93,7 +94,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn start(opened: Opened) -> Node {
+    pub(crate) fn start(opened: OpenedStorage) -> Node {
         let (completed, completions) = mpsc::channel();
         let last = LogBase {
             id: opened.recovered.last,
@@ -125,7 +126,7 @@ impl Node {
     }
 
     /// Returns whether there is enough free space for writes to be accepted.
-    pub(crate) fn is_ample(&self) -> bool {
+    pub(crate) fn has_enough_space(&self) -> bool {
         self.is_ample.load(Ordering::SeqCst)
     }
 
@@ -175,7 +176,7 @@ impl Node {
     /// Waits until `token` is completed; `Err` when the writer failed first.
     pub(crate) fn wait(&self, token: Token) -> Result<(), String> {
         loop {
-            match self.completions.recv_timeout(PATIENCE).expect("an answer") {
+            match self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer") {
                 Completion::Persisted { token: done, .. } if done >= token => return Ok(()),
                 Completion::Failed(error) => return Err(error.to_string()),
                 Completion::Persisted { .. } | Completion::SnapshotRefused { .. } | Completion::Space(_) => {}
@@ -186,7 +187,7 @@ impl Node {
     /// Waits for a completion for which `wanted` returns `Some`.
     pub(crate) fn completed<T>(&self, wanted: impl Fn(Completion) -> Option<T>) -> T {
         loop {
-            let completion = self.completions.recv_timeout(PATIENCE).expect("an answer");
+            let completion = self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer");
             if let Some(found) = wanted(completion) {
                 return found;
             }
@@ -300,12 +301,12 @@ impl Node {
 }
 
 /// Recursively copies `from` in the state that a process crash would leave.
-pub(crate) fn copy_folder(from: &Path, to: &Path) {
+pub(crate) fn copy_directory(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a folder");
     for entry in std::fs::read_dir(from).expect("readable").flatten() {
         let target = to.join(entry.file_name());
         match entry.file_type().expect("a type") {
-            kind if kind.is_dir() => copy_folder(&entry.path(), &target),
+            kind if kind.is_dir() => copy_directory(&entry.path(), &target),
             _ => {
                 // A file may vanish between the listing and the copy, because fjall's worker deletes obsolete files.
                 if let Ok(bytes) = read_sparse(&entry.path()) {
@@ -387,7 +388,7 @@ pub(crate) fn allocated(folder: &Path) -> u64 {
 }
 
 pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline, "waited a minute until {what}");
         std::thread::sleep(Duration::from_millis(20));
@@ -395,7 +396,7 @@ pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
 }
 
 /// Generates incompressible bytes.
-pub(crate) fn noise(seed: u64, length: usize) -> Bytes {
+pub(crate) fn incompressible_bytes(seed: u64, length: usize) -> Bytes {
     use rand::{Rng, SeedableRng};
     let mut bytes = vec![0; length];
     rand::rngs::StdRng::seed_from_u64(seed).fill_bytes(&mut bytes);

@@ -56,7 +56,7 @@ fn fill(folder: &Path, node: &Node) {
 }
 
 /// Returns the state created by [`fill`] that a copy must preserve.
-fn kept(node: &Node) -> Value {
+fn preserved_state(node: &Node) -> Value {
     let prompt = ask(
         node,
         "GET",
@@ -81,7 +81,7 @@ fn kept(node: &Node) -> Value {
 }
 
 #[test]
-fn equal_contents_add_no_version_and_old_versions_can_go() {
+fn equal_content_adds_no_version_and_old_versions_are_deletable() {
     let (folder, node) = started();
     let folder = folder.path();
     for text in ["one", "two", "three"] {
@@ -106,7 +106,7 @@ fn equal_contents_add_no_version_and_old_versions_can_go() {
 }
 
 #[test]
-fn import_and_export_take_prompts_and_skills_along() {
+fn import_and_export_include_prompts_and_skills() {
     let (folder, node) = started();
     let folder = folder.path();
     fill(folder, &node);
@@ -127,7 +127,7 @@ fn import_and_export_take_prompts_and_skills_along() {
         };
         assert_eq!(copy_with(&["--dry-run"])["counts"]["created"], 7, "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["created"], 7, "{command:?}");
-        assert_eq!(kept(copy), kept(&node), "{command:?}");
+        assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["equal"], 7, "{command:?}");
         ask(
             copy,
@@ -140,7 +140,7 @@ fn import_and_export_take_prompts_and_skills_along() {
             1,
             "{command:?}"
         );
-        assert_eq!(kept(copy), kept(&node), "{command:?}");
+        assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
     }
     let said = run(folder, &["export", "r-nacos", "all.data"]);
     assert!(
@@ -155,7 +155,7 @@ fn import_and_export_take_prompts_and_skills_along() {
 }
 
 #[test]
-fn another_site_gets_the_published_versions() {
+fn second_site_gets_published_versions() {
     let folder = tempfile::TempDir::new().expect("a folder");
     let (node, _) = super::with_grpc(folder.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(folder.path(), &["health", "--wait", "30"]);
@@ -197,7 +197,7 @@ fn another_site_gets_the_published_versions() {
 }
 
 #[test]
-fn promote_publishes_the_latest_versions_once() {
+fn promote_publishes_latest_versions_once() {
     let (folder, node) = started();
     let folder = folder.path();
     fill(folder, &node);
@@ -245,7 +245,7 @@ fn promote_publishes_the_latest_versions_once() {
 }
 
 #[test]
-fn a_copy_of_an_mcp_server_refers_to_the_services_of_its_namespace() {
+fn copied_mcp_server_refers_to_services_of_target_namespace() {
     let (folder, node) = started();
     let folder = folder.path();
     for namespace in ["test", "promoted", "zipped", "put", "pushed"] {

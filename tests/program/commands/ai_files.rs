@@ -24,7 +24,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn a_folder_of_skills_is_taken_or_named() {
+fn skill_directory_entries_are_pushed_or_reported() {
     let (folder, node) = started();
     let folder = folder.path();
     write(
@@ -84,7 +84,7 @@ fn a_folder_of_skills_is_taken_or_named() {
 }
 
 #[test]
-fn a_new_text_keeps_the_variables_of_a_prompt() {
+fn new_template_keeps_prompt_variables() {
     let (folder, node) = started();
     let folder = folder.path();
     let variables = "%5B%7B%22name%22:%22a%22,%22defaultValue%22:%22b%22%7D%5D";
@@ -107,7 +107,7 @@ fn a_new_text_keeps_the_variables_of_a_prompt() {
 }
 
 #[test]
-fn clients_get_the_greatest_version_unless_the_user_insists() {
+fn highest_version_stays_latest_unless_overridden() {
     let (folder, node) = started();
     let folder = folder.path();
     for (kind, name) in [("mcp", "库存 Service"), ("agent", "desk")] {
@@ -127,7 +127,7 @@ fn clients_get_the_greatest_version_unless_the_user_insists() {
 }
 
 #[test]
-fn the_mcp_registry_shows_a_server_json_again() {
+fn server_json_round_trips_through_mcp_registry() {
     let (folder, node) = started();
     let folder = folder.path();
     let remotes = json!([{"type": "streamable-http", "url": "https://notes.example/mcp", "headers": [{"name": "Key"}]}]);
@@ -214,7 +214,7 @@ fn the_mcp_registry_shows_a_server_json_again() {
 }
 
 #[test]
-fn a_card_with_a_changed_url_is_not_released_with_the_old_one() {
+fn agent_card_with_changed_url_is_not_released_with_old_url() {
     let (folder, node) = started();
     let folder = folder.path();
     write(

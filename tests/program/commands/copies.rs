@@ -20,7 +20,7 @@ fn publish(node: &Node, namespace: &str, content: &str, key: &str) {
 }
 
 /// Returns the config with all attributes that the CLI shows.
-fn whole(folder: &Path, namespace: &str) -> Value {
+fn config_with_attributes(folder: &Path, namespace: &str) -> Value {
     let told = run(
         folder,
         &[
@@ -38,14 +38,14 @@ fn whole(folder: &Path, namespace: &str) -> Value {
 }
 
 #[test]
-fn every_copy_has_all_that_is_beside_the_text() {
+fn every_copy_preserves_attributes() {
     let (folder, node) = started();
     let folder = folder.path();
     for namespace in ["from", "to", "other"] {
         run(folder, &["namespace", "add", namespace]);
     }
     publish(&node, "from", "AAAA", "KEY1");
-    let original = whole(folder, "from");
+    let original = config_with_attributes(folder, "from");
     let fields = original.as_object().expect("an object");
     assert!(
         fields
@@ -55,11 +55,11 @@ fn every_copy_has_all_that_is_beside_the_text() {
     );
 
     run(folder, &["config", "promote", "from", "to", "--yes"]);
-    assert_eq!(whole(folder, "to"), original, "promote");
+    assert_eq!(config_with_attributes(folder, "to"), original, "promote");
 
     run(folder, &["config", "pull", "tree", "-n", "from"]);
     run(folder, &["config", "push", "tree", "-n", "other", "--yes"]);
-    assert_eq!(whole(folder, "other"), original, "pull and push");
+    assert_eq!(config_with_attributes(folder, "other"), original, "pull and push");
 
     run(folder, &["backup", "saved"]);
     run(
@@ -67,7 +67,7 @@ fn every_copy_has_all_that_is_beside_the_text() {
         &["config", "rm", "cipher-aes-db", "-g", "g", "-n", "from"],
     );
     run(folder, &["restore", "saved", "--configs-of", "from", "--yes"]);
-    assert_eq!(whole(folder, "from"), original, "restore");
+    assert_eq!(config_with_attributes(folder, "from"), original, "restore");
 
     // The encrypted data key changes with the content, and is restored with it.
     publish(&node, "from", "BBBB", "KEY2");
@@ -93,12 +93,12 @@ fn every_copy_has_all_that_is_beside_the_text() {
             "from",
         ],
     );
-    assert_eq!(whole(folder, "from"), original, "rollback");
+    assert_eq!(config_with_attributes(folder, "from"), original, "rollback");
     node.stop();
 }
 
 #[test]
-fn a_folder_says_what_its_configs_have_or_changes_nothing() {
+fn attributes_come_from_metadata_file_or_stay_unchanged() {
     let (folder, node) = started();
     let folder = folder.path();
     for namespace in ["from", "new"] {
@@ -127,9 +127,9 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
 
     // Without the metadata file, the key is unknown. The server keeps its existing key, and a new config gets none.
     fs::remove_file(&list).expect("it is there");
-    let before = whole(folder, "from");
+    let before = config_with_attributes(folder, "from");
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
-    assert_eq!(whole(folder, "from"), before);
+    assert_eq!(config_with_attributes(folder, "from"), before);
     assert!(
         push("new").contains(
             "+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown"

@@ -100,7 +100,7 @@ impl Database {
 
 #[test]
 #[expect(clippy::print_stdout, reason = "a skipped test says so")]
-fn everything_in_the_database_of_a_nacos_comes_along() {
+fn nacos_database_is_imported_completely() {
     let Some(database) = Database::start() else {
         println!("SKIPPED: this machine has no MariaDB");
         return;

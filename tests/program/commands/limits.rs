@@ -6,7 +6,7 @@ use super::run::{run, try_run};
 use support::wait::until_blocking;
 
 #[test]
-fn the_login_is_not_taken_for_the_user_of_a_limit() {
+fn login_user_is_not_used_as_limit_user() {
     let folder = tempfile::TempDir::new().expect("a folder");
     let folder = folder.path();
     let (node, port) = super::with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");

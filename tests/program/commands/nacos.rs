@@ -2,10 +2,10 @@
 //! so that a misnamed parameter or header has no effect.
 
 pub(crate) mod configs;
+mod gray_versions;
 pub(crate) mod mock;
 pub(crate) mod others;
 pub(crate) mod services;
-mod variants;
 
 use std::fs;
 use std::path::Path;
@@ -86,7 +86,7 @@ fn text(content: &str) -> Stored {
 }
 
 /// A config with every attribute.
-fn whole(content: &str) -> Stored {
+fn with_all_attributes(content: &str) -> Stored {
     let text = str::to_owned;
     Stored {
         content: text(content),
@@ -102,7 +102,7 @@ fn whole(content: &str) -> Stored {
 }
 
 #[test]
-fn a_change_by_somebody_else_is_never_overwritten() {
+fn concurrent_change_is_never_overwritten() {
     with_each(&ALL, |kind, mock, user| {
         let public = public(kind);
         let theirs = |group: &str| {
@@ -153,7 +153,7 @@ fn a_change_by_somebody_else_is_never_overwritten() {
 }
 
 #[test]
-fn an_editor_merges_what_somebody_else_has_published() {
+fn edit_merges_concurrent_publish() {
     with_each(&[Kind::Nacos3, Kind::Nacos24], |kind, mock, user| {
         let public = public(kind);
         let lines = |a: u32, b: u32| format!("a: {a}\nx: 0\ny: 0\nz: 0\nb: {b}\n");
@@ -176,7 +176,7 @@ fn an_editor_merges_what_somebody_else_has_published() {
 }
 
 #[test]
-fn a_new_text_keeps_what_the_config_has_beside_it() {
+fn new_content_keeps_attributes() {
     with_each(&[Kind::Nacos3, Kind::Nacos24], |kind, mock, user| {
         let public = public(kind);
         let there = || {
@@ -191,13 +191,13 @@ fn a_new_text_keeps_what_the_config_has_beside_it() {
                 purpose: String::new(),
                 effect: String::new(),
                 schema: String::new(),
-                ..whole(content)
+                ..with_all_attributes(content)
             },
-            _ => whole(content),
+            _ => with_all_attributes(content),
         };
         mock.state()
             .configs
-            .put(public, "DEFAULT_GROUP", "app.yaml", whole("a: 1\n"));
+            .put(public, "DEFAULT_GROUP", "app.yaml", with_all_attributes("a: 1\n"));
         user.write("mine", "a: 2\n");
         user.run(&["config", "put", "app.yaml", "mine"]);
         assert_eq!(there(), expected("a: 2\n"), "put, {kind:?}");
@@ -214,7 +214,7 @@ fn a_new_text_keeps_what_the_config_has_beside_it() {
 }
 
 #[test]
-fn copies_have_the_key_of_an_encrypted_config_or_are_not_made() {
+fn encrypted_config_is_copied_with_key_or_not_at_all() {
     with_each(&ALL, |kind, mock, user| {
         let public = public(kind);
         for namespace in ["from", "to"] {
@@ -223,7 +223,7 @@ fn copies_have_the_key_of_an_encrypted_config_or_are_not_made() {
         }
         mock.state()
             .configs
-            .put("from", "g", "cipher.yaml", whole("CIPHER"));
+            .put("from", "g", "cipher.yaml", with_all_attributes("CIPHER"));
         mock.state()
             .configs
             .put("from", "g", "plain.yaml", text("a: 1\n"));
@@ -261,16 +261,16 @@ fn copies_have_the_key_of_an_encrypted_config_or_are_not_made() {
 }
 
 #[test]
-fn a_version_comes_back_with_its_key() {
+fn rollback_restores_encrypted_data_key() {
     with_each(&[Kind::Nacos3, Kind::Nacos24], |kind, mock, user| {
         let public = public(kind);
         let rotated = Stored {
             encrypted_data_key: "KEY2".to_owned(),
-            ..whole("CIPHER2")
+            ..with_all_attributes("CIPHER2")
         };
         mock.state()
             .configs
-            .put(public, "DEFAULT_GROUP", "a.yaml", whole("CIPHER1"));
+            .put(public, "DEFAULT_GROUP", "a.yaml", with_all_attributes("CIPHER1"));
         mock.state()
             .configs
             .put(public, "DEFAULT_GROUP", "a.yaml", rotated);
@@ -300,7 +300,7 @@ fn a_version_comes_back_with_its_key() {
 }
 
 #[test]
-fn all_pages_of_a_list_are_read() {
+fn all_list_pages_are_read() {
     with_each(&ALL, |kind, mock, user| {
         for number in 0..1_100 {
             let (public, name) = (public(kind), format!("c{number:04}.yaml"));
@@ -322,7 +322,7 @@ fn all_pages_of_a_list_are_read() {
 }
 
 #[test]
-fn services_are_shown_whole() {
+fn services_are_shown_completely() {
     with_each(
         &[Kind::Nacos3, Kind::Nacos24, Kind::Nacos22],
         |kind, mock, user| {
@@ -356,7 +356,7 @@ fn services_are_shown_whole() {
 }
 
 #[test]
-fn a_refusal_without_a_reason_is_no_success() {
+fn rejection_without_reason_is_failure() {
     with_each(&ALL, |kind, _, user| {
         assert_eq!(user.run(&["health"]), "healthy\n");
         user.run(&["namespace", "add", "dev"]);

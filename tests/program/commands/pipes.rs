@@ -6,13 +6,13 @@ use std::process::{Command, Stdio};
 use super::run::started;
 
 /// Returns the write end of a pipe that has no reader.
-fn unread() -> PipeWriter {
+fn closed_pipe() -> PipeWriter {
     let (_, writer) = pipe().expect("a pipe");
     writer
 }
 
 #[test]
-fn a_reader_that_stops_is_no_failure() {
+fn broken_pipe_is_not_failure() {
     let (folder, node) = started();
     std::fs::write(folder.path().join("text"), "a: 1\n").expect("a file");
     let commands = [
@@ -48,7 +48,7 @@ fn a_reader_that_stops_is_no_failure() {
             support::process::output_of(command.stdout(out).stderr(errors).spawn().expect("it runs"))
         };
         // Each command is run twice. Some, such as `user add`, fail the second time.
-        let output = run(unread().into(), Stdio::piped());
+        let output = run(closed_pipe().into(), Stdio::piped());
         let told = String::from_utf8_lossy(&output.stderr);
         assert!(
             !told.contains("panicked") && !told.contains("Broken pipe"),
@@ -56,7 +56,7 @@ fn a_reader_that_stops_is_no_failure() {
         );
         for code in [
             output.status.code(),
-            run(unread().into(), unread().into()).status.code(),
+            run(closed_pipe().into(), closed_pipe().into()).status.code(),
         ] {
             assert!(code.is_some_and(|code| code < 5), "{arguments}: {code:?}");
         }

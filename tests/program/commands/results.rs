@@ -20,11 +20,11 @@ fn undo_skips_publishes_that_changed_nothing() {
     publish("good", "r8");
     server
         .run("config undo prod -m r8 --yes")
-        .ends(1, "nothing to revert");
+        .assert_exit(1, "nothing to revert");
 }
 
 #[test]
-fn undo_by_message_prefers_the_releases_of_the_caller() {
+fn undo_by_message_prefers_own_releases() {
     let server = TestServer::start();
     let [ann, bob] = [("ann", "prod:shop:*"), ("bob", "prod:pay:*")]
         .map(|(name, resource)| server.add_user(name, resource, "rw"));
@@ -37,12 +37,12 @@ fn undo_by_message_prefers_the_releases_of_the_caller() {
     server.ok(&format!("config undo prod -m deploy --yes --token {ann}"));
     server
         .run("config get a -n prod -g shop")
-        .ends(1, "config prod/shop/a not found");
+        .assert_exit(1, "config prod/shop/a not found");
     server.ok("config get a -n prod -g pay");
 }
 
 #[test]
-fn rollback_removes_a_newer_description() {
+fn rollback_removes_newer_description() {
     let server = TestServer::start();
     server.ok("config put a one");
     server.ask(
@@ -58,7 +58,7 @@ fn rollback_removes_a_newer_description() {
 }
 
 #[test]
-fn approvals_reports_the_rules_that_apply_afterwards() {
+fn approvals_reports_resulting_rules() {
     let server = TestServer::start();
     assert!(
         server
@@ -67,11 +67,11 @@ fn approvals_reports_the_rules_that_apply_afterwards() {
     );
     server
         .run("namespace approvals prod 0")
-        .ends(1, "require 1 approval for group secret");
+        .assert_exit(1, "require 1 approval for group secret");
 }
 
 #[test]
-fn partial_results_say_that_they_are_partial() {
+fn partial_results_are_marked_partial() {
     let server = TestServer::start();
     let token = server.add_user("bob", "prod:*:*", "rw");
     for namespace in ["prod", "public"] {
@@ -79,19 +79,22 @@ fn partial_results_say_that_they_are_partial() {
         server.ok(&format!("config put {namespace}.txt one -n {namespace}"));
     }
     let done = server.run(&format!("machine take-out 10.0.0.7 --yes --json --token {token}"));
-    assert!(done.ends(0, "other namespaces").contains("other namespaces"));
+    assert!(
+        done.assert_exit(0, "other namespaces")
+            .contains("other namespaces")
+    );
     assert_eq!(server.run("machine take-out 10.0.0.7 --yes").stderr, "");
     assert_eq!(
         server
             .run("changes --limit 2")
-            .ends(0, "only the latest 2 changes")
+            .assert_exit(0, "only the latest 2 changes")
             .lines()
             .count(),
         3
     );
     let own = server
         .run(&format!("changes --token {token}"))
-        .ends(0, "within your permissions");
+        .assert_exit(0, "within your permissions");
     assert!(own.contains("prod.txt") && !own.contains("public.txt"), "{own}");
 }
 
@@ -108,13 +111,15 @@ fn missing_objects_fail_only_with_must_exist() {
         "service callers a",
         "config history a",
     ] {
-        server.run(command).ends(0, "warning: ");
-        server.run(&format!("{command} --must-exist")).ends(1, "rnacos: ");
+        server.run(command).assert_exit(0, "warning: ");
+        server
+            .run(&format!("{command} --must-exist"))
+            .assert_exit(1, "rnacos: ");
     }
 }
 
 #[test]
-fn scheduled_change_names_what_it_still_needs() {
+fn scheduled_change_reports_missing_requirements() {
     let server = TestServer::start();
     let token = server.add_user("ann", "prod:*:*", "rw");
     server.ok("config put a one -n prod");
@@ -122,14 +127,14 @@ fn scheduled_change_names_what_it_still_needs() {
     let later = format!("-n prod --at 2099-01-01T00:00Z --token {token}");
     server
         .run(&format!("config put a two --if-md5 {} {later}", "0".repeat(32)))
-        .ends(1, "MD5 mismatch for");
+        .assert_exit(1, "MD5 mismatch for");
     server
         .run(&format!("config propose a two {later}"))
-        .ends(0, "0 of 1 required approvals");
+        .assert_exit(0, "0 of 1 required approvals");
 }
 
 #[test]
-fn second_administrator_is_an_emergency_while_a_rule_exists() {
+fn second_administrator_requires_emergency_under_approval_rule() {
     let server = TestServer::start();
     let [ann, _] = ["ann", "bob"].map(|name| server.add_user(name, "prod:*:*", "r"));
     let route = "/v3/console/rnacos/access/administrators?username=";
@@ -151,7 +156,9 @@ fn second_administrator_is_an_emergency_while_a_rule_exists() {
             .status,
         403
     );
-    server.run("role add ROLE_ADMIN ann").ends(0, "as an emergency");
+    server
+        .run("role add ROLE_ADMIN ann")
+        .assert_exit(0, "as an emergency");
     assert!(emergencies().contains("ann"), "{}", emergencies());
     let refused = server
         .node
@@ -164,7 +171,7 @@ fn second_administrator_is_an_emergency_while_a_rule_exists() {
 }
 
 #[test]
-fn one_reader_cannot_use_up_the_comments() {
+fn one_reader_cannot_exhaust_comment_limit() {
     let server = TestServer::start();
     let bots = ["first", "second"].map(|name| server.add_user(name, "public:*:*", "r"));
     let id = &server.json("config propose a one")["proposal"];
@@ -182,7 +189,7 @@ fn excluded_configs_are_neither_pulled_nor_pruned() {
     for name in [".env", "kept", "a"] {
         server.ok(&format!("config put {name} one"));
     }
-    server.run("config pull tree --dry-run").ends(1, "");
+    server.run("config pull tree --dry-run").assert_exit(1, "");
     server.ok("config pull tree --exclude .env --exclude DEFAULT_GROUP/k*");
     assert!(
         server
@@ -192,7 +199,7 @@ fn excluded_configs_are_neither_pulled_nor_pruned() {
 }
 
 #[test]
-fn zip_is_exported_into_a_pipe() {
+fn zip_is_exported_to_pipe() {
     let server = TestServer::start();
     server.ok("config put a one");
     let mut command = std::process::Command::new(support::process::program());

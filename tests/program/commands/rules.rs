@@ -68,7 +68,7 @@ fn outcome(folder: &Path, line: &str) -> (Option<i32>, String) {
 }
 
 /// Commands that must fail, each with a substring of its error message.
-const IN_VAIN: &[(&str, &str)] = &[
+const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config get nosuch", "nosuch"),
     ("config put a nosuch", "nosuch"),
     ("config propose a nosuch", "nosuch"),
@@ -152,18 +152,18 @@ const IN_VAIN: &[(&str, &str)] = &[
 ];
 
 /// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
-const NEVER_IN_VAIN: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
+const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
     permission list, cluster status, completions, man";
 
 #[test]
-fn success_means_that_it_happened() {
-    let lines = IN_VAIN.iter().map(|(line, _)| *line);
+fn commands_without_effect_fail() {
+    let lines = FAILING_COMMANDS.iter().map(|(line, _)| *line);
     // The last two are covered by their own tests: one needs a feature, the other takes no settings file.
     assert_covered(
         &["Usage"],
         lines
-            .chain(NEVER_IN_VAIN.split(", "))
+            .chain(COMMANDS_WITHOUT_FAILURE_CASE.split(", "))
             .chain(["import mysql", "dev"]),
     );
     let folder = tempfile::TempDir::new().expect("a folder");
@@ -179,7 +179,7 @@ fn success_means_that_it_happened() {
     );
     fs::write(folder.join("text"), "text").expect("a file");
     fs::write(folder.join("empty"), "").expect("a file");
-    let wrong = IN_VAIN.iter().filter_map(|(line, part)| {
+    let wrong = FAILING_COMMANDS.iter().filter_map(|(line, part)| {
         let (code, printed) = outcome(folder, line);
         (code != Some(1) || !printed.contains(part)).then(|| format!("{line}: {code:?} {printed}"))
     });
@@ -251,7 +251,7 @@ const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
 ];
 
 #[test]
-fn what_goes_in_comes_out() {
+fn content_round_trips() {
     let lines = ROUND_TRIPS
         .iter()
         .flat_map(|(.., ins, out)| ins.iter().chain([out]).copied());
@@ -301,7 +301,7 @@ const WITH_IPV6: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn an_address_is_an_address() {
+fn ipv6_addresses_are_compared_by_value() {
     // The address of a webhook is a URL. `gathering` tests a cluster on IPv6.
     let others = ["webhook add", "cluster add"];
     assert_covered(
@@ -330,7 +330,7 @@ fn an_address_is_an_address() {
 }
 
 #[test]
-fn an_instance_that_was_put_back_is_as_its_application_says() {
+fn instance_brought_online_has_registered_state() {
     let (folder, node) = started();
     let folder = folder.path();
     let instance = "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80";
@@ -369,7 +369,7 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
 }
 
 #[test]
-fn a_server_without_an_administrator_says_so() {
+fn missing_administrator_is_reported() {
     let (folder, node) = started();
     until_blocking("the command is told why it cannot log in", || {
         let (_, printed) = outcome(folder.path(), &format!("clients --url http://{}", node.http()));

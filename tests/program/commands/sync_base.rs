@@ -68,7 +68,7 @@ fn state(server: &TestServer) -> String {
 }
 
 #[test]
-fn follow_lists_its_writes_and_keeps_the_change_of_each_side() {
+fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     let sides = Imported::start();
     let Imported { here, there, remote } = &sides;
     sides.diverge();
@@ -85,7 +85,7 @@ fn follow_lists_its_writes_and_keeps_the_change_of_each_side() {
     assert_eq!(state(there), before);
     there
         .run("config get rnacos.follow")
-        .ends(1, "rnacos.follow not found");
+        .assert_exit(1, "rnacos.follow not found");
     assert!(here.ok(&format!("follow nacos {remote}")).contains(to_there));
     for side in [here, there] {
         until_blocking("both sides have all changes", || {
@@ -113,7 +113,7 @@ fn follow_lists_its_writes_and_keeps_the_change_of_each_side() {
 }
 
 #[test]
-fn export_and_import_keep_what_only_the_target_has_changed() {
+fn export_and_import_keep_target_only_changes() {
     let sides = Imported::start();
     let Imported { here, there, remote } = &sides;
     sides.diverge();
@@ -158,7 +158,7 @@ fn base_does_not_apply_to_another_registry() {
 }
 
 #[test]
-fn read_only_copy_follows_a_change_of_the_type() {
+fn read_only_copy_syncs_type_change() {
     let (here, there) = (TestServer::start(), TestServer::start());
     there.ok("config put a one -n prod --type text");
     here.ok(&format!(

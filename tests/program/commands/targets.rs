@@ -3,7 +3,7 @@
 use super::with_users::{PASSWORD, TestServer};
 
 #[test]
-fn display_name_is_refused_as_namespace_id() {
+fn display_name_is_rejected_as_namespace_id() {
     let server = TestServer::start();
     server.write("tree/g/a", "1");
     for command in [
@@ -17,15 +17,15 @@ fn display_name_is_refused_as_namespace_id() {
         "webhook add https://example.test/ --of-namespace Production",
         "export zip a.zip -n Production",
     ] {
-        server.run(command).ends(1, "not its ID; use prod");
+        server.run(command).assert_exit(1, "not its ID; use prod");
     }
-    server.run("role add dev nacos").ends(0, "");
+    server.run("role add dev nacos").assert_exit(0, "");
     server
         .run("permission grant dev Production:*:* r")
-        .ends(0, "not its ID; use prod");
+        .assert_exit(0, "not its ID; use prod");
     server
         .run("config put a one -n prdo")
-        .ends(0, "did you mean prod?");
+        .assert_exit(0, "did you mean prod?");
     assert_eq!(
         server
             .run("config put a one -n Production --force-namespace")
@@ -34,29 +34,33 @@ fn display_name_is_refused_as_namespace_id() {
     );
     // Now there is data under that ID.
     assert_eq!(
-        server.run("config get a -n Production").ends(0, "use prod"),
+        server
+            .run("config get a -n Production")
+            .assert_exit(0, "use prod"),
         "value: 1"
     );
 }
 
 #[test]
-fn hints_name_only_groups_that_the_user_may_read() {
+fn hints_list_only_readable_groups() {
     let server = TestServer::start();
     server.ok("config put gateway one -n prod -g payments");
     server.ok("service register gateway 10.0.0.7:80 -n prod -g core");
     server
         .run("config get gateway -n prod")
-        .ends(1, "use -g payments");
-    server.run("service get gateway -n prod").ends(1, "use -g core");
+        .assert_exit(1, "use -g payments");
+    server
+        .run("service get gateway -n prod")
+        .assert_exit(1, "use -g core");
     server
         .run("config put other one -n prod -g paymnets")
-        .ends(0, "did you mean payments?");
+        .assert_exit(0, "did you mean payments?");
     server
         .run("service register gateway 10.0.0.8:80 -n prod -g cor")
-        .ends(0, "did you mean core?");
+        .assert_exit(0, "did you mean core?");
     server
         .run("config ls absent -n prod")
-        .ends(0, "no matching configs found");
+        .assert_exit(0, "no matching configs found");
     let token = server.add_user("ann", "prod:DEFAULT_GROUP:*", "rw");
     for command in [
         "config get gateway",
@@ -69,7 +73,7 @@ fn hints_name_only_groups_that_the_user_may_read() {
 }
 
 #[test]
-fn profile_with_a_mistake_writes_nowhere_else() {
+fn invalid_profile_does_not_write_to_another_server() {
     let server = TestServer::start();
     let put = |lines: &str| {
         server.write(
@@ -79,52 +83,58 @@ fn profile_with_a_mistake_writes_nowhere_else() {
         server.run("config put a one --profile p")
     };
     let url = format!("RNACOS_URL={}\n", server.url());
-    put("RNACOS_ULR=http://prod:8848").ends(1, "did you mean RNACOS_URL?");
-    put(&format!("{url}RNACOS_PROTECTED=True")).ends(1, "confirmation requires a terminal");
-    put(&format!("{url}RNACOS_PROTECTED=ture")).ends(1, "invalid RNACOS_PROTECTED");
-    put(&format!("{url}RNACOS_NAMESPACE=prod")).ends(0, "");
-    server.run("config get a").ends(1, "DEFAULT_GROUP/a not found");
+    put("RNACOS_ULR=http://prod:8848").assert_exit(1, "did you mean RNACOS_URL?");
+    put(&format!("{url}RNACOS_PROTECTED=True")).assert_exit(1, "confirmation requires a terminal");
+    put(&format!("{url}RNACOS_PROTECTED=ture")).assert_exit(1, "invalid RNACOS_PROTECTED");
+    put(&format!("{url}RNACOS_NAMESPACE=prod")).assert_exit(0, "");
+    server
+        .run("config get a")
+        .assert_exit(1, "DEFAULT_GROUP/a not found");
     assert_eq!(server.ok("config get a --profile p"), "value: 1");
     server
         .run("config get a --profile p -n public")
-        .ends(1, "DEFAULT_GROUP/a not found");
+        .assert_exit(1, "DEFAULT_GROUP/a not found");
 }
 
 #[test]
-fn no_flag_or_variable_that_selects_a_server_is_ignored() {
+fn server_selectors_are_never_silently_ignored() {
     let (server, other) = (TestServer::start(), TestServer::start());
     let (url, port) = (other.url(), other.node.http().port());
-    server.run_bare("config put a one --data-dir db").ends(0, "");
+    server
+        .run_bare("config put a one --data-dir db")
+        .assert_exit(0, "");
     assert_eq!(server.ok("config get a"), "value: 1");
     server
         .run_bare("config put a one --data-dir absent")
-        .ends(1, "no node is running");
+        .assert_exit(1, "no node is running");
     server
         .run_bare(&format!("config put a one --data-dir db --http-port {port}"))
-        .ends(1, "uses HTTP port");
+        .assert_exit(1, "uses HTTP port");
     server
         .run_bare(&format!("RNACOS_URL={url} config put a one --data-dir db"))
-        .ends(1, "does not match the local node");
-    other.run("config get a").ends(1, "DEFAULT_GROUP/a not found");
+        .assert_exit(1, "does not match the local node");
+    other
+        .run("config get a")
+        .assert_exit(1, "DEFAULT_GROUP/a not found");
     server
         .run(&format!("RNACOS_URL={url} config ls"))
-        .ends(1, "does not match the local node");
+        .assert_exit(1, "does not match the local node");
     server
         .run(&format!("RNACOS_ULR={url} config ls"))
-        .ends(0, "did you mean RNACOS_URL?");
+        .assert_exit(0, "did you mean RNACOS_URL?");
     server
         .run(&format!("RNACOS_URL={url} user list"))
-        .ends(0, "RNACOS_URL is ignored");
+        .assert_exit(0, "RNACOS_URL is ignored");
     server
         .run_bare(&format!("RNACOS_URL={url} cluster status --data-dir db"))
-        .ends(0, "RNACOS_URL is ignored");
+        .assert_exit(0, "RNACOS_URL is ignored");
 }
 
 #[test]
-fn login_errors_say_what_to_set() {
+fn login_errors_name_required_settings() {
     let server = TestServer::start();
     let list = |more: &str| server.run_bare(&format!("webhook ls --url {}{more}", server.url()));
-    list("").ends(1, "rnacos: login required; set RNACOS_USER");
-    list(" --user nacos --password wrong").ends(1, "password");
-    list(" --token wrong").ends(1, "rnacos: the access token is invalid");
+    list("").assert_exit(1, "rnacos: login required; set RNACOS_USER");
+    list(" --user nacos --password wrong").assert_exit(1, "password");
+    list(" --token wrong").assert_exit(1, "rnacos: the access token is invalid");
 }

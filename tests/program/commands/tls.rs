@@ -7,23 +7,23 @@ use tempfile::TempDir;
 
 use super::run::{refused, run};
 use super::watch_until_shown;
-use support::certificates::{Authority, Files, Order};
+use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
 use support::ports;
 use support::process::Node;
 
 #[test]
-fn the_command_line_shows_its_certificate() {
+fn cli_presents_client_certificate() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
-    let authority = Authority::new("company");
+    let authority = CertificateAuthority::new("company");
     let trusted = authority.write(folder);
-    let made = |name: &str, by: Option<&Authority>| {
-        let files = Files::in_folder(folder, name);
+    let made = |name: &str, by: Option<&CertificateAuthority>| {
+        let files = CertificateFiles::in_directory(folder, name);
         files.renew(
             name,
-            Order {
+            CertificateSpec {
                 by,
-                ..Order::default()
+                ..CertificateSpec::default()
             },
         );
         files

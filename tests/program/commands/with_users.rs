@@ -20,16 +20,16 @@ pub(super) struct TestServer {
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) struct Ran {
+pub(super) struct CommandOutcome {
     pub(super) code: i32,
     pub(super) stdout: String,
     pub(super) stderr: String,
 }
 
-impl Ran {
+impl CommandOutcome {
     /// Asserts the exit code, and that standard error contains a string.
     #[track_caller]
-    pub(super) fn ends(self, code: i32, in_stderr: &str) -> String {
+    pub(super) fn assert_exit(self, code: i32, in_stderr: &str) -> String {
         assert!(self.code == code && self.stderr.contains(in_stderr), "{self:#?}");
         self.stdout
     }
@@ -69,7 +69,7 @@ impl TestServer {
     }
 
     /// Runs a command without the settings of the server. Words such as `NAME=value` at its start are variables.
-    pub(super) fn run_bare(&self, line: &str) -> Ran {
+    pub(super) fn run_bare(&self, line: &str) -> CommandOutcome {
         let mut words = line.split(' ').peekable();
         let mut command = Command::new(program());
         command
@@ -86,7 +86,7 @@ impl TestServer {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         let done = output_of(command.spawn().expect("it starts"));
-        Ran {
+        CommandOutcome {
             code: done.status.code().expect("an exit code"),
             stdout: String::from_utf8_lossy(&done.stdout).into_owned(),
             stderr: String::from_utf8_lossy(&done.stderr).into_owned(),
@@ -94,13 +94,13 @@ impl TestServer {
     }
 
     /// Runs a command as the operator of the node.
-    pub(super) fn run(&self, line: &str) -> Ran {
+    pub(super) fn run(&self, line: &str) -> CommandOutcome {
         self.run_bare(&format!("{line} -e env"))
     }
 
     #[track_caller]
     pub(super) fn ok(&self, line: &str) -> String {
-        self.run(line).ends(0, "")
+        self.run(line).assert_exit(0, "")
     }
 
     #[track_caller]

@@ -5,7 +5,7 @@ use domain::kinds::StoredKind;
 
 /// A request to a server.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ask {
+pub(super) enum SampleRequest {
     /// Method, path and parameters.
     Http(&'static str),
     /// Command-line arguments, and standard input. `DIR` is a placeholder for the directory of a skill.
@@ -16,7 +16,7 @@ pub(super) enum Ask {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) enum Probe {
     /// The response contains the object's name.
-    Names(Ask),
+    Names(SampleRequest),
     /// The object's namespace has an object of its kind.
     Counted,
     /// No request can check it.
@@ -26,9 +26,9 @@ pub(super) enum Probe {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sample {
-    pub(super) write: Option<Ask>,
+    pub(super) write: Option<SampleRequest>,
     pub(super) probe: Probe,
-    pub(super) remove: Option<Ask>,
+    pub(super) remove: Option<SampleRequest>,
 }
 
 const SERVER: &str = r#"{"name": "NAME", "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}"#;
@@ -38,7 +38,7 @@ const CARD: &str = r#"{"name": "NAME", "version": "1.0.0", "protocolVersion": "0
 /// Every namespace has a config and a service named `base`, and the cluster a user and a role of that name.
 #[rustfmt::skip]
 pub(super) fn sample(kind: StoredKind) -> Sample {
-    use Ask::{Http, Program};
+    use SampleRequest::{Http, Program};
     use StoredKind as K;
     let http = |write, probe: &'static str, remove: &'static str| Sample {
         write: Some(Http(write)),

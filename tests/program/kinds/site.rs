@@ -7,37 +7,37 @@ use std::sync::Arc;
 use domain::kinds::StoredKind;
 use serde_json::Value;
 use support::accounts::{PASSWORD, administrator, user};
-use support::door::Door;
+use support::test_server::TestServer;
 use tempfile::TempDir;
 
-use super::samples::{Ask, Probe, sample};
+use super::samples::{Probe, SampleRequest, sample};
 
 /// The version of the samples that [`Site::fill`] writes.
 pub(super) const FIRST: &str = "first";
 
 pub(super) struct Site {
-    pub(super) door: Door,
+    pub(super) door: TestServer,
     pub(super) folder: Arc<TempDir>,
     pub(super) admin: String,
 }
 
 /// One sample object of a kind.
 #[derive(Clone, Copy)]
-pub(super) struct Thing<'a> {
+pub(super) struct SampleObject<'a> {
     pub(super) kind: StoredKind,
     pub(super) namespace: &'a str,
     /// Distinguishes the object from others of its kind.
     pub(super) version: &'a str,
 }
 
-impl Thing<'_> {
+impl SampleObject<'_> {
     pub(super) fn name(&self) -> String {
         format!("of-{:?}-{}", self.kind, self.version).to_lowercase()
     }
 }
 
 /// The response to a request: `Ok` if it succeeded, `Err` if it was rejected.
-pub(super) type Answered = Result<String, String>;
+pub(super) type RequestResult = Result<String, String>;
 
 impl Site {
     pub(super) async fn open() -> Site {
@@ -50,7 +50,7 @@ impl Site {
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
             ("RNACOS_NAMING_KEEP_EMPTY_SERVICES", "true"),
         ];
-        let door = Door::open_in(Arc::clone(&folder), &[&settings, more].concat()).await;
+        let door = TestServer::open_in(Arc::clone(&folder), &[&settings, more].concat()).await;
         let admin = administrator(&door).await;
         Site { door, folder, admin }
     }
@@ -74,7 +74,7 @@ impl Site {
             self.http(&self.admin, &request, "").await.expect(&request);
         }
         for &kind in StoredKind::ALL {
-            let thing = Thing {
+            let thing = SampleObject {
                 kind,
                 namespace,
                 version: FIRST,
@@ -93,7 +93,7 @@ impl Site {
     }
 
     /// Sends a request such as `GET /v1/…`, with a JSON body unless `body` is empty.
-    pub(super) async fn http(&self, token: &str, request: &str, body: &str) -> Answered {
+    pub(super) async fn http(&self, token: &str, request: &str, body: &str) -> RequestResult {
         let (method, target) = request.split_once(' ').expect("a method and a path");
         let kind = if body.is_empty() {
             ""
@@ -122,7 +122,7 @@ impl Site {
     }
 
     /// Runs the program against this server. Other servers have the same administrator.
-    pub(super) fn program(&self, token: &str, arguments: &str, input: &str) -> Answered {
+    pub(super) fn program(&self, token: &str, arguments: &str, input: &str) -> RequestResult {
         let mut file = tempfile::tempfile().expect("a file");
         file.write_all(input.as_bytes()).expect("room");
         file.rewind().expect("its beginning");
@@ -147,16 +147,21 @@ impl Site {
         }
     }
 
-    pub(super) async fn ask(&self, token: &str, ask: Ask, thing: Thing<'_>) -> Answered {
+    pub(super) async fn ask(
+        &self,
+        token: &str,
+        ask: SampleRequest,
+        thing: SampleObject<'_>,
+    ) -> RequestResult {
         let name = thing.name();
         let filled = |text: &str| text.replace("NAME", &name).replace("NS", thing.namespace);
         match ask {
-            Ask::Http(request) if request.contains("=ID") => {
+            SampleRequest::Http(request) if request.contains("=ID") => {
                 let request = filled(request).replace("=ID", &format!("={}", self.number_of(thing).await));
                 self.http(token, &request, "").await
             }
-            Ask::Http(request) => self.http(token, &filled(request), "").await,
-            Ask::Program(arguments, input) => {
+            SampleRequest::Http(request) => self.http(token, &filled(request), "").await,
+            SampleRequest::Program(arguments, input) => {
                 let folder = tempfile::tempdir().expect("a folder");
                 let skill = folder.path().join(&name);
                 std::fs::create_dir(&skill).expect("a folder");
@@ -172,7 +177,7 @@ impl Site {
     }
 
     /// The numeric ID of a webhook, a limit or a proposal.
-    async fn number_of(&self, thing: Thing<'_>) -> Value {
+    async fn number_of(&self, thing: SampleObject<'_>) -> Value {
         let (list, field) = match thing.kind {
             StoredKind::Webhook => ("/v3/console/rnacos/webhooks", "number"),
             StoredKind::ClientLimit => ("/v3/console/rnacos/limits", "number"),
@@ -192,7 +197,7 @@ impl Site {
         counts[&kind]
     }
 
-    pub(super) async fn has(&self, thing: Thing<'_>) -> bool {
+    pub(super) async fn has(&self, thing: SampleObject<'_>) -> bool {
         match sample(thing.kind).probe {
             Probe::Names(ask) => self
                 .ask(&self.admin, ask, thing)

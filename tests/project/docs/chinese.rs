@@ -39,7 +39,7 @@ const TRANSLATIONS: [(&str, &str, &[&str]); 8] = [
 const OUTDATED: &str = "> 本节的英文原文已更新，请以英文版为准。";
 
 #[test]
-fn chinese_pages_follow_their_sources() {
+fn chinese_pages_match_sources() {
     let mut wrong = Vec::new();
     for (page, source, parts) in TRANSLATIONS {
         wrong.extend(problems((page, &read(page)), (source, &read(source)), parts));
@@ -53,7 +53,7 @@ fn chinese_pages_follow_their_sources() {
 }
 
 #[test]
-fn each_chinese_page_has_a_source_and_links_to_it() {
+fn each_chinese_page_links_to_source() {
     for page in pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
         assert!(
             TRANSLATIONS.iter().any(|(known, ..)| page.as_os_str() == *known),
@@ -117,7 +117,10 @@ fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), part
         if section.text.lines().any(|line| line == OUTDATED) {
             continue;
         }
-        let (wanted, origin) = (mark_of(source, &original), format!("{source}:{}", original.line));
+        let (wanted, origin) = (
+            source_marker(source, &original),
+            format!("{source}:{}", original.line),
+        );
         if mark != wanted {
             wrong.push(format!(
                 "{place}: the English text at {origin} has changed.\n  \
@@ -138,7 +141,7 @@ fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), part
             "{source}:{}: this section is missing in {page}.\n  \
              Translate it there, and put this mark below its heading: {}",
             original.line,
-            mark_of(source, &original)
+            source_marker(source, &original)
         ));
     }
     wrong
@@ -178,7 +181,7 @@ fn selected(mut sections: Vec<Section>, parts: &[&str]) -> Vec<Section> {
 }
 
 /// Builds the source marker of a section. Rewrapping a paragraph does not change the checksum.
-fn mark_of(source: &str, section: &Section) -> String {
+fn source_marker(source: &str, section: &Section) -> String {
     let checksum = checksum(&in_one_line(&section.text));
     format!("<!-- source: {source}#{} {checksum} -->", section.anchor)
 }
@@ -229,10 +232,10 @@ fn pattern(text: &str) -> Regex {
 }
 
 #[test]
-fn each_kind_of_difference_is_noticed() {
+fn each_kind_of_difference_is_detected() {
     let english =
         "# Start\nWait 30 s for\n`rnacos health`, or set RNACOS_A.\n```sh\n# First\nrun 1  # once\n```\n";
-    let mark = mark_of("en.md", &sections(english)[0]);
+    let mark = source_marker("en.md", &sections(english)[0]);
     let chinese = format!(
         "# 启动\n{mark}\n用 `rnacos health` 等 30 秒，或设置 RNACOS_A。\n```sh\n# 首先\nrun 1  # 一次\n```\n"
     );
@@ -278,7 +281,7 @@ fn each_kind_of_difference_is_noticed() {
 }
 
 #[test]
-fn a_selected_section_includes_its_subsections() {
+fn selected_section_includes_subsections() {
     let all = sections("# A\n## B\n### C\n## D\n### E\n### F\n");
     let anchors: Vec<_> = selected(all, &["b", "e"])
         .into_iter()

@@ -9,7 +9,7 @@ use regex::{Captures, Regex};
 use super::pages::read;
 
 /// Replaces each `{FILE NAME}` by the value with its unit.
-pub(super) fn filled(template: &str) -> String {
+pub(super) fn fill_template(template: &str) -> String {
     let place = Regex::new(r"\{(\S+) (\w+)\}").expect("a pattern");
     let value = |found: &Captures<'_>| {
         let (_, [file, name]) = found.extract();
@@ -38,7 +38,7 @@ fn value_in(source: &str, name: &str) -> Option<String> {
             &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("bytes", 1)],
         )
     } else {
-        grouped(value)
+        with_digit_grouping(value)
     })
 }
 
@@ -69,18 +69,18 @@ fn with_unit(value: u64, units: &[(&str, u64)]) -> String {
         .iter()
         .find(|(_, size)| value.is_multiple_of(*size))
         .expect("a unit of 1");
-    format!("{} {name}", grouped(value / size))
+    format!("{} {name}", with_digit_grouping(value / size))
 }
 
-fn grouped(value: u64) -> String {
+fn with_digit_grouping(value: u64) -> String {
     match value {
         0..1_000 => value.to_string(),
-        _ => format!("{},{:03}", grouped(value / 1_000), value % 1_000),
+        _ => format!("{},{:03}", with_digit_grouping(value / 1_000), value % 1_000),
     }
 }
 
 #[test]
-fn values_get_their_units() {
+fn values_are_formatted_with_units() {
     let source = "const A_MAX: usize = 1_000_000;\nconst B_BYTES: usize = 10_485_760;\nconst C: usize = 64 << 10;\n\
                   const D: Duration = Duration::from_millis(2_500);\nconst E_MS: i64 = 30 * DAY_MS;\n\
                   const F: usize = A_MAX / 2;\n    pub queue_bytes: usize,\n    queue_bytes: 12 * MIB,\n";

@@ -9,7 +9,7 @@ use super::pages::{anchors, headings, pages, read, root, text_files};
 
 /// External links are not fetched, so that the tests need no network.
 #[test]
-fn links_lead_to_files_and_headings() {
+fn links_resolve_to_files_and_headings() {
     let link = Regex::new(r#"\]\(([^)\s]+)\)|(?:src|href)="([^"]+)""#).expect("a pattern");
     let pages = pages();
     let (mut checked, mut wrong) = (0, Vec::new());
@@ -37,7 +37,7 @@ fn links_lead_to_files_and_headings() {
 }
 
 #[test]
-fn the_readme_links_to_every_page_of_the_manual() {
+fn readme_links_to_every_manual_page() {
     for (name, folder) in [("README.md", "docs"), ("README.zh.md", "docs/zh")] {
         let readme = read(name);
         let missing: Vec<_> = pages()
@@ -51,7 +51,7 @@ fn the_readme_links_to_every_page_of_the_manual() {
 
 /// Messages and comments cite a page by its name, with the heading (or a prefix of it) in quotes.
 #[test]
-fn pages_and_headings_that_the_code_names_exist() {
+fn pages_and_headings_cited_in_code_exist() {
     let line_break = Regex::new(r"\\?\n\s*(?://[/!]?|#)?\s*").expect("a pattern");
     let patterns = [
         r#"docs/(?<page>[a-z-]+\.md)(?<heading>)"#,
@@ -76,7 +76,7 @@ fn pages_and_headings_that_the_code_names_exist() {
 }
 
 #[test]
-fn files_that_the_pages_name_exist() {
+fn files_cited_in_pages_exist() {
     let (mut checked, mut wrong) = (0, Vec::new());
     for page in pages().into_keys() {
         let text = read(&page);
@@ -101,7 +101,7 @@ fn files_that_the_pages_name_exist() {
 
 /// Pages abbreviate the paths of source files, as in `consensus/node.rs`.
 #[test]
-fn source_files_that_the_pages_name_by_the_end_of_their_path_exist() {
+fn abbreviated_source_paths_in_pages_exist() {
     let short = Regex::new(r"`(\w+/[\w/]+\.rs)`").expect("a pattern");
     let files = text_files();
     let mut wrong = Vec::new();
@@ -116,7 +116,7 @@ fn source_files_that_the_pages_name_by_the_end_of_their_path_exist() {
 }
 
 #[test]
-fn the_figures_of_the_readme_are_those_of_the_benchmarks() {
+fn readme_figures_match_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
     let (_, figures) = readme.split_once("\n## Figures\n").expect("a section");
     let rows: Vec<_> = figures

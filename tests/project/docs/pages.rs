@@ -88,7 +88,7 @@ pub(super) fn anchors(page: &str) -> Vec<String> {
 }
 
 #[test]
-fn anchors_are_those_of_github() {
+fn anchors_match_github() {
     let page = "# Users, roles\n## Fault runs: `jepsen`\n#not\n### New\n## 0.4.0\n### New\n";
     assert_eq!(
         anchors(page),

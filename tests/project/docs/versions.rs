@@ -18,7 +18,7 @@ const RELEASES: [(&str, &str); 4] = [
 const CURRENT: &str = env!("CARGO_PKG_VERSION");
 
 #[test]
-fn the_changelog_has_a_heading_for_each_version() {
+fn changelog_has_heading_for_each_version() {
     let changelog = read("CHANGELOG.md");
     for version in RELEASES.map(|(version, _)| version).into_iter().chain([CURRENT]) {
         assert!(
@@ -35,7 +35,7 @@ fn the_changelog_has_a_heading_for_each_version() {
 }
 
 #[test]
-fn outside_of_the_tests_only_the_changelog_names_commits() {
+fn only_changelog_and_tests_cite_commits() {
     let mut wrong = Vec::new();
     for (file, text) in text_files() {
         if file.starts_with("tests") || file == Path::new("CHANGELOG.md") {
@@ -53,7 +53,7 @@ fn outside_of_the_tests_only_the_changelog_names_commits() {
 
 /// The recorded `--help` of each release lists the settings that it had.
 #[test]
-fn each_setting_names_the_version_that_brought_it() {
+fn each_setting_states_version_that_added_it() {
     let flags = RELEASES.map(|(version, commit)| {
         let surface = read(format!("tests/fixtures/released/{commit}.surface.json"));
         let surface: Value = serde_json::from_str(&surface).expect("JSON");
@@ -72,7 +72,7 @@ fn each_setting_names_the_version_that_brought_it() {
 }
 
 #[test]
-fn the_console_has_the_version_of_the_server() {
+fn console_version_matches_server() {
     for file in ["console/package.json", "console/package-lock.json"] {
         let package: Value = serde_json::from_str(&read(file)).expect("JSON");
         assert_eq!(package["version"], CURRENT, "{file}");

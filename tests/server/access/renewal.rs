@@ -5,8 +5,8 @@ use std::sync::Arc;
 use domain::access::{Claims, TokenKeys};
 use serde_json::Value;
 
-use support::accounts::{PASSWORD, administrator, guarded, login, token, user};
-use support::door::{Answer, Door};
+use support::accounts::{PASSWORD, administrator, login, server_with_auth, token, user};
+use support::test_server::{HttpResponse, TestServer};
 use support::wait::until;
 
 /// Token signing secret, in Base64.
@@ -14,7 +14,7 @@ const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
 const SESSION: &str = "/nacos/v3/console/rnacos/session";
 
 /// Sends a request as the console does.
-async fn ask(door: &Door, request: &str, cookie: &str, form: &str) -> Answer {
+async fn ask(door: &TestServer, request: &str, cookie: &str, form: &str) -> HttpResponse {
     let length = form.len();
     door.raw(format!(
         "{request} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookie}\r\n\
@@ -24,13 +24,13 @@ async fn ask(door: &Door, request: &str, cookie: &str, form: &str) -> Answer {
 }
 
 /// The cookie that a response sets, as `name=token`.
-fn cookie(answer: &Answer) -> Option<String> {
+fn cookie(answer: &HttpResponse) -> Option<String> {
     let cookie = answer.header("set-cookie")?;
     cookie.split(';').next().map(str::to_owned)
 }
 
 /// Logs in, and returns a cookie for this session that expires in a minute.
-async fn old_login(door: &Door) -> String {
+async fn expiring_session_cookie(door: &TestServer) -> String {
     let answer = ask(door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
     let new = cookie(&answer).expect("a cookie");
     let (name, token) = new.split_once('=').expect("a name");
@@ -45,15 +45,15 @@ async fn old_login(door: &Door) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_to_the_console_lasts_while_it_is_used() {
+async fn console_session_is_renewed_while_in_use() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", SECRET),
     ];
-    let door = Door::open(&settings).await;
+    let door = TestServer::open(&settings).await;
     administrator(&door).await;
     let (used, open) = (format!("GET {SESSION}?active=true"), format!("GET {SESSION}"));
-    let old = old_login(&door).await;
+    let old = expiring_session_cookie(&door).await;
     assert_eq!(cookie(&ask(&door, &open, &old, "").await), None, "nobody uses it");
     let answer = ask(&door, &used, &old, "").await;
     let new = cookie(&answer).expect("a new cookie");
@@ -65,7 +65,7 @@ async fn a_login_to_the_console_lasts_while_it_is_used() {
     ask(&door, &format!("DELETE {SESSION}"), &new, "").await;
     assert_eq!(cookie(&ask(&door, &used, &old, "").await), None, "logged out");
 
-    let (old, admin) = (old_login(&door).await, token(&door, "nacos").await);
+    let (old, admin) = (expiring_session_cookie(&door).await, token(&door, "nacos").await);
     let change = "username=nacos&newPassword=battery%20staple&keepTokens=true";
     let request = format!("PUT /nacos/v3/auth/user?{change}&accessToken={admin}");
     assert_eq!(ask(&door, &request, "", "").await.status, 200);
@@ -78,8 +78,8 @@ async fn a_login_to_the_console_lasts_while_it_is_used() {
 /// A person who finds an unattended console must not be able to take over the account. Scripts have already proven that
 /// they know the password or have a token.
 #[tokio::test(flavor = "multi_thread")]
-async fn in_the_console_a_new_password_needs_the_old_one() {
-    let door = guarded().await;
+async fn console_password_change_requires_old_password() {
+    let door = server_with_auth().await;
     let answer = ask(&door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
     let session = cookie(&answer).expect("a cookie");
     let change = async |old: &str| {
@@ -109,12 +109,12 @@ async fn in_the_console_a_new_password_needs_the_old_one() {
 
 /// Behind a load balancer, a browser can reach any node.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_that_was_ended_is_renewed_by_no_node() {
+async fn ended_session_is_not_renewed_by_any_node() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", SECRET),
     ];
-    let first = Door::open(&settings).await;
+    let first = TestServer::open(&settings).await;
     let address = first.grpc_address().to_string();
     let joining = [
         ("RNACOS_RAFT_NODE_ID", "2"),
@@ -122,23 +122,23 @@ async fn a_login_that_was_ended_is_renewed_by_no_node() {
     ];
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
     let settings = [&settings[..], &joining].concat();
-    let second = Door::open_in(Arc::clone(&folder), &settings).await;
+    let second = TestServer::open_in(Arc::clone(&folder), &settings).await;
     let used = format!("GET {SESSION}?active=true");
-    let is_renewed = async |door: &Door, session: &str| {
+    let is_renewed = async |door: &TestServer, session: &str| {
         let answer = ask(door, &used, session, "").await;
         assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
         cookie(&answer).is_some()
     };
     administrator(&first).await;
     administrator(&second).await;
-    let session = old_login(&first).await;
+    let session = expiring_session_cookie(&first).await;
     assert!(is_renewed(&first, &session).await && is_renewed(&second, &session).await);
     ask(&second, &format!("DELETE {SESSION}"), &session, "").await;
     assert!(!is_renewed(&second, &session).await && !is_renewed(&first, &session).await);
 
     // A restarted node learns about the logout from the other nodes.
     second.close().await;
-    let second = Door::open_in(folder, &settings).await;
+    let second = TestServer::open_in(folder, &settings).await;
     administrator(&second).await;
     until("it learns of the end", async || {
         !is_renewed(&second, &session).await
@@ -149,8 +149,8 @@ async fn a_login_that_was_ended_is_renewed_by_no_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_session_tells_what_a_user_may_do() {
-    let door = guarded().await;
+async fn session_reports_user_permissions() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     user(&door, &admin, "reader", "dev:*:*", "r").await;
     let session = async |name: &str| {

@@ -33,13 +33,17 @@ pub(crate) fn rows() -> Vec<Row> {
             cases,
         });
     };
-    for (verb, path, cases) in of_mcp().into_iter().chain(of_agents()).chain(of_registries()) {
+    for (verb, path, cases) in mcp_routes()
+        .into_iter()
+        .chain(agent_routes())
+        .chain(registry_routes())
+    {
         row(verb, path, cases);
     }
-    for (verb, path, cases) in of_mcp_versions().into_iter().chain(of_addresses()) {
+    for (verb, path, cases) in mcp_version_routes().into_iter().chain(endpoint_routes()) {
         row(verb, path, cases);
     }
-    for (verb, path, cases) in of_prompts().into_iter().chain(of_skills()) {
+    for (verb, path, cases) in prompt_routes().into_iter().chain(skill_routes()) {
         row(verb, path, cases);
     }
     rows
@@ -86,7 +90,7 @@ fn specifications(needs_endpoint: bool) -> Vec<Case> {
     cases
 }
 
-fn of_mcp() -> Routes {
+fn mcp_routes() -> Routes {
     let server = || {
         vec![
             missing("", "mcpName"),
@@ -137,7 +141,7 @@ fn of_mcp() -> Routes {
     ]
 }
 
-fn of_mcp_versions() -> Routes {
+fn mcp_version_routes() -> Routes {
     let unknown = |rest: &str| {
         vec![
             missing(rest, "mcpName"),
@@ -199,7 +203,7 @@ fn of_mcp_versions() -> Routes {
 }
 
 /// These routes need a client ID in a header, which the cases do not send.
-fn of_addresses() -> Routes {
+fn endpoint_routes() -> Routes {
     let address = || {
         vec![
             missing("", "mcpName"),
@@ -224,7 +228,7 @@ fn of_addresses() -> Routes {
     ]
 }
 
-fn of_agents() -> Routes {
+fn agent_routes() -> Routes {
     let card = || {
         vec![
             missing("", "agentCard"),
@@ -256,7 +260,7 @@ fn of_agents() -> Routes {
 }
 
 /// Requests for a prompt or a skill that does not exist. `rest` has the other parameters.
-fn unnamed(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
+fn not_found_cases(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
     vec![
         missing(rest, name),
         case(
@@ -267,8 +271,8 @@ fn unnamed(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
     ]
 }
 
-fn of_prompts() -> Routes {
-    let name = |rest| unnamed("promptKey", "prompt", rest);
+fn prompt_routes() -> Routes {
+    let name = |rest| not_found_cases("promptKey", "prompt", rest);
     let long = format!("promptKey={}", "a".repeat(200));
     let mut draft = vec![
         missing("", "promptKey"),
@@ -320,8 +324,8 @@ fn of_prompts() -> Routes {
     ]
 }
 
-fn of_skills() -> Routes {
-    let name = |rest| unnamed("skillName", "skill", rest);
+fn skill_routes() -> Routes {
+    let name = |rest| not_found_cases("skillName", "skill", rest);
     let no_file = || vec![case("", 400, "the uploaded file is missing")];
     vec![
         ("GET", "/v3/admin/ai/skills", name("")),
@@ -376,12 +380,16 @@ fn of_skills() -> Routes {
         ("PUT", "/v3/admin/ai/skills/labels", name("labels={}")),
         ("PUT", "/v3/admin/ai/skills/biz-tags", name("bizTags=a")),
         ("PUT", "/v3/admin/ai/skills/scope", name("scope=PUBLIC")),
-        ("GET", "/v3/client/ai/skills", unnamed("name", "skill", "")),
+        (
+            "GET",
+            "/v3/client/ai/skills",
+            not_found_cases("name", "skill", ""),
+        ),
         ("GET", "/v3/client/ai/capabilities", vec![]),
     ]
 }
 
-fn of_registries() -> Routes {
+fn registry_routes() -> Routes {
     let limit = || {
         vec![
             case("limit=0", 400, "limit must be"),

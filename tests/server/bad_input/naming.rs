@@ -72,7 +72,7 @@ fn required(rest: &str) -> Vec<Case> {
 }
 
 /// Invalid instance addresses, which every route rejects.
-fn places(rest: &str) -> Vec<Case> {
+fn instance_addresses(rest: &str) -> Vec<Case> {
     let with = |place: &str| format!("serviceName=kept&{place}&{rest}");
     let port = "Param 'port' is illegal, the value should be between 0 and 65535.\r\n";
     vec![
@@ -139,7 +139,7 @@ fn lists() -> Vec<Case> {
     ]
 }
 
-fn beats() -> Vec<Case> {
+fn heartbeats() -> Vec<Case> {
     let with = |beat: &str| format!("serviceName=kept&beat={beat}");
     vec![
         case("serviceName=kept", 400, "Param 'ip' is required."),
@@ -336,7 +336,7 @@ fn row(verb: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> Row {
     }
 }
 
-fn silent(path: &'static str) -> Row {
+fn row_without_parameters(path: &'static str) -> Row {
     Row {
         verb: "GET",
         path,
@@ -369,17 +369,25 @@ pub(crate) fn rows() -> Vec<Row> {
         "service not found, namespace: public",
     )];
     let mut rows = vec![
-        row("POST", instance, vec![required(place), places(""), instances("")]),
-        row("DELETE", instance, vec![required(place), places("")]),
+        row(
+            "POST",
+            instance,
+            vec![required(place), instance_addresses(""), instances("")],
+        ),
+        row("DELETE", instance, vec![required(place), instance_addresses("")]),
         row(
             "PUT",
             instance,
-            vec![required(place), places(""), instances(""), not_there],
+            vec![required(place), instance_addresses(""), instances(""), not_there],
         ),
-        row("PATCH", instance, vec![required(place), places(""), patches()]),
-        row("GET", instance, vec![required(place), places("")]),
+        row(
+            "PATCH",
+            instance,
+            vec![required(place), instance_addresses(""), patches()],
+        ),
+        row("GET", instance, vec![required(place), instance_addresses("")]),
         row("GET", "/v1/ns/instance/list", vec![required(""), lists()]),
-        row("PUT", "/v1/ns/instance/beat", vec![required(place), beats()]),
+        row("PUT", "/v1/ns/instance/beat", vec![required(place), heartbeats()]),
         row("GET", "/v1/ns/instance/statuses", vec![statuses]),
         row("PUT", batch, vec![required("metadata=a=b"), batches()]),
         row("DELETE", batch, vec![required("metadata=a=b"), batches()]),
@@ -389,11 +397,11 @@ pub(crate) fn rows() -> Vec<Row> {
         rows.push(row(
             "PUT",
             path,
-            vec![required(place), places("healthy=true"), health()],
+            vec![required(place), instance_addresses("healthy=true"), health()],
         ));
     }
     rows.extend(services_and_lists());
-    rows.extend(of_v2());
+    rows.extend(v2_rows());
     rows.extend(clients());
     rows.extend(operator());
     rows
@@ -499,9 +507,9 @@ fn services_and_lists() -> Vec<Row> {
         row("GET", "/v1/ns/catalog/service", vec![bound(""), never]),
         row("GET", "/v1/ns/catalog/instances", vec![paged(catalog), not_found]),
         row("GET", "/v1/ns/catalog/services", vec![paged(""), found]),
-        silent("/v1/ns/service/selector/types"),
-        silent("/v1/ns/health/checkers"),
-        silent("/v1/ns/health/server"),
+        row_without_parameters("/v1/ns/service/selector/types"),
+        row_without_parameters("/v1/ns/health/checkers"),
+        row_without_parameters("/v1/ns/health/server"),
     ]
 }
 
@@ -536,8 +544,8 @@ fn operator() -> Vec<Row> {
         row("PUT", "/v1/ns/ops/log", vec![log()]),
         row("GET", "/v1/ns/operator/servers", vec![broken()]),
         row("GET", "/v1/ns/ops/servers", vec![broken()]),
-        silent("/v1/ns/operator/switches"),
-        silent("/v1/ns/ops/switches"),
+        row_without_parameters("/v1/ns/operator/switches"),
+        row_without_parameters("/v1/ns/ops/switches"),
     ]
 }
 
@@ -571,12 +579,12 @@ fn clients() -> Vec<Row> {
         row("GET", "/v2/ns/client/service/publisher/list", vec![of_service()]),
         row("GET", "/v2/ns/client/service/subscriber/list", vec![of_service()]),
         row("GET", "/v2/ns/client/distro", vec![place]),
-        silent("/v2/ns/client/list"),
+        row_without_parameters("/v2/ns/client/list"),
     ]
 }
 
 /// The same errors in the format of API v2.
-fn of_v2() -> Vec<Row> {
+fn v2_rows() -> Vec<Row> {
     let instance = "/v2/ns/instance";
     let service = "/v2/ns/service";
     let place = "ip=10.0.0.1&port=80";
@@ -694,7 +702,7 @@ fn of_v2() -> Vec<Row> {
         row("GET", "/v2/ns/ops/metrics", vec![broken()]),
         row("PUT", "/v2/ns/operator/switches", vec![entry()]),
         row("PUT", "/v2/ns/ops/switches", vec![entry()]),
-        silent("/v2/ns/operator/switches"),
-        silent("/v2/ns/ops/switches"),
+        row_without_parameters("/v2/ns/operator/switches"),
+        row_without_parameters("/v2/ns/ops/switches"),
     ]
 }

@@ -115,7 +115,7 @@ fn ids() -> Vec<Case> {
 }
 
 /// Atomic changes of several configs.
-fn together() -> Vec<Case> {
+fn batch_changes() -> Vec<Case> {
     let unreadable = "changes must be a JSON array of changes";
     vec![
         parameter("", "changes", "String"),
@@ -129,7 +129,7 @@ fn configs() -> Vec<Row> {
     let right = "dataId=kept&groupName=g";
     let mut rows = Vec::new();
     for path in ["/v3/admin/cs/config/batch", "/v3/console/cs/config/batch"] {
-        rows.push(row("POST", path, together()));
+        rows.push(row("POST", path, batch_changes()));
     }
     let routes: [[&'static str; 12]; 2] = [
         [
@@ -405,7 +405,7 @@ fn namespaces() -> Vec<Row> {
 }
 
 /// Invalid names of an instance, or only of a service.
-fn places(rest: &str) -> Vec<Case> {
+fn instance_names(rest: &str) -> Vec<Case> {
     let with = |input: &str| format!("{input}&{rest}");
     vec![
         field(&with("ip=10.0.0.1&port=80"), "serviceName", "String"),
@@ -438,18 +438,34 @@ fn naming() -> Vec<Row> {
     let checked =
         "clusterName=c&checkPort=80&useInstancePort4Check=true&healthChecker=%7B%22type%22:%22NONE%22%7D";
     let mut rows = vec![
-        row("POST", "/v3/client/ns/instance", with(places(""), [weight()])),
-        row("DELETE", "/v3/client/ns/instance", places("")),
+        row(
+            "POST",
+            "/v3/client/ns/instance",
+            with(instance_names(""), [weight()]),
+        ),
+        row("DELETE", "/v3/client/ns/instance", instance_names("")),
         row("GET", "/v3/client/ns/instance/list", services("")),
-        row("POST", "/v3/admin/ns/instance", with(places(""), [weight()])),
-        row("DELETE", "/v3/admin/ns/instance", places("")),
-        row("PUT", "/v3/admin/ns/instance", with(places(""), [weight()])),
-        row("PUT", "/v3/console/ns/instance", with(places(""), [weight()])),
+        row(
+            "POST",
+            "/v3/admin/ns/instance",
+            with(instance_names(""), [weight()]),
+        ),
+        row("DELETE", "/v3/admin/ns/instance", instance_names("")),
+        row(
+            "PUT",
+            "/v3/admin/ns/instance",
+            with(instance_names(""), [weight()]),
+        ),
+        row(
+            "PUT",
+            "/v3/console/ns/instance",
+            with(instance_names(""), [weight()]),
+        ),
         row(
             "DELETE",
             "/v3/console/ns/instance",
             with(
-                places(""),
+                instance_names(""),
                 [
                     case("serviceName=kept&ip=10.0.0.1&port=80", 400, "only supports"),
                     case(
@@ -463,14 +479,14 @@ fn naming() -> Vec<Row> {
         row(
             "PUT",
             "/v3/admin/ns/instance/partial",
-            with(places(""), [weight()]),
+            with(instance_names(""), [weight()]),
         ),
-        row("GET", "/v3/admin/ns/instance", places("")),
+        row("GET", "/v3/admin/ns/instance", instance_names("")),
         row(
             "PUT",
             "/v3/admin/ns/health/instance",
             with(
-                places("healthy=true"),
+                instance_names("healthy=true"),
                 [field(
                     "serviceName=kept&ip=10.0.0.1&port=80",
                     "healthy",
@@ -714,7 +730,7 @@ fn cluster() -> Vec<Row> {
 }
 
 /// Routes that read no parameter, or accept every value.
-const WITHOUT: &[(&str, &str)] = &[
+const ROUTES_WITHOUT_VALIDATION: &[(&str, &str)] = &[
     ("GET", "/v1/core/cluster/self"),
     ("GET", "/v1/core/cluster/nodes"),
     ("GET", "/v1/core/cluster/simple/nodes"),
@@ -749,7 +765,7 @@ const WITHOUT: &[(&str, &str)] = &[
 
 pub(crate) fn rows() -> Vec<Row> {
     let mut rows = [configs(), configs_v2(), namespaces(), naming(), cluster()].concat();
-    rows.extend(WITHOUT.iter().map(|(verb, path)| Row {
+    rows.extend(ROUTES_WITHOUT_VALIDATION.iter().map(|(verb, path)| Row {
         verb,
         path,
         reads: false,

@@ -8,7 +8,7 @@ use super::replay::{Answer, Body, Case};
 
 /// How strictly responses are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rigour {
+pub(crate) enum Strictness {
     /// Everything that does not change between recordings.
     Strict,
     /// Only what a client would notice.
@@ -48,8 +48,8 @@ pub(crate) fn strings(value: &Value) -> Vec<String> {
 }
 
 /// Whether only a Java server can produce this message. The wording of such messages is not compared.
-fn is_javas(text: &str) -> bool {
-    const SIGNS: [&str; 8] = [
+fn is_java_specific(text: &str) -> bool {
+    const JAVA_MARKERS: [&str; 8] = [
         "java.",
         "org.springframework",
         "com.alibaba",
@@ -59,12 +59,12 @@ fn is_javas(text: &str) -> bool {
         "required type",
         "Parameter conditions",
     ];
-    SIGNS.iter().any(|sign| text.contains(sign))
+    JAVA_MARKERS.iter().any(|sign| text.contains(sign))
 }
 
 /// Lists the differences; empty if the responses match.
-pub(crate) fn diff(case: &Case, recorded: &Recorded<'_>, answer: &Answer, rigour: Rigour) -> Vec<String> {
-    let lenient = rigour == Rigour::Lenient;
+pub(crate) fn diff(case: &Case, recorded: &Recorded<'_>, answer: &Answer, rigour: Strictness) -> Vec<String> {
+    let lenient = rigour == Strictness::Lenient;
     let (wanted, got) = (recorded.status(), u64::from(answer.status));
     if lenient && wanted >= 400 && got >= 400 && (wanted == got || ![404, 405, 501].contains(&got)) {
         return Vec::new();
@@ -124,7 +124,7 @@ fn diff_text(case: &Case, recorded: &Recorded<'_>, text: &str, lenient: bool) ->
         }
     };
     let is_error = recorded.status() >= 400;
-    let same = end(wanted) == end(text) || is_error && (lenient || is_javas(wanted));
+    let same = end(wanted) == end(text) || is_error && (lenient || is_java_specific(wanted));
     (!same).then(|| format!("text {text:?} instead of {wanted:?}"))
 }
 
@@ -155,8 +155,14 @@ fn diff_headers(case: &Case, recorded: &Recorded<'_>, answer: &Answer, lenient: 
 
 type Flat = BTreeMap<String, (&'static str, Value)>;
 
-fn diff_json(case: &Case, recorded: &Recorded<'_>, json: &Value, level: &str, rigour: Rigour) -> Vec<String> {
-    let lenient = rigour == Rigour::Lenient;
+fn diff_json(
+    case: &Case,
+    recorded: &Recorded<'_>,
+    json: &Value,
+    level: &str,
+    rigour: Strictness,
+) -> Vec<String> {
+    let lenient = rigour == Strictness::Lenient;
     let is_error = recorded.status() >= 400;
     let mut mask = strings(&case.0["mask"]);
     let (mut wanted, mut got) = (view(case, &recorded.0["body"]), view(case, json));
@@ -169,7 +175,7 @@ fn diff_json(case: &Case, recorded: &Recorded<'_>, json: &Value, level: &str, ri
     for (path, (kind, value)) in &wanted {
         let masked = is_masked(path, &mask);
         let Some((got_kind, got_value)) = got.get(path) else {
-            let forgiven = masked || lenient && *kind == "null" || is_told_elsewhere(path, &wanted, &got);
+            let forgiven = masked || lenient && *kind == "null" || is_already_reported(path, &wanted, &got);
             if !forgiven {
                 differences.push(format!("{path} is missing"));
             }
@@ -193,7 +199,8 @@ fn diff_json(case: &Case, recorded: &Recorded<'_>, json: &Value, level: &str, ri
         if masked || level == "shape" || value == got_value {
             continue;
         }
-        let forgiven = is_error && (lenient && *kind == "string" || value.as_str().is_some_and(is_javas));
+        let forgiven =
+            is_error && (lenient && *kind == "string" || value.as_str().is_some_and(is_java_specific));
         if !forgiven {
             differences.push(format!("{path} is {got_value} instead of {value}"));
         }
@@ -211,7 +218,7 @@ fn diff_json(case: &Case, recorded: &Recorded<'_>, json: &Value, level: &str, ri
 
 /// True if the difference follows from another one that is already reported: the length of an array, or a missing
 /// parent.
-fn is_told_elsewhere(path: &str, wanted: &Flat, got: &Flat) -> bool {
+fn is_already_reported(path: &str, wanted: &Flat, got: &Flat) -> bool {
     let in_array = wanted.get(parent(path)).is_some_and(|(kind, _)| *kind == "array");
     let below_missing = wanted.keys().any(|other| {
         other != "."
@@ -331,7 +338,7 @@ fn covers(mask: &[&str], path: &[&str]) -> bool {
 }
 
 #[test]
-fn masks_cover_what_is_below_them() {
+fn masks_cover_nested_paths() {
     let masked = |path: &str, mask: &str| is_masked(path, &[mask.to_owned()]);
     assert!(masked("/a/b", "/a/b"));
     assert!(masked("/a/b/c", "/a/b"));

@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use support::wait::at_most;
+use support::wait::retry_for;
 
 use super::replay::{Answer, Body, Case, Pass};
 
 /// Timeout for a case with `until`, which waits for something that a new node does shortly after startup.
-const SOON: Duration = Duration::from_secs(20);
+const UNTIL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends all requests of a list and returns the differences.
 pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
@@ -20,12 +20,12 @@ pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
     let mut found = Vec::new();
     for case in cases.iter().cloned().map(Case) {
         let limit = if case.0["until"] == true {
-            SOON
+            UNTIL_TIMEOUT
         } else {
             Duration::ZERO
         };
         let compare = async || difference(&case.0, &pass.send(&case, |_| true).await);
-        let difference = at_most(limit, compare, Option::is_none).await;
+        let difference = retry_for(limit, compare, Option::is_none).await;
         found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
     }
     found

@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use support::wait::{at_most, until};
+use support::wait::{retry_for, until};
 use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
@@ -141,7 +141,7 @@ impl Pass {
         } else {
             Duration::ZERO
         };
-        let answer = at_most(settle, || self.send_once(case), good).await;
+        let answer = retry_for(settle, || self.send_once(case), good).await;
         self.save(case, &answer);
         answer
     }

@@ -17,7 +17,7 @@ use domain::model::Md5;
 use serde_json::{Value, json};
 
 /// HTTP clients expire after this time without a heartbeat. In Nacos it is 30 s.
-const EXPIRES: Duration = Duration::from_secs(20);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An instance of a client.
 #[derive(Clone, Debug)]
@@ -52,20 +52,20 @@ pub(crate) struct State {
 
 /// A running mock server. It runs until the test process exits.
 #[derive(Clone)]
-pub(crate) struct Nacos {
+pub(crate) struct MockNacos {
     pub(crate) url: String,
     state: Arc<Mutex<State>>,
 }
 
 type Params = BTreeMap<String, String>;
 
-impl Nacos {
-    pub(crate) fn start() -> Nacos {
+impl MockNacos {
+    pub(crate) fn start() -> MockNacos {
         let (listener, grpc) = ports();
         // A syncing server also tries the gRPC port, which must not belong to another server.
         std::thread::spawn(move || grpc.incoming().for_each(drop));
         let url = format!("http://{}", listener.local_addr().expect("an address"));
-        let nacos = Nacos {
+        let nacos = MockNacos {
             url,
             state: Arc::default(),
         };
@@ -105,18 +105,18 @@ impl Nacos {
         let client = (format!("grpc {ip}:{port}"), format!("DEFAULT_GROUP@@{service}"));
         let mut state = self.state();
         state.clients.insert(client, registered);
-        state.note_doubled();
+        state.track_duplicates();
     }
 
     pub(crate) fn disconnect(&self, ip: &str, port: u16) {
         let id = format!("grpc {ip}:{port}");
         let mut state = self.state();
         state.clients.retain(|(client, _), _| *client != id);
-        state.note_doubled();
+        state.track_duplicates();
     }
 
     /// Overrides the weight of an instance, as an operator would.
-    pub(crate) fn weigh(&self, port: u16, weight: f64) {
+    pub(crate) fn override_weight(&self, port: u16, weight: f64) {
         self.state().weights.insert(port, weight);
     }
 
@@ -143,7 +143,7 @@ impl Nacos {
             let (status, body) = {
                 let mut state = self.state();
                 let answer = state.answer(&verb, &path, &params);
-                state.note_doubled();
+                state.track_duplicates();
                 answer
             };
             let length = body.len();
@@ -198,7 +198,7 @@ impl State {
             .unwrap_or(instance.weight)
     }
 
-    fn note_doubled(&mut self) {
+    fn track_duplicates(&mut self) {
         let mut seen = BTreeMap::new();
         for ((_, service), it) in &self.clients {
             *seen.entry((service.clone(), it.ip.clone(), it.port)).or_insert(0) += 1;
@@ -217,8 +217,11 @@ impl State {
 
     fn expire(&mut self) {
         let beaten = &self.beaten;
-        self.clients
-            .retain(|(client, _), _| beaten.get(client).is_none_or(|beaten| beaten.elapsed() < EXPIRES));
+        self.clients.retain(|(client, _), _| {
+            beaten
+                .get(client)
+                .is_none_or(|beaten| beaten.elapsed() < HEARTBEAT_TIMEOUT)
+        });
     }
 
     fn answer(&mut self, verb: &str, path: &str, params: &Params) -> (u16, String) {

@@ -11,16 +11,16 @@ use tokio::net::TcpStream;
 
 use super::{ROUTE, open, request};
 use support::cluster::Cluster;
-use support::door::{Answer, Door, read_answer};
 use support::grpc_node::Client;
 use support::ports;
+use support::test_server::{HttpResponse, TestServer, read_response};
 use support::wait::until;
 
-async fn ask(at: SocketAddr, verb: &str, target: &str) -> Answer {
+async fn ask(at: SocketAddr, verb: &str, target: &str) -> HttpResponse {
     let mut socket = TcpStream::connect(at).await.expect("a connection");
     let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
-    read_answer(&mut socket).await
+    read_response(&mut socket).await
 }
 
 async fn data(at: SocketAddr, target: &str) -> Value {
@@ -35,16 +35,16 @@ const LISTED: &str =
     "/nacos/v3/console/ns/instance/list?namespaceId=dev&groupName=DEFAULT_GROUP&pageNo=1&pageSize=9";
 
 /// A site with a namespace, a config, and an instance of each kind.
-async fn first_site() -> Door {
+async fn first_site() -> TestServer {
     let ports = std::iter::repeat_with(ports::free);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
     site_at(pairs.next().expect("a pair of ports")).await
 }
 
-async fn site_at(port: u16) -> Door {
+async fn site_at(port: u16) -> TestServer {
     let port = port.to_string();
-    let first = Door::open(&[
+    let first = TestServer::open(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_HTTP_PORT", port.as_str()),
     ])
@@ -62,7 +62,7 @@ fn instance(port: u16) -> String {
     format!("/nacos/v1/ns/instance?namespaceId=dev&serviceName=shop&ip=10.0.0.1&port={port}")
 }
 
-fn following(first: &Door, namespaces: &str) -> String {
+fn following(first: &TestServer, namespaces: &str) -> String {
     let url = first.address();
     format!("{ROUTE}?readOnly=true&url=http://{url}&namespaces={namespaces}")
 }
@@ -79,7 +79,7 @@ async fn shop(at: SocketAddr) -> Vec<(u64, Option<String>)> {
 }
 
 /// Asserts that every way to change a config or a persistent instance of the namespace is rejected.
-async fn refuses_every_write(at: SocketAddr, grpc: SocketAddr, owner: &str) {
+async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &str) {
     let v3 = "namespaceId=dev&groupName=g&dataId=a";
     for (verb, target) in [
         ("POST", format!("{CONFIG}=a&content=2")),
@@ -136,7 +136,7 @@ async fn refuses_every_write(at: SocketAddr, grpc: SocketAddr, owner: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_site_has_read_only_copies() {
+async fn second_site_has_read_only_copies() {
     let first = first_site().await;
     let owner = format!("http://{}", first.address());
     let beat = |port| instance(port).replace("instance?", "instance/beat?");
@@ -161,7 +161,7 @@ async fn a_second_site_has_read_only_copies() {
     .await;
     for id in 1..=3 {
         let server = second.node(id).server();
-        refuses_every_write(server.http_address(), server.grpc_address(), &owner).await;
+        assert_all_writes_rejected(server.http_address(), server.grpc_address(), &owner).await;
     }
     // Other namespaces remain writable, and applications can register in all namespaces.
     let own = "/nacos/v1/cs/configs?group=g&dataId=own&content=1";
@@ -215,7 +215,7 @@ async fn a_second_site_has_read_only_copies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_here_before_is_not_lost() {
+async fn existing_local_data_is_not_lost() {
     let first = first_site().await;
     let second = open().await;
     request(&second, "POST", &format!("{CONFIG}=a&content=other")).await;
@@ -258,7 +258,7 @@ async fn what_was_here_before_is_not_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_cluster_at_the_address_is_followed_only_when_an_operator_says_so() {
+async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
     let (first, second) = (first_site().await, open().await);
     request(&first, "POST", &format!("{CONFIG}=a&content=newer")).await;
     until("it follows", async || {
@@ -293,7 +293,7 @@ async fn another_cluster_at_the_address_is_followed_only_when_an_operator_says_s
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_of_the_other_site_will_do() {
+async fn sync_works_with_any_remote_node() {
     let (mut main, second, stranger) = (
         Cluster::of(3, Tuning::default()).await,
         open().await,

@@ -6,7 +6,7 @@ use proto::nacos::config::{
 };
 
 use support::grpc_client as client;
-pub(crate) use support::grpc_node::{Answer, Client, Node};
+pub(crate) use support::grpc_node::{Client, GrpcResponse, Node};
 
 /// A client that listens to a config that does not exist.
 pub(crate) async fn listening(node: &Node, data_id: &str) -> Client {
@@ -18,16 +18,16 @@ pub(crate) async fn listening(node: &Node, data_id: &str) -> Client {
 
 /// Requests for configs of the group `g`.
 pub(crate) trait ConfigClient {
-    async fn query(&mut self, data_id: &str) -> Answer;
-    async fn publish(&mut self, data_id: &str, content: &str) -> Answer;
+    async fn query(&mut self, data_id: &str) -> GrpcResponse;
+    async fn publish(&mut self, data_id: &str, content: &str) -> GrpcResponse;
 }
 
 impl ConfigClient for Client {
-    async fn query(&mut self, data_id: &str) -> Answer {
+    async fn query(&mut self, data_id: &str) -> GrpcResponse {
         self.ask(&query(data_id)).await
     }
 
-    async fn publish(&mut self, data_id: &str, content: &str) -> Answer {
+    async fn publish(&mut self, data_id: &str, content: &str) -> GrpcResponse {
         self.ask(&publish(data_id, content)).await
     }
 }

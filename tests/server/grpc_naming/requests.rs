@@ -67,23 +67,23 @@ pub(crate) fn subscribe<'a>(service: &'a str, clusters: &'a str) -> SubscribeSer
 /// A client that subscribes to services.
 pub(crate) trait Subscriber {
     /// Waits for the next push, acknowledges it, and returns its contents.
-    async fn told(&mut self) -> Value;
+    async fn next_service_push(&mut self) -> Value;
 
     /// Receives pushes until one has exactly these ports.
-    async fn told_of(&mut self, expected: &[i64]) -> Value;
+    async fn wait_for_ports(&mut self, expected: &[i64]) -> Value;
 }
 
 impl Subscriber for Client {
-    async fn told(&mut self) -> Value {
+    async fn next_service_push(&mut self) -> Value {
         let push = self.pushed().await;
         assert_eq!(push.type_name(), "NotifySubscriberRequest");
         self.acknowledge(&push, "NotifySubscriberResponse").await;
         client::json(&push)
     }
 
-    async fn told_of(&mut self, expected: &[i64]) -> Value {
+    async fn wait_for_ports(&mut self, expected: &[i64]) -> Value {
         loop {
-            let push = self.told().await;
+            let push = self.next_service_push().await;
             if ports(&push) == expected {
                 return push;
             }

@@ -144,7 +144,7 @@ impl Client {
     }
 
     /// Sends a long poll from a background task.
-    pub(crate) fn poll_aside(&self, listening: &str) -> JoinHandle<String> {
+    pub(crate) fn spawn_poll(&self, listening: &str) -> JoinHandle<String> {
         let (client, listening) = (self.clone(), listening.to_owned());
         tokio::spawn(async move { client.poll(&listening).await })
     }
@@ -219,11 +219,11 @@ impl Link {
             to: None,
             is_cut: false,
         });
-        tokio::spawn(carry(listener, state.subscribe()));
+        tokio::spawn(forward_connections(listener, state.subscribe()));
         Link { address, state }
     }
 
-    pub(crate) fn lead_to(&self, to: SocketAddr) {
+    pub(crate) fn set_target(&self, to: SocketAddr) {
         self.state.send_modify(|state| state.to = Some(to));
     }
 
@@ -232,7 +232,7 @@ impl Link {
     }
 }
 
-async fn carry(listener: TcpListener, state: watch::Receiver<State>) {
+async fn forward_connections(listener: TcpListener, state: watch::Receiver<State>) {
     while let Ok((mut socket, _)) = listener.accept().await {
         let State {
             to: Some(to),

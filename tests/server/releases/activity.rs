@@ -25,7 +25,7 @@ async fn activity(site: &Site, token: &str, query: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everybody_sees_the_changes_of_what_they_may_read() {
+async fn users_see_changes_of_readable_items() {
     let site = Site::open().await;
     let tess = site.user("tess", "test:*:*", "r").await;
     let dana = site.user("dana", "prod:*:ai/pay", "r").await;
@@ -89,7 +89,7 @@ async fn everybody_sees_the_changes_of_what_they_may_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_leave_out_the_configs_of_the_ai_registry_if_asked() {
+async fn lists_omit_ai_registry_configs_on_request() {
     let site = Site::open().await;
     site.release(json!({"changes": [change("prod", "a", Some("1"))]}))
         .await;
@@ -109,7 +109,7 @@ async fn lists_leave_out_the_configs_of_the_ai_registry_if_asked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_dry_run_of_an_import_knows_which_roles_would_fail() {
+async fn import_dry_run_reports_failing_roles() {
     let site = Site::open().await;
     let hash = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
     let items = json!([

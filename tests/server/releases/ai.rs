@@ -31,7 +31,7 @@ impl Site {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_version_of_a_prompt_is_taken_back_and_a_deletion_is_named() {
+async fn undo_reverts_prompt_version_and_reports_deletion() {
     let site = Site::open().await;
     let (admin, prompt) = (&site.admin, |version| {
         ai_target("prompt", "prod", version, version)
@@ -57,7 +57,7 @@ async fn a_version_of_a_prompt_is_taken_back_and_a_deletion_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_permission_for_an_mcp_server_is_enough_for_the_way_back() {
+async fn mcp_server_permission_suffices_for_undo() {
     let site = Site::open().await;
     let dana = site.user("dana", "prod:*:ai/pay", "rw").await;
     let other = site.user("olga", "prod:*:ai/other", "rw").await;
@@ -80,7 +80,7 @@ async fn the_permission_for_an_mcp_server_is_enough_for_the_way_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proposed_version_has_the_time_of_its_publishing() {
+async fn proposed_version_gets_publish_time() {
     let site = Site::open().await;
     let proposed = ai_target("prompt", "prod", "1.0.0", "text") + "&propose=true";
     let id = site.send(&site.admin, "POST", &proposed, "").await.1["proposal"].take();
@@ -101,7 +101,7 @@ async fn a_proposed_version_has_the_time_of_its_publishing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_permission_for_the_ai_registry_reaches_no_other_config_or_service() {
+async fn ai_registry_permission_covers_no_other_config_or_service() {
     let site = Site::open().await;
     let dana = site.user("dana", "prod:*:ai/*", "rw").await;
     let own = |text| json!({"namespaceId": "prod", "groupName": "agent", "dataId": "pay", "appName": "pay", "content": text});
@@ -142,7 +142,7 @@ async fn a_permission_for_the_ai_registry_reaches_no_other_config_or_service() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_undo_finds_the_last_use_of_a_reason_and_leaves_a_prompt_that_was_made_again() {
+async fn undo_finds_last_use_of_reason_and_keeps_recreated_prompt() {
     let site = Site::open().await;
     let nina = site.user("nina", "*:*:*", "rw").await;
     site.release(json!({"changes": [super::change("prod", "a", Some("1"))], "reason": "deploy"}))

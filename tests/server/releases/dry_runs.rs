@@ -13,7 +13,7 @@ use super::{Site, ai_target, change, with};
 
 const NAMESPACES: [&str; 2] = ["test", "prod"];
 const NAMES: [&str; 2] = ["a.json", "b.json"];
-const TEXTS: [&str; 3] = ["1", "2", "{"];
+const CONTENTS: [&str; 3] = ["1", "2", "{"];
 const ROUNDS: usize = 150;
 
 fn pick<T: Clone>(dice: &mut StdRng, from: &[T]) -> T {
@@ -21,9 +21,9 @@ fn pick<T: Clone>(dice: &mut StdRng, from: &[T]) -> T {
 }
 
 fn random_change(dice: &mut StdRng) -> Value {
-    let content = dice.random_bool(0.8).then(|| pick(dice, &TEXTS));
+    let content = dice.random_bool(0.8).then(|| pick(dice, &CONTENTS));
     let change = change(pick(dice, &NAMESPACES), pick(dice, &NAMES), content);
-    let md5 = Md5::of(pick(dice, &TEXTS).as_bytes()).to_string();
+    let md5 = Md5::of(pick(dice, &CONTENTS).as_bytes()).to_string();
     let variant = |kind| json!({"grayName": "v", "grayType": kind, "grayRuleExp": "10.0.0.1"});
     let more = match dice.random_range(0..12) {
         0 => json!({"md5": ""}),
@@ -52,7 +52,7 @@ fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
     with(what, pick(dice, &routes))
 }
 
-async fn everything(site: &Site) -> Vec<Value> {
+async fn visible_state(site: &Site) -> Vec<Value> {
     let mut all = vec![
         site.ask("GET", "/v3/console/rnacos/audit", "pageSize=1").await,
         site.ask("GET", "/v3/console/rnacos/proposals", "").await,
@@ -76,7 +76,7 @@ fn comparable((status, mut data): (u16, Value)) -> (u16, Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_answers_what_the_real_run_answers() {
+async fn dry_run_matches_real_run() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let (site, mut dice) = (Site::open().await, StdRng::seed_from_u64(seed));
     let users = [
@@ -106,14 +106,14 @@ async fn a_dry_run_answers_what_the_real_run_answers() {
         }
         let (user, request) = (pick(&mut dice, &users), random_request(&mut dice, &made));
         let about = format!("seed {seed}, round {round}: {request}");
-        let before = everything(&site).await;
+        let before = visible_state(&site).await;
         let foreseen = site
             .try_release(&user, &with(request.clone(), json!({"dryRun": true})))
             .await;
-        assert_eq!(everything(&site).await, before, "{about}");
+        assert_eq!(visible_state(&site).await, before, "{about}");
         let answer = site.try_release(&user, &request).await;
         if answer.0 != 200 {
-            assert_eq!(everything(&site).await, before, "{about}");
+            assert_eq!(visible_state(&site).await, before, "{about}");
         }
         made.extend(Some(answer.1["release"].clone()).filter(Value::is_u64));
         seen.insert((answer.0, answer.1["proposal"].is_u64()));
@@ -160,7 +160,7 @@ fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
 }
 
 /// Returns the newest change and the entire visible state of the AI registry. Direct addresses are service instances.
-async fn whole_registry(site: &Site) -> Vec<Value> {
+async fn ai_registry_state(site: &Site) -> Vec<Value> {
     let mut all = Vec::new();
     for (path, query) in [
         ("audit", "action=.&pageSize=1"),
@@ -181,7 +181,7 @@ async fn whole_registry(site: &Site) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_in_the_ai_registry_answers_what_the_real_run_answers() {
+async fn ai_registry_dry_run_matches_real_run() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let (site, mut dice) = (Site::open().await, StdRng::seed_from_u64(seed));
     let users = [
@@ -201,12 +201,12 @@ async fn a_dry_run_in_the_ai_registry_answers_what_the_real_run_answers() {
         }
         let (user, (verb, target)) = (pick(&mut dice, &users), random_ai_request(&mut dice));
         let about = format!("seed {seed}, round {round}: {verb} {target}");
-        let before = whole_registry(&site).await;
+        let before = ai_registry_state(&site).await;
         let foreseen = site.send(&user, verb, &format!("{target}&dryRun=true"), "").await;
-        assert_eq!(whole_registry(&site).await, before, "{about}");
+        assert_eq!(ai_registry_state(&site).await, before, "{about}");
         let answer = site.send(&user, verb, &target, "").await;
         if answer.0 != 200 {
-            assert_eq!(whole_registry(&site).await, before, "{about}");
+            assert_eq!(ai_registry_state(&site).await, before, "{about}");
         }
         seen.insert((answer.0, answer.1["proposal"].is_u64()));
         // A result may contain a timestamp.

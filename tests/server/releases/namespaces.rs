@@ -12,7 +12,7 @@ async fn set(site: &Site, token: &str, name: &str, value: &str) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writers_share_the_keys_that_may_differ_and_administrators_set_the_colour() {
+async fn writers_set_keys_allowed_to_differ_and_administrators_set_color() {
     let site = Site::open().await;
     let writer = site.user("nina", "prod:*:*", "rw").await;
     let reader = site.user("rita", "prod:g:config/a", "r").await;

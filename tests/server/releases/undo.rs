@@ -47,7 +47,7 @@ async fn release_everything(site: &Site) -> (Value, Vec<Value>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn texts_attributes_variants_and_removals_come_back() {
+async fn undo_restores_contents_attributes_gray_versions_and_deletions() {
     let site = Site::open().await;
     let (id, before) = release_everything(&site).await;
     let after = all(&site).await;
@@ -70,7 +70,7 @@ async fn texts_attributes_variants_and_removals_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_changed_since_stays() {
+async fn undo_keeps_later_changes() {
     let site = Site::open().await;
     let (id, mut expected) = release_everything(&site).await;
     site.release(json!({"changes": [change("prod", "new", Some("mine"))]}))
@@ -94,7 +94,7 @@ async fn what_was_changed_since_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn under_a_rule_it_needs_an_emergency_and_always_the_permissions() {
+async fn undo_requires_permissions_and_emergency_under_approval_rule() {
     let site = Site::open().await;
     let (id, before) = release_everything(&site).await;
     let after = all(&site).await;
@@ -115,7 +115,7 @@ async fn under_a_rule_it_needs_an_emergency_and_always_the_permissions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_release_of_several_entries_is_taken_back_whole() {
+async fn multi_entry_release_is_reverted_completely() {
     let site = Site::open().await;
     let mut id = Value::Null;
     for part in 0..2 {
@@ -135,7 +135,7 @@ async fn a_release_of_several_entries_is_taken_back_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_goes_back_step_by_step_and_leaves_the_releases_of_others() {
+async fn repeated_undo_steps_back_and_skips_releases_of_other_users() {
     let site = Site::open().await;
     let other = site.user("olga", "prod:*:*", "rw").await;
     let release =

@@ -4,29 +4,29 @@ use proto::nacos::naming::SubscribeServiceRequest;
 use rnacos::server::Tuning;
 use serde_json::{Value, json};
 
-use super::operators::{becomes, connected, get};
+use super::operators::{connected, get, wait_for_response};
 use super::writers::call;
 use support::cluster::Cluster;
 use support::wait::until;
 
 /// The heartbeats of this instance time out after one second, and it is removed after eight.
-const DIES_SOON: &str = "metadata=preserved.heart.beat.interval%3D500%2Cpreserved.heart.beat.timeout%3D1000%2C\
+const SHORT_HEARTBEAT_TIMEOUTS: &str = "metadata=preserved.heart.beat.interval%3D500%2Cpreserved.heart.beat.timeout%3D1000%2C\
                          preserved.ip.delete.timeout%3D8000";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_tells_why_an_instance_fails_and_forgets_what_was_dismissed() {
+async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
     let cluster = Cluster::of(2, Tuning::default()).await;
     let http = cluster.http();
     for node in &http {
         get(*node, "/v1/ns/service/list?pageNo=1&pageSize=1").await;
     }
-    let target = format!("/v1/ns/instance?serviceName=s&ip=10.0.0.7&port=80&{DIES_SOON}");
+    let target = format!("/v1/ns/instance?serviceName=s&ip=10.0.0.7&port=80&{SHORT_HEARTBEAT_TIMEOUTS}");
     assert_eq!(call(http[0], "POST", &target, "").await, (200, "ok".to_owned()));
     let list = "/v3/console/ns/instance/list?serviceName=s";
     let machine = "/v3/console/rnacos/machines?address=10.0.0.7";
     for node in &http {
         let shown = |found: &Value| found["healthy"] == false;
-        let found = becomes(*node, list, |told| shown(&told["data"]["pageItems"][0])).await;
+        let found = wait_for_response(*node, list, |told| shown(&told["data"]["pageItems"][0])).await;
         let by_machine = get(*node, machine).await;
         for found in [&found["data"]["pageItems"][0], &by_machine["data"][0]] {
             let ms = |name: &str| found[name].as_i64().unwrap_or_else(|| panic!("{name}: {found}"));
@@ -36,7 +36,7 @@ async fn every_node_tells_why_an_instance_fails_and_forgets_what_was_dismissed()
     }
     let lost = "/v3/console/rnacos/services";
     for node in &http {
-        becomes(*node, lost, |told| told["data"]["lost"][0]["name"] == "s").await;
+        wait_for_response(*node, lost, |told| told["data"]["lost"][0]["name"] == "s").await;
     }
     let dismiss = format!("{lost}/lost?serviceName=s");
     assert_eq!(call(http[1], "DELETE", &dismiss, "").await.0, 200);
@@ -47,7 +47,7 @@ async fn every_node_tells_why_an_instance_fails_and_forgets_what_was_dismissed()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_tells_what_a_client_subscribes_to() {
+async fn every_node_reports_client_subscriptions() {
     let cluster = Cluster::of(2, Tuning::default()).await;
     let http = cluster.http();
     let (mut client, _stream) = connected(&cluster, 2, "10.1.4.1").await;

@@ -40,7 +40,7 @@ async fn ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
 }
 
 /// Waits until a node lists exactly these instances in every service.
-async fn shows(address: SocketAddr, expected: &[&str]) {
+async fn wait_until_listed(address: SocketAddr, expected: &[&str]) {
     for service in 0..SERVICES {
         until(&format!("s{service} at {address}"), async || {
             match ips(address, service).await {
@@ -53,36 +53,36 @@ async fn shows(address: SocketAddr, expected: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_registered_on_any_node_is_found_on_all() {
+async fn instance_registered_on_any_node_is_listed_on_all() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     for (node, ip) in http.iter().zip(["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
         register(*node, ip).await;
     }
     for node in &http {
-        shows(*node, &["10.0.0.1", "10.0.0.2", "10.0.0.3"]).await;
+        wait_until_listed(*node, &["10.0.0.1", "10.0.0.2", "10.0.0.3"]).await;
     }
     for service in 0..SERVICES {
         let target = format!("/v1/ns/instance?serviceName=s{service}&ip=10.0.0.2&port=80");
         assert_eq!(call(http[0], "DELETE", &target, "").await.0, 200);
     }
     for node in &http {
-        shows(*node, &["10.0.0.1", "10.0.0.3"]).await;
+        wait_until_listed(*node, &["10.0.0.1", "10.0.0.3"]).await;
     }
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_comes_back_knows_everything_or_says_that_it_does_not() {
+async fn restarted_node_lists_everything_or_reports_not_ready() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     register(http[0], "10.0.0.1").await;
     for node in &http {
-        shows(*node, &["10.0.0.1"]).await;
+        wait_until_listed(*node, &["10.0.0.1"]).await;
     }
     let stopped = cluster.take(2).halt().await;
     for node in cluster.http() {
-        shows(node, &["10.0.0.1"]).await;
+        wait_until_listed(node, &["10.0.0.1"]).await;
     }
     let back = stopped.try_start().await.expect("it starts");
     let address = back.server().http_address();
@@ -95,14 +95,14 @@ async fn a_node_that_comes_back_knows_everything_or_says_that_it_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_registers_beats_and_answers() {
+async fn isolated_node_serves_registrations_heartbeats_and_queries() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     register(http[0], "10.0.0.1").await;
-    shows(http[2], &["10.0.0.1"]).await;
+    wait_until_listed(http[2], &["10.0.0.1"]).await;
     let _others = (cluster.take(1).halt().await, cluster.take(2).halt().await);
     register(http[2], "10.0.0.3").await;
-    shows(http[2], &["10.0.0.1", "10.0.0.3"]).await;
+    wait_until_listed(http[2], &["10.0.0.1", "10.0.0.3"]).await;
     for service in 0..SERVICES {
         for ip in ["10.0.0.1", "10.0.0.3"] {
             let target = format!("/v1/ns/instance/beat?serviceName=s{service}&ip={ip}&port=80");
@@ -115,7 +115,7 @@ async fn a_node_alone_registers_beats_and_answers() {
 }
 
 /// Waits until the node accepts a client. Returns the client and the time that this took.
-async fn taken(address: SocketAddr) -> (Client, Duration) {
+async fn wait_until_accepted(address: SocketAddr) -> (Client, Duration) {
     let begun = tokio::time::Instant::now();
     let client = until("it takes clients", async || {
         let mut client = Client::connect(address).await;
@@ -129,7 +129,7 @@ async fn taken(address: SocketAddr) -> (Client, Duration) {
 /// The registry works without a majority. A node that starts without one accepts clients immediately. It must not
 /// respond to config queries in a way that means "deleted".
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_starts_without_a_majority_takes_clients_at_once() {
+async fn node_started_without_majority_accepts_clients_immediately() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let config = call(
         cluster.http()[0],
@@ -145,7 +145,7 @@ async fn a_node_that_starts_without_a_majority_takes_clients_at_once() {
     cluster.take(3).stop().await;
 
     let node = stopped.try_start().await.expect("it starts");
-    let (client, after) = taken(node.server().grpc_address()).await;
+    let (client, after) = wait_until_accepted(node.server().grpc_address()).await;
     assert!(
         after < Duration::from_secs(10),
         "{after:?}: it waited for a leader"

@@ -16,14 +16,18 @@ use support::wait::until;
 
 /// Waits until the registry of a new node responds. It returns 503 until it has all records.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
-    becomes_ready(address).await;
+    wait_until_node_ready(address).await;
     let (status, body) = call(address, "GET", target, "").await;
     assert_eq!(status, 200, "{target}: {body}");
     serde_json::from_str(&body).expect("JSON")
 }
 
 /// Polls until the response satisfies `is_right`.
-pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn(&Value) -> bool) -> Value {
+pub(super) async fn wait_for_response(
+    address: SocketAddr,
+    target: &str,
+    is_right: impl Fn(&Value) -> bool,
+) -> Value {
     until(&format!("{target} at {address}"), async || {
         let answer = get(address, target).await;
         if is_right(&answer) {
@@ -38,11 +42,11 @@ pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn
 /// Connects a client with its own IP address to one node.
 pub(super) async fn connected(cluster: &Cluster, node: u64, ip: &str) -> (Client, Stream) {
     let address = cluster.node(node).server().grpc_address();
-    Client::introduced(address, &setup(), ip).await
+    Client::connect_with_setup(address, &setup(), ip).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_of_the_subscribers_of_all() {
+async fn any_node_lists_cluster_wide_subscribers() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let mut clients = Vec::new();
@@ -68,7 +72,7 @@ async fn any_node_tells_of_the_subscribers_of_all() {
             .collect::<Vec<_>>()
     };
     for node in &http {
-        let told = becomes(*node, target, |told| told["count"] == 3).await;
+        let told = wait_for_response(*node, target, |told| told["count"] == 3).await;
         assert_eq!(ips(&told), ["10.1.0.1", "10.1.0.2", "10.1.0.3"]);
         let page = get(*node, &format!("{target}&pageNo=2&pageSize=2")).await;
         assert_eq!(
@@ -84,7 +88,7 @@ async fn any_node_tells_of_the_subscribers_of_all() {
 /// Nodes 1 and 3 have listeners. Every node must report both. After one of these nodes has stopped, its listeners are
 /// missing.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_who_listens_to_what() {
+async fn any_node_lists_cluster_wide_listeners() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let md5 = "0123456789abcdef0123456789abcdef";
@@ -134,7 +138,7 @@ async fn any_node_tells_who_listens_to_what() {
 
 /// The response lists a node that did not reply, and omits its data.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
+async fn any_node_reports_and_rebalances_client_distribution() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let mut clients = Vec::new();
@@ -195,7 +199,7 @@ async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
 /// which the client is connected queries the client, and its reply is returned. Clients at other addresses are not
 /// queried, and clients that do not reply are omitted.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_what_clients_hold() {
+async fn any_node_reports_client_caches() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let (_client, mut stream) = connected(&cluster, 3, "10.1.2.1").await;
@@ -242,7 +246,7 @@ async fn any_node_tells_what_clients_hold() {
 /// A switch that is changed on any node takes effect on all, and survives a restart. If it was changed for a single
 /// node only, it is lost when that node stops.
 #[tokio::test(flavor = "multi_thread")]
-async fn switches_are_turned_on_all_nodes_or_on_one() {
+async fn switches_apply_cluster_wide_or_per_node() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let switches = "/v1/ns/operator/switches";
@@ -265,23 +269,23 @@ async fn switches_are_turned_on_all_nodes_or_on_one() {
         }
     };
     for (node, here) in http.iter().zip([true, true, false]) {
-        becomes(*node, switches, is(7_000, here)).await;
+        wait_for_response(*node, switches, is(7_000, here)).await;
     }
     turn(http[0], "clientBeatInterval", "8000", "&debug=true").await;
     turn(http[2], "clientBeatInterval", "6000", "").await;
     for (node, here) in http.iter().zip([true, true, false]) {
-        becomes(*node, switches, is(6_000, here)).await;
+        wait_for_response(*node, switches, is(6_000, here)).await;
     }
     let stopped = cluster.take(3).halt().await;
     let back = stopped.try_start().await.expect("it starts");
     let address = back.server().http_address();
     cluster.add(back);
-    becomes_ready(address).await;
-    becomes(address, switches, is(6_000, true)).await;
+    wait_until_node_ready(address).await;
+    wait_for_response(address, switches, is(6_000, true)).await;
     cluster.stop().await;
 }
 
-async fn becomes_ready(address: SocketAddr) {
+async fn wait_until_node_ready(address: SocketAddr) {
     until("it gets ready", async || {
         call(address, "GET", "/v1/ns/operator/metrics", "").await.0 != 503
     })

@@ -6,7 +6,7 @@ use super::writers::call;
 use support::cluster::Cluster;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_majority_every_linearizable_read_is_refused() {
+async fn linearizable_reads_are_rejected_without_majority() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.node(1).server().http_address();
     let published = call(http, "POST", "/v2/cs/config", "dataId=c&groupName=g&content=x");

@@ -2,7 +2,7 @@
 
 use cli::cluster::ClusterAction;
 use support::cluster::{Cluster, Node, Running};
-use support::door::read_answer;
+use support::test_server::read_response;
 use support::wait::until;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
@@ -18,27 +18,27 @@ async fn list(node: &Running) -> (u16, String) {
         .expect("a connection");
     let request = b"GET /nacos/serverlist?namespace=dev HTTP/1.1\r\nhost: x\r\n\r\n";
     socket.write_all(request).await.expect("it is sent");
-    let answer = read_answer(&mut socket).await;
+    let answer = read_response(&mut socket).await;
     (answer.status, answer.body)
 }
 
-async fn lists(node: &Running, expected: &str) {
+async fn wait_for_server_list(node: &Running, expected: &str) {
     until(expected, async || list(node).await == (200, expected.to_owned())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_are_listed_until_they_are_removed() {
+async fn members_are_listed_until_removed() {
     let mut cluster = Cluster::of(1, Default::default()).await;
     assert_eq!(list(cluster.node(1)).await.0, 404);
     let first = cluster.take(1).halt().await;
     cluster.add(start(first, Some("a:1")).await);
-    lists(cluster.node(1), "a:1\n").await;
+    wait_for_server_list(cluster.node(1), "a:1\n").await;
     for (id, address) in [(2, "b:2"), (3, "c:3")] {
-        cluster.add(start(Node::fresh(id).joining(cluster.door()), Some(address)).await);
+        cluster.add(start(Node::fresh(id).joining(cluster.peer_address()), Some(address)).await);
     }
-    cluster.has_voters(&[1, 2, 3]).await;
+    cluster.wait_for_voters(&[1, 2, 3]).await;
     for id in 1..=3 {
-        lists(cluster.node(id), "a:1\nb:2\nc:3\n").await;
+        wait_for_server_list(cluster.node(id), "a:1\nb:2\nc:3\n").await;
     }
 
     // Node 2 learns the address of the stopped node 3 from node 1, which learns the new one of node 2.
@@ -47,12 +47,12 @@ async fn members_are_listed_until_they_are_removed() {
     assert_eq!(list(cluster.node(1)).await, (200, "a:1\nb:2\nc:3\n".to_owned()));
     cluster.add(start(second, Some("d:4")).await);
     for id in 1..=2 {
-        lists(cluster.node(id), "a:1\nd:4\nc:3\n").await;
+        wait_for_server_list(cluster.node(id), "a:1\nd:4\nc:3\n").await;
     }
     cluster.leader().await;
     cluster.done(ClusterAction::Remove { id: 3 }).await;
     for id in 1..=2 {
-        lists(cluster.node(id), "a:1\nd:4\n").await;
+        wait_for_server_list(cluster.node(id), "a:1\nd:4\n").await;
     }
 
     cluster.take(2).stop().await;

@@ -30,7 +30,7 @@ async fn write(address: SocketAddr, name: &str) {
 }
 
 /// Queries a starting node until it has all data. Until then it must respond that it is not ready.
-async fn never_says_that_it_is_not_there(address: SocketAddr, name: &str) {
+async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
     let config = format!("/v1/cs/configs?dataId={name}-{}&group=g", CONFIGS - 1);
     let list = format!("/v1/ns/instance/list?serviceName={name}");
     let services = "/v1/ns/service/list?pageNo=1&pageSize=100";
@@ -69,7 +69,7 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
 
 /// Kubernetes routes clients only to ready pods, so its probes must not wait for clients to reconnect.
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_restart_of_all_nodes_readiness_waits_for_the_registry() {
+async fn readiness_waits_for_registry_after_full_restart() {
     let mut cluster = Cluster::of(2, Tuning::default()).await;
     let instance = "/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=80";
     let registered = call(cluster.http()[0], "POST", instance, "").await;
@@ -98,31 +98,31 @@ async fn after_a_restart_of_all_nodes_readiness_waits_for_the_registry() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_comes_back_says_starting_and_not_that_something_is_not_there() {
+async fn restarted_member_reports_starting_instead_of_not_found() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     write(cluster.http()[0], "before").await;
     cluster.settle().await;
     let behind = cluster.take(3).halt().await;
     write(cluster.http()[0], "meanwhile").await;
     let back = behind.try_start().await.expect("it starts again");
-    never_says_that_it_is_not_there(back.server().http_address(), "meanwhile").await;
+    assert_never_reports_not_found(back.server().http_address(), "meanwhile").await;
     cluster.add(back);
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_member_says_starting_and_not_that_something_is_not_there() {
+async fn new_member_reports_starting_instead_of_not_found() {
     let mut cluster = Cluster::of(1, Tuning::default()).await;
     write(cluster.http()[0], "before").await;
-    let new = Node::fresh(2).joining(cluster.door());
+    let new = Node::fresh(2).joining(cluster.peer_address());
     let new = new.try_start().await.expect("it joins");
-    never_says_that_it_is_not_there(new.server().http_address(), "before").await;
+    assert_never_reports_not_found(new.server().http_address(), "before").await;
     cluster.add(new);
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_leader_a_node_tells_what_it_has_and_of_nothing_that_it_is_not_there() {
+async fn leaderless_node_serves_local_data_and_never_reports_not_found() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     write(cluster.http()[0], "before").await;
     cluster.settle().await;

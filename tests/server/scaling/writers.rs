@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use support::wait::PATIENCE;
+use support::wait::TEST_TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 
 /// Outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Said {
+enum WriteOutcome {
     /// Status 200: the write must exist.
     Done,
     /// Status 503, or no connection: the write must not exist.
@@ -24,7 +24,7 @@ enum Said {
 /// The running writers.
 pub(crate) struct Writers {
     shared: Arc<Shared>,
-    tasks: Vec<JoinHandle<(String, Vec<Said>)>>,
+    tasks: Vec<JoinHandle<(String, Vec<WriteOutcome>)>>,
     /// Number of acknowledged writes of each writer.
     done: Vec<watch::Receiver<usize>>,
 }
@@ -51,7 +51,7 @@ impl Writers {
     }
 
     /// Changes the nodes to which the clients write.
-    pub(crate) fn reach(&self, addresses: Vec<SocketAddr>) {
+    pub(crate) fn set_addresses(&self, addresses: Vec<SocketAddr>) {
         *self.shared.addresses.lock().expect("no writer panics") = addresses;
     }
 
@@ -60,14 +60,14 @@ impl Writers {
         for done in &self.done {
             let mut done = done.clone();
             let target = *done.borrow() + writes;
-            let reached = tokio::time::timeout(PATIENCE, done.wait_for(|done| *done >= target)).await;
+            let reached = tokio::time::timeout(TEST_TIMEOUT, done.wait_for(|done| *done >= target)).await;
             reached.expect("writes go on").expect("no writer panics");
         }
     }
 
-    pub(crate) async fn stop(self) -> Record {
+    pub(crate) async fn stop(self) -> WriteHistory {
         self.shared.stop.send_replace(true);
-        let mut record = Record::default();
+        let mut record = WriteHistory::default();
         for task in self.tasks {
             let (key, said) = task.await.expect("no writer panics");
             record.0.insert(key, said);
@@ -78,16 +78,16 @@ impl Writers {
 
 /// Outcomes of all writes in their order. The n-th write to a key has the value n.
 #[derive(Debug, Default)]
-pub(crate) struct Record(BTreeMap<String, Vec<Said>>);
+pub(crate) struct WriteHistory(BTreeMap<String, Vec<WriteOutcome>>);
 
-impl Record {
+impl WriteHistory {
     /// Checks that every node has, for each key, the last acknowledged write, or a later one with an unknown outcome.
     pub(crate) async fn check(&self, nodes: &[SocketAddr]) {
         let mut wrong = Vec::new();
         for (key, said) in &self.0 {
             let last = said
                 .iter()
-                .rposition(|said| *said == Said::Done)
+                .rposition(|said| *said == WriteOutcome::Done)
                 .expect("some were acknowledged");
             for node in nodes {
                 let target = format!("{CONFIGS}?dataId={key}&group=scaling&consistency=linearizable");
@@ -100,7 +100,7 @@ impl Record {
                     .next()
                     .and_then(|n| n.parse().ok())
                     .expect("a number");
-                if found != last && said[found] != Said::Unknown {
+                if found != last && said[found] != WriteOutcome::Unknown {
                     wrong.push(format!(
                         "{key} on {node}: has write {found} ({:?}), acknowledged was {last}",
                         said[found]
@@ -112,7 +112,11 @@ impl Record {
     }
 }
 
-async fn write(shared: Arc<Shared>, number: usize, done: watch::Sender<usize>) -> (String, Vec<Said>) {
+async fn write(
+    shared: Arc<Shared>,
+    number: usize,
+    done: watch::Sender<usize>,
+) -> (String, Vec<WriteOutcome>) {
     let key = format!("writer-{number}");
     let mut said = Vec::new();
     let mut place = number;
@@ -124,7 +128,7 @@ async fn write(shared: Arc<Shared>, number: usize, done: watch::Sender<usize>) -
         let content = format!("{} {}", said.len(), "x".repeat(200));
         let outcome = publish(address, &key, &content).await;
         said.push(outcome);
-        if outcome == Said::Done {
+        if outcome == WriteOutcome::Done {
             done.send_modify(|done| *done += 1);
         } else {
             // Another node may accept the write.
@@ -137,20 +141,20 @@ async fn write(shared: Arc<Shared>, number: usize, done: watch::Sender<usize>) -
 
 const CONFIGS: &str = "/nacos/v1/cs/configs";
 
-async fn publish(address: SocketAddr, key: &str, content: &str) -> Said {
+async fn publish(address: SocketAddr, key: &str, content: &str) -> WriteOutcome {
     let form = format!("dataId={key}&group=scaling&content={}", content.replace(' ', "+"));
     match request(address, "POST", CONFIGS, &form).await {
-        Ok((200, body)) if body == "true" => Said::Done,
-        Ok((503, _)) => Said::NotDone,
-        Ok((504, _)) => Said::Unknown,
+        Ok((200, body)) if body == "true" => WriteOutcome::Done,
+        Ok((503, _)) => WriteOutcome::NotDone,
+        Ok((504, _)) => WriteOutcome::Unknown,
         Ok((status, body)) => panic!("publish: {status} {body}"),
-        Err(Lost::BeforeSending) => Said::NotDone,
-        Err(Lost::Afterwards) => Said::Unknown,
+        Err(TransportFailure::BeforeSending) => WriteOutcome::NotDone,
+        Err(TransportFailure::Afterwards) => WriteOutcome::Unknown,
     }
 }
 
 #[derive(Debug)]
-pub(crate) enum Lost {
+pub(crate) enum TransportFailure {
     BeforeSending,
     Afterwards,
 }
@@ -167,10 +171,10 @@ pub(crate) async fn request(
     method: &str,
     target: &str,
     form: &str,
-) -> Result<(u16, String), Lost> {
+) -> Result<(u16, String), TransportFailure> {
     let mut socket = TcpStream::connect(address)
         .await
-        .map_err(|_| Lost::BeforeSending)?;
+        .map_err(|_| TransportFailure::BeforeSending)?;
     let length = form.len();
     let request = format!(
         "{method} {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\
@@ -179,18 +183,18 @@ pub(crate) async fn request(
     socket
         .write_all(request.as_bytes())
         .await
-        .map_err(|_| Lost::Afterwards)?;
+        .map_err(|_| TransportFailure::Afterwards)?;
     let mut bytes = Vec::new();
     socket
         .read_to_end(&mut bytes)
         .await
-        .map_err(|_| Lost::Afterwards)?;
-    let text = String::from_utf8(bytes).map_err(|_| Lost::Afterwards)?;
-    let (head, body) = text.split_once("\r\n\r\n").ok_or(Lost::Afterwards)?;
+        .map_err(|_| TransportFailure::Afterwards)?;
+    let text = String::from_utf8(bytes).map_err(|_| TransportFailure::Afterwards)?;
+    let (head, body) = text.split_once("\r\n\r\n").ok_or(TransportFailure::Afterwards)?;
     let status = head
         .split(' ')
         .nth(1)
         .and_then(|status| status.parse().ok())
-        .ok_or(Lost::Afterwards)?;
+        .ok_or(TransportFailure::Afterwards)?;
     Ok((status, body.to_owned()))
 }

@@ -5,28 +5,28 @@ use std::sync::Arc;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::door::{Answer, Door};
+use crate::test_server::{HttpResponse, TestServer};
 use crate::wait::until;
 
 pub const PASSWORD: &str = "correct horse";
 
 /// Starts a server that requires authentication for all routes and has an administrator.
-pub async fn guarded() -> Door {
-    guarded_in(Arc::new(tempfile::tempdir().expect("a folder"))).await
+pub async fn server_with_auth() -> TestServer {
+    server_with_auth_in(Arc::new(tempfile::tempdir().expect("a folder"))).await
 }
 
-pub async fn guarded_in(folder: Arc<TempDir>) -> Door {
+pub async fn server_with_auth_in(folder: Arc<TempDir>) -> TestServer {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
     ];
-    let door = Door::open_in(folder, &settings).await;
+    let door = TestServer::open_in(folder, &settings).await;
     administrator(&door).await;
     door
 }
 
 /// Waits until the administrator from the settings can log in, and returns the token.
-pub async fn administrator(door: &Door) -> String {
+pub async fn administrator(door: &TestServer) -> String {
     until("the administrator can log in", async || {
         let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
         let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
@@ -42,19 +42,19 @@ pub fn login(user: &str) -> String {
     format!("username={user}&password={PASSWORD}")
 }
 
-pub async fn token(door: &Door, user: &str) -> String {
+pub async fn token(door: &TestServer, user: &str) -> String {
     let answer = door.post("/nacos/v1/auth/login", &login(user)).await;
     let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
     assert_eq!(body["username"], user);
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
-pub async fn post(door: &Door, path: &str, form: &str, token: &str) -> Answer {
+pub async fn post(door: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
     door.post(path, &format!("{form}&accessToken={token}")).await
 }
 
 /// Creates a user with one role, which has one permission.
-pub async fn user(door: &Door, admin: &str, name: &str, resource: &str, action: &str) -> String {
+pub async fn user(door: &TestServer, admin: &str, name: &str, resource: &str, action: &str) -> String {
     let created = post(door, "/nacos/v1/auth/users", &login(name), admin).await;
     assert_eq!(
         created.body,
@@ -73,7 +73,7 @@ pub async fn user(door: &Door, admin: &str, name: &str, resource: &str, action: 
 }
 
 /// Asserts that the table matches the file in `tests/fixtures`. `REWRITE=1` updates the file.
-pub fn is_reviewed(name: &str, table: &str) {
+pub fn assert_matches_fixture(name: &str, table: &str) {
     let file = format!("{}/../fixtures/{name}", env!("CARGO_MANIFEST_DIR"));
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(&file, table).expect("write the table");

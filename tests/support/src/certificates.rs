@@ -11,19 +11,19 @@ use rcgen::{
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
 /// A certificate authority.
-pub struct Authority {
+pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
     certificate: Certificate,
 }
 
-impl Authority {
-    pub fn new(name: &str) -> Authority {
+impl CertificateAuthority {
+    pub fn new(name: &str) -> CertificateAuthority {
         let key = KeyPair::generate().expect("a key");
-        let mut about = about(name, &[]);
+        let mut about = certificate_params(name, &[]);
         about.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = about.self_signed(&key).expect("an authority");
         let issuer = Issuer::new(about, key);
-        Authority { issuer, certificate }
+        CertificateAuthority { issuer, certificate }
     }
 
     /// Writes the CA certificate to a file.
@@ -36,9 +36,9 @@ impl Authority {
 
 /// The purpose, issuer and expiry of a certificate to generate.
 #[derive(Clone, Copy, Default)]
-pub struct Order<'a> {
+pub struct CertificateSpec<'a> {
     /// The issuer; `None` for a self-signed certificate.
-    pub by: Option<&'a Authority>,
+    pub by: Option<&'a CertificateAuthority>,
     pub for_servers_only: bool,
     /// Days from today until expiry; the validity starts 100 days before that. `None` for a long-lived certificate.
     pub ends_in_days: Option<i64>,
@@ -46,36 +46,36 @@ pub struct Order<'a> {
 
 /// Files with a certificate and its key.
 #[derive(Clone, Debug)]
-pub struct Files {
+pub struct CertificateFiles {
     pub certificate: PathBuf,
     pub key: PathBuf,
 }
 
-impl Files {
-    pub fn in_folder(folder: &Path, name: &str) -> Files {
-        Files {
+impl CertificateFiles {
+    pub fn in_directory(folder: &Path, name: &str) -> CertificateFiles {
+        CertificateFiles {
             certificate: folder.join(format!("{name}.crt")),
             key: folder.join(format!("{name}.key")),
         }
     }
 
     /// Generates a new certificate and writes both files.
-    pub fn renew(&self, name: &str, order: Order<'_>) {
+    pub fn renew(&self, name: &str, order: CertificateSpec<'_>) {
         self.renew_for(name, &["localhost", "127.0.0.1"], order);
     }
 
-    /// Like [`Files::renew`], for these hosts.
-    pub fn renew_for(&self, name: &str, hosts: &[&str], order: Order<'_>) {
+    /// Like [`CertificateFiles::renew`], for these hosts.
+    pub fn renew_for(&self, name: &str, hosts: &[&str], order: CertificateSpec<'_>) {
         let key = KeyPair::generate().expect("a key");
-        let certificate = make((name, hosts), &key, order);
+        let certificate = generate_certificate((name, hosts), &key, order);
         std::fs::write(&self.certificate, certificate.pem()).expect("a file");
         std::fs::write(&self.key, key.serialize_pem()).expect("a file");
     }
 
     /// Replaces the certificate with one that does not match the key.
-    pub fn spoil(&self) {
+    pub fn write_mismatched_certificate(&self) {
         let other = KeyPair::generate().expect("a key");
-        let certificate = make(("other", &["localhost"]), &other, Order::default());
+        let certificate = generate_certificate(("other", &["localhost"]), &other, CertificateSpec::default());
         std::fs::write(&self.certificate, certificate.pem()).expect("a file");
     }
 
@@ -91,8 +91,12 @@ impl Files {
     }
 }
 
-fn make((name, hosts): (&str, &[&str]), key: &KeyPair, order: Order<'_>) -> Certificate {
-    let mut about = about(name, hosts);
+fn generate_certificate(
+    (name, hosts): (&str, &[&str]),
+    key: &KeyPair,
+    order: CertificateSpec<'_>,
+) -> Certificate {
+    let mut about = certificate_params(name, hosts);
     about.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     if !order.for_servers_only {
         about
@@ -115,7 +119,7 @@ fn make((name, hosts): (&str, &[&str]), key: &KeyPair, order: Order<'_>) -> Cert
     made.expect("a certificate")
 }
 
-fn about(name: &str, hosts: &[&str]) -> CertificateParams {
+fn certificate_params(name: &str, hosts: &[&str]) -> CertificateParams {
     let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
     let mut about = CertificateParams::new(hosts).expect("hosts");
     about.distinguished_name.push(DnType::CommonName, name);

@@ -1,13 +1,13 @@
 //! In-process servers, each with its own data directory and ports, and the `rnacos cluster` command.
 
 use crate::ports;
-use crate::wait::{PATIENCE, within};
+use crate::wait::{TEST_TIMEOUT, within};
 
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use cli::cluster::{self, ClusterAction, ClusterAnswer, ClusterCommand, Failure, View};
+use cli::cluster::{self, ClusterAction, ClusterCommand, ClusterOutcome, Failure, View};
 use engine::consensus::NodeStatus;
 use engine::settings::Settings;
 use raft::{Index, NodeId};
@@ -15,7 +15,7 @@ use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;
 
 /// Tuning with which the log is compacted after a few hundred small writes.
-pub fn small() -> Tuning {
+pub fn small_log_tuning() -> Tuning {
     Tuning {
         raft: raft::Config {
             retained_bytes_max: 16 << 10,
@@ -71,7 +71,7 @@ impl Node {
     }
 
     /// Makes the node start on another port, and therefore with a new address.
-    pub fn anywhere(mut self) -> Node {
+    pub fn on_new_port(mut self) -> Node {
         self.port = ports::free();
         self
     }
@@ -144,7 +144,7 @@ impl Running {
         self.node.port
     }
 
-    pub fn door(&self) -> String {
+    pub fn peer_address(&self) -> String {
         self.server.grpc_address().to_string()
     }
 
@@ -169,7 +169,7 @@ impl Running {
     /// Waits until the status satisfies a condition.
     pub async fn wait(&self, what: &str, is_it: impl Fn(&NodeStatus) -> bool) -> Arc<NodeStatus> {
         let mut changes = self.server.consensus().status_changes();
-        let found = tokio::time::timeout(PATIENCE, changes.wait_for(|status| is_it(status))).await;
+        let found = tokio::time::timeout(TEST_TIMEOUT, changes.wait_for(|status| is_it(status))).await;
         match found {
             Ok(Ok(status)) => status.clone(),
             _ => panic!(
@@ -198,12 +198,12 @@ impl Cluster {
         for id in 2..=count {
             cluster.join(id).await;
         }
-        cluster.has_voters(&(1..=count).collect::<Vec<_>>()).await;
+        cluster.wait_for_voters(&(1..=count).collect::<Vec<_>>()).await;
         cluster
     }
 
     pub async fn join(&mut self, id: u64) {
-        let node = Node::fresh(id).tuned(self.tuning).joining(self.door());
+        let node = Node::fresh(id).tuned(self.tuning).joining(self.peer_address());
         self.add(node.try_start().await.expect("it joins"));
     }
 
@@ -228,8 +228,8 @@ impl Cluster {
     }
 
     /// gRPC address of the first node, for joining nodes.
-    pub fn door(&self) -> String {
-        self.nodes[0].door()
+    pub fn peer_address(&self) -> String {
+        self.nodes[0].peer_address()
     }
 
     pub fn http(&self) -> Vec<SocketAddr> {
@@ -259,7 +259,7 @@ impl Cluster {
     }
 
     /// Waits until every node has exactly these voters and no other members.
-    pub async fn has_voters(&self, ids: &[u64]) {
+    pub async fn wait_for_voters(&self, ids: &[u64]) {
         let ids: Vec<NodeId> = ids.iter().copied().map(NodeId).collect();
         for node in &self.nodes {
             node.wait(&format!("count {ids:?} as the voters"), |status| {
@@ -273,12 +273,12 @@ impl Cluster {
     }
 
     /// Waits until every node knows the addresses of all others.
-    pub async fn has_addresses(&self) {
+    pub async fn wait_for_addresses(&self) {
         for node in &self.nodes {
             node.wait("learn the new addresses", |status| {
                 self.nodes.iter().all(|other| {
                     let member = status.raft.configuration.members.get(&NodeId(other.node.id));
-                    member.is_some_and(|member| member.address == other.door())
+                    member.is_some_and(|member| member.address == other.peer_address())
                 })
             })
             .await;
@@ -294,7 +294,7 @@ impl Cluster {
             .max()
             .unwrap_or_default();
         for node in &self.nodes {
-            let deadline = tokio::time::Instant::now() + PATIENCE;
+            let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
             let applied = node.server.consensus().wait_applied(end, deadline).await;
             applied.unwrap_or_else(|error| panic!("node {} did not apply {end:?}: {error}", node.node.id));
             node.wait("hear of a leader", |status| status.leader().is_some())
@@ -303,36 +303,32 @@ impl Cluster {
     }
 
     /// Waits until one node has applied all entries that were committed on any node at the time of the call.
-    pub async fn settle_at_least(&self, id: u64) {
+    pub async fn settle_node(&self, id: u64) {
         let end = self
             .nodes
             .iter()
             .map(|node| node.server.consensus().applied())
             .max()
             .unwrap_or_default();
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
         let applied = self.node(id).server.consensus().wait_applied(end, deadline).await;
         applied.unwrap_or_else(|error| panic!("node {id} did not apply {end:?}: {error}"));
     }
 
     /// Runs `rnacos cluster …` through the first node.
-    pub async fn ask(&self, action: ClusterAction) -> Result<ClusterAnswer, Failure> {
+    pub async fn ask(&self, action: ClusterAction) -> Result<ClusterOutcome, Failure> {
         let command = ClusterCommand {
             action,
-            at: Some(self.door()),
+            at: Some(self.peer_address()),
             json: false,
         };
         let settings = Settings::with(&[]).expect("settings");
-        within(
-            "the command ends",
-            cluster::carry_out(&command, &settings.cluster),
-        )
-        .await
+        within("the command ends", cluster::execute(&command, &settings.cluster)).await
     }
 
     pub async fn done(&self, action: ClusterAction) -> String {
         match self.ask(action.clone()).await {
-            Ok(ClusterAnswer::Done(told)) => told,
+            Ok(ClusterOutcome::Done(told)) => told,
             other => panic!("{action:?}: {other:?}"),
         }
     }
@@ -346,7 +342,7 @@ impl Cluster {
 
     pub async fn view(&self) -> View {
         match self.ask(ClusterAction::Status).await {
-            Ok(ClusterAnswer::View(view)) => *view,
+            Ok(ClusterOutcome::View(view)) => *view,
             other => panic!("{other:?}"),
         }
     }

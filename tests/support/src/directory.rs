@@ -15,7 +15,7 @@ pub const ACCOUNT: &str = "cn=rnacos,dc=example,dc=com";
 pub const PASSWORD: &str = "secret of rnacos";
 
 /// Every bind to an entry with this password fails with result code 80, as if the password backend were unavailable.
-pub const BROKEN: &str = "{SASL}";
+pub const UNAVAILABLE_BACKEND_PASSWORD: &str = "{SASL}";
 
 /// An LDAP entry: its DN, password and attributes.
 #[derive(Clone, Debug)]
@@ -112,12 +112,12 @@ impl MockDirectory {
     }
 
     /// Numbers of binds and searches so far.
-    pub fn asked(&self) -> (usize, usize) {
+    pub fn request_counts(&self) -> (usize, usize) {
         (self.shared.binds.load(SeqCst), self.shared.searches.load(SeqCst))
     }
 
     /// The peak number of concurrent connections.
-    pub fn under_way_max(&self) -> usize {
+    pub fn peak_connections(&self) -> usize {
         self.shared.under_way_max.load(SeqCst)
     }
 }
@@ -127,14 +127,14 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
     shared.under_way_max.fetch_max(open, SeqCst);
     let mut buffer = Vec::new();
     let ended = loop {
-        while let Some((_, message, rest)) = part(&buffer) {
+        while let Some((_, message, rest)) = split_element(&buffer) {
             let (message, rest) = (message.to_vec(), rest.to_vec());
             buffer = rest;
             if shared.hangs.load(SeqCst) {
                 std::future::pending::<()>().await;
             }
-            let (_, id, operation) = part(&message).expect("an id");
-            let (kind, content, _) = part(operation).expect("an operation");
+            let (_, id, operation) = split_element(&message).expect("an id");
+            let (kind, content, _) = split_element(operation).expect("an operation");
             let answers = match kind {
                 0x60 => vec![bind(content, shared)],
                 0x63 => search(content, shared),
@@ -155,7 +155,7 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
 
 fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
     shared.binds.fetch_add(1, SeqCst);
-    let fields = parts(request);
+    let fields = split_elements(request);
     let (dn, password) = (text(fields[1].1), text(fields[2].1));
     let entries = shared.entries.lock().unwrap();
     let is_right = |entry: &MockEntry| entry.dn == dn && entry.password == password;
@@ -163,7 +163,7 @@ fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
         0
     } else if entries
         .iter()
-        .any(|entry| entry.dn == dn && entry.password == BROKEN)
+        .any(|entry| entry.dn == dn && entry.password == UNAVAILABLE_BACKEND_PASSWORD)
     {
         80
     } else {
@@ -174,13 +174,13 @@ fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
 
 fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
     shared.searches.fetch_add(1, SeqCst);
-    let fields = parts(request);
+    let fields = split_elements(request);
     let (base, scope, limit) = (
         text(fields[0].1).to_lowercase(),
         fields[1].1[0],
         number(fields[3].1),
     );
-    let wanted: Vec<String> = parts(fields[7].1)
+    let wanted: Vec<String> = split_elements(fields[7].1)
         .into_iter()
         .map(|(_, name)| text(name))
         .collect();
@@ -239,17 +239,21 @@ fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -
         entry.values(name).any(|value| value.to_lowercase() == wanted)
     };
     match kind {
-        0xa0 => parts(content).into_iter().all(|inner| matches(inner, entry, all)),
-        0xa1 => parts(content).into_iter().any(|inner| matches(inner, entry, all)),
+        0xa0 => split_elements(content)
+            .into_iter()
+            .all(|inner| matches(inner, entry, all)),
+        0xa1 => split_elements(content)
+            .into_iter()
+            .any(|inner| matches(inner, entry, all)),
         0xa3 => {
-            let fields = parts(content);
+            let fields = split_elements(content);
             is_value(&text(fields[0].1), &text(fields[1].1))
         }
         // Presence filter: any value matches.
         0x87 => true,
         // `memberOf:1.2.840.113556.1.4.1941:=…`: includes nested groups.
         0xa9 => {
-            let fields = parts(content);
+            let fields = split_elements(content);
             let field = |wanted: u8| {
                 text(
                     fields
@@ -300,7 +304,7 @@ fn tlv(kind: u8, value: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the tag and value of the first BER element, and the remaining bytes. `None` if it is incomplete.
-fn part(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+fn split_element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (kind, first) = (*bytes.first()?, *bytes.get(1)?);
     let (begin, length) = match first {
         0x80.. => {
@@ -313,9 +317,9 @@ fn part(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     Some((kind, value, &bytes[begin + length..]))
 }
 
-fn parts(mut bytes: &[u8]) -> Vec<(u8, &[u8])> {
+fn split_elements(mut bytes: &[u8]) -> Vec<(u8, &[u8])> {
     let mut all = Vec::new();
-    while let Some((kind, value, rest)) = part(bytes) {
+    while let Some((kind, value, rest)) = split_element(bytes) {
         all.push((kind, value));
         bytes = rest;
     }

@@ -98,7 +98,7 @@ impl Client {
 
     /// Like [`Client::registered`], with the given setup request and address. Retries while the node is still starting,
     /// as SDKs do.
-    pub async fn introduced(
+    pub async fn connect_with_setup(
         address: std::net::SocketAddr,
         setup: &ConnectionSetupRequest<'_>,
         ip: &str,

@@ -48,7 +48,7 @@ impl Node {
             ..client::setup()
         };
         let address = self.server.grpc_address();
-        let (client, stream) = client::Client::introduced(address, &setup, ip).await;
+        let (client, stream) = client::Client::connect_with_setup(address, &setup, ip).await;
         Client { client, stream }
     }
 
@@ -73,21 +73,21 @@ impl Client {
             client_version: "Nacos-Go-Client:v2.3.5".into(),
             ..client::setup()
         };
-        let (client, stream) = client::Client::introduced(address, &setup, "10.1.2.3").await;
+        let (client, stream) = client::Client::connect_with_setup(address, &setup, "10.1.2.3").await;
         Client { client, stream }
     }
 }
 
 /// A response as it was received.
 #[derive(Debug)]
-pub struct Answer {
+pub struct GrpcResponse {
     pub type_name: String,
     pub body: Value,
 }
 
-impl Answer {
-    fn of(payload: &Payload) -> Answer {
-        Answer {
+impl GrpcResponse {
+    fn of(payload: &Payload) -> GrpcResponse {
+        GrpcResponse {
             type_name: payload.type_name().to_owned(),
             body: client::json(payload),
         }
@@ -95,18 +95,18 @@ impl Answer {
 }
 
 impl Client {
-    pub async fn ask<M: Message>(&mut self, message: &M) -> Answer {
+    pub async fn ask<M: Message>(&mut self, message: &M) -> GrpcResponse {
         self.ask_with(message, &[]).await
     }
 
-    pub async fn ask_with<M: Message>(&mut self, message: &M, headers: &[(&str, &str)]) -> Answer {
+    pub async fn ask_with<M: Message>(&mut self, message: &M, headers: &[(&str, &str)]) -> GrpcResponse {
         let frame = nacos::request_frame(message, headers, "10.1.2.3");
-        Answer::of(&self.client.raw(frame).await.answer())
+        GrpcResponse::of(&self.client.raw(frame).await.answer())
     }
 
     /// Sends a request with an arbitrary body.
-    pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> Answer {
-        Answer::of(&self.client.call_as(type_name, body).await.answer())
+    pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> GrpcResponse {
+        GrpcResponse::of(&self.client.call_as(type_name, body).await.answer())
     }
 
     /// Waits for the next push.

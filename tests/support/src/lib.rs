@@ -2,7 +2,7 @@
 //!
 //! | A test needs | Module |
 //! |---|---|
-//! | an in-process server, and HTTP requests | [`door`]; with authentication, [`accounts`] |
+//! | an in-process server, and HTTP requests | [`test_server`]; with authentication, [`accounts`] |
 //! | clients that act like SDKs over gRPC | [`grpc_node`]; single frames, [`grpc_client`] |
 //! | an in-process cluster | [`cluster`] |
 //! | the `rnacos` binary as a child process: a server or a command | [`process`] |
@@ -15,10 +15,10 @@ pub mod accounts;
 pub mod certificates;
 pub mod cluster;
 pub mod directory;
-pub mod door;
 pub mod grpc_client;
 pub mod grpc_node;
 pub mod ports;
 pub mod process;
 pub mod provider;
+pub mod test_server;
 pub mod wait;

@@ -1,7 +1,7 @@
 //! Data directories of released versions, a server process that is started with an env file, and HTTP requests to it.
 
 use crate::ports;
-use crate::wait::{PATIENCE, until_blocking};
+use crate::wait::{TEST_TIMEOUT, until_blocking};
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -44,15 +44,15 @@ pub fn output(command: &mut Command) -> Output {
     output_of(command.stderr(Stdio::piped()).spawn().expect("it starts"))
 }
 
-/// Waits until a process exits. If that takes longer than [`PATIENCE`], it is killed and the test fails.
+/// Waits until a process exits. If that takes longer than [`TEST_TIMEOUT`], it is killed and the test fails.
 #[track_caller]
 pub fn output_of(process: Child) -> Output {
     let id = Pid::from_child(&process);
     let (ended, end) = mpsc::channel();
     std::thread::spawn(move || ended.send(process.wait_with_output()));
-    let Ok(output) = end.recv_timeout(PATIENCE) else {
+    let Ok(output) = end.recv_timeout(TEST_TIMEOUT) else {
         let killed = kill_process(id, Signal::KILL);
-        panic!("not within {PATIENCE:?}: the command ends; killed: {killed:?}");
+        panic!("not within {TEST_TIMEOUT:?}: the command ends; killed: {killed:?}");
     };
     output.expect("its output")
 }
@@ -137,7 +137,7 @@ impl Node {
 
     pub fn try_ask(&self, token: &str, method: &str, target: &str) -> Option<Answer> {
         let mut socket = TcpStream::connect(self.http).ok()?;
-        socket.set_read_timeout(Some(PATIENCE)).ok()?;
+        socket.set_read_timeout(Some(TEST_TIMEOUT)).ok()?;
         let login = match token {
             "" => String::new(),
             token => format!("authorization: Bearer {token}\r\n"),

@@ -23,7 +23,7 @@ pub const CALLBACK: &str = "http://nacos.example.com/v3/auth/oidc/callback";
 
 /// How the provider handles requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
+pub enum ProviderBehavior {
     /// Responds normally.
     #[default]
     Well,
@@ -43,7 +43,7 @@ struct Shared {
     info: Mutex<Value>,
     /// Response overrides, by path.
     replaced: Mutex<HashMap<String, (u16, Value)>>,
-    mood: Mutex<Mood>,
+    mood: Mutex<ProviderBehavior>,
     /// Nonce, challenge and redirect URL by code.
     codes: Mutex<HashMap<String, [String; 3]>>,
     keys_asked: AtomicUsize,
@@ -99,16 +99,16 @@ impl MockProvider {
     }
 
     /// Sets ID token claims in addition to the required ones, which they may override.
-    pub fn tell(&self, claims: Value) {
+    pub fn set_claims(&self, claims: Value) {
         *self.shared.claims.lock().unwrap() = claims;
     }
 
-    pub fn tell_in_user_info(&self, info: Value) {
+    pub fn set_user_info(&self, info: Value) {
         *self.shared.info.lock().unwrap() = info;
     }
 
     /// Overrides the response for a path from now on.
-    pub fn answer_at(&self, path: &str, status: u16, body: Value) {
+    pub fn override_response(&self, path: &str, status: u16, body: Value) {
         self.shared
             .replaced
             .lock()
@@ -116,7 +116,7 @@ impl MockProvider {
             .insert(path.to_owned(), (status, body));
     }
 
-    pub fn is_in(&self, mood: Mood) {
+    pub fn set_behavior(&self, mood: ProviderBehavior) {
         *self.shared.mood.lock().unwrap() = mood;
     }
 
@@ -125,7 +125,7 @@ impl MockProvider {
         *self.shared.key.lock().unwrap() = (id.to_owned(), new_key());
     }
 
-    pub fn keys_asked(&self) -> usize {
+    pub fn key_request_count(&self) -> usize {
         self.shared.keys_asked.load(SeqCst)
     }
 
@@ -167,7 +167,7 @@ impl MockProvider {
 
 impl Shared {
     /// Merges the claims that every token needs with `more`.
-    fn whole(&self, more: Value) -> Value {
+    fn with_required_claims(&self, more: Value) -> Value {
         let now_s = now_s();
         let mut claims =
             json!({"iss": self.issuer, "sub": "id-1", "aud": CLIENT, "iat": now_s, "exp": now_s + 300});
@@ -181,7 +181,7 @@ impl Shared {
     fn sign(&self, claims: Value) -> String {
         let (id, key) = &*self.key.lock().unwrap();
         let header = json!({"alg": "EdDSA", "kid": id});
-        sign(&header, &self.whole(claims), |text| {
+        sign(&header, &self.with_required_claims(claims), |text| {
             key.sign(text).expect("a signature")
         })
     }
@@ -283,12 +283,12 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
     let mood = *shared.mood.lock().unwrap();
     let path = head.split(' ').nth(1).unwrap_or_default();
     let (status, answer) = match mood {
-        Mood::Well => {
+        ProviderBehavior::Well => {
             let (status, answer) = shared.answer(path, &head, &body);
             (status, answer.to_string())
         }
-        Mood::Hangs => std::future::pending().await,
-        Mood::Floods => (200, " ".repeat(10_000_000)),
+        ProviderBehavior::Hangs => std::future::pending().await,
+        ProviderBehavior::Floods => (200, " ".repeat(10_000_000)),
     };
     let length = answer.len();
     let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");

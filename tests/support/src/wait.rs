@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 /// Timeout that expires only if there is a bug, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Polling interval.
-const POLL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Result of one check of a state: `true`, `Some` and `Ok` end the wait.
 pub trait Check {
@@ -42,39 +42,42 @@ impl<T, E: std::fmt::Debug> Check for Result<T, E> {
     }
 }
 
-/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`] in real time, even if the runtime's clock is
+/// Waits for `work`. The test fails if that takes longer than [`TEST_TIMEOUT`] in real time, even if the runtime's clock is
 /// paused.
 pub fn within<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut work = Box::pin(work);
     async move {
         let begun = Instant::now();
         loop {
-            match tokio::time::timeout(PATIENCE, &mut work).await {
+            match tokio::time::timeout(TEST_TIMEOUT, &mut work).await {
                 Ok(done) => return done,
-                Err(_late) => assert!(begun.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}"),
+                Err(_late) => assert!(
+                    begun.elapsed() < TEST_TIMEOUT,
+                    "not within {TEST_TIMEOUT:?}: {what}"
+                ),
             }
         }
     }
 }
 
-/// Repeats `check` until it succeeds. The test fails if that takes longer than [`PATIENCE`].
+/// Repeats `check` until it succeeds. The test fails if that takes longer than [`TEST_TIMEOUT`].
 pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C::Found {
     let begun = Instant::now();
     loop {
         match within(what, check()).await.found() {
             Ok(found) => return found,
             Err(seen) => assert!(
-                begun.elapsed() < PATIENCE,
-                "not within {PATIENCE:?}: {what}{seen}"
+                begun.elapsed() < TEST_TIMEOUT,
+                "not within {TEST_TIMEOUT:?}: {what}{seen}"
             ),
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Retries `attempt` until its result is good or `limit` has elapsed, and returns the last result. For tests that
 /// collect their failures and continue.
-pub async fn at_most<T>(
+pub async fn retry_for<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> T,
     is_good: impl Fn(&T) -> bool,
@@ -85,7 +88,7 @@ pub async fn at_most<T>(
         if is_good(&result) || begun.elapsed() >= limit {
             return result;
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -97,10 +100,10 @@ pub fn until_blocking<C: Check>(what: &str, mut check: impl FnMut() -> C) -> C::
         match check().found() {
             Ok(found) => return found,
             Err(seen) => assert!(
-                begun.elapsed() < PATIENCE,
-                "not within {PATIENCE:?}: {what}{seen}"
+                begun.elapsed() < TEST_TIMEOUT,
+                "not within {TEST_TIMEOUT:?}: {what}{seen}"
             ),
         }
-        std::thread::sleep(POLL);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

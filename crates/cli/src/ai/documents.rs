@@ -5,14 +5,14 @@ use std::path::Path;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::mcp_file::{self, Mistake, SERVER, mistake};
-use super::publishing::{Change, sentence};
-use super::{Kind, confirm, latest, missing, served};
+use super::mcp_file::{self, InvalidDocument, SERVER, invalid_document};
+use super::publishing::{Change, outcome_message};
+use super::{Kind, confirm, latest, not_found_message, still_latest_note};
 use crate::arguments::ai::{Place, Way};
 use crate::config::text_file::read_text;
 use crate::output::warn;
 use crate::{CommandResult, Failure, release};
-use client::{Released, Route};
+use client::{ReleaseOptions, ReleaseResult};
 use domain::ai::version::{LENGTH_MAX, Version};
 use domain::ai::{Object, mcp, text};
 use domain::model::{NamespaceId, validate};
@@ -27,12 +27,12 @@ struct Document {
 }
 
 /// The server reads the addresses of an agent card from `supportedInterfaces`, so it would drop any other `url`.
-fn check_url(card: &Object) -> Result<(), Mistake> {
+fn check_url(card: &Object) -> Result<(), InvalidDocument> {
     let interfaces = domain::ai::list(card, "supportedInterfaces");
     match text(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
             let why = "url is not listed in supportedInterfaces, which takes precedence; update that list too, or remove it";
-            Err(mistake(url, why))
+            Err(invalid_document(url, why))
         }
         _ => Ok(()),
     }
@@ -43,14 +43,14 @@ impl Document {
         let (json, shown) = (read_text(file)?.text, file.display());
         let given: Object = serde_json::from_str(&json)
             .map_err(|error| Failure::NotDone(format!("{shown} is not a valid JSON object: {error}")))?;
-        Document::of(kind, given, namespace).map_err(|Mistake { near, why }| {
+        Document::of(kind, given, namespace).map_err(|InvalidDocument { near, why }| {
             let near = Value::from(near).to_string();
             let line = json.lines().position(|line| line.contains(&near));
             Failure::NotDone(format!("{shown}, line {}: {why}", line.unwrap_or(0) + 1))
         })
     }
 
-    fn of(kind: Kind, given: Object, namespace: &str) -> Result<Document, Mistake> {
+    fn of(kind: Kind, given: Object, namespace: &str) -> Result<Document, InvalidDocument> {
         let (main, parts) = match kind {
             Kind::Agent => (
                 "agentCard",
@@ -68,7 +68,7 @@ impl Document {
                 "the {} is missing the field {field}; add it, for example \"{field}\": \"{example}\"",
                 kind.noun()
             );
-            mistake(field, why)
+            invalid_document(field, why)
         };
         let name = text(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
         let version = mcp::version_of(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
@@ -76,14 +76,14 @@ impl Document {
             let why = format!(
                 "invalid version {version}: only letters, digits and - _ . : are allowed, for example 1.0.0"
             );
-            return Err(mistake(version, why));
+            return Err(invalid_document(version, why));
         }
         if kind == Kind::Agent
             && !["url", "supportedInterfaces"]
                 .iter()
                 .any(|name| document.contains_key(*name))
         {
-            return Err(mistake(
+            return Err(invalid_document(
                 "url",
                 "invalid agent card: url or supportedInterfaces is required",
             ));
@@ -146,7 +146,7 @@ pub(super) async fn put(
     params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
     let (verb, path) = match kind {
         Kind::Agent
-            if missing(&mut context, kind, &document.name, None, place)
+            if not_found_message(&mut context, kind, &document.name, None, place)
                 .await?
                 .is_none() =>
         {
@@ -156,12 +156,12 @@ pub(super) async fn put(
         Kind::Agent => (Method::POST, kind.path()),
         _ => (Method::POST, "/mcp/version"),
     };
-    let released = if kind == Kind::Mcp && route == Route::default() {
+    let released = if kind == Kind::Mcp && route == ReleaseOptions::default() {
         // Nacos can add a version to an existing MCP server only through the client API.
         params.push(("reason", &way.message));
         let sent = context.client.own(verb, "/v3/client/ai/mcp", &params).await;
-        sent.map_err(|error| with_cure(error.into()))?;
-        Released::default()
+        sent.map_err(|error| with_fix_hint(error.into()))?;
+        ReleaseResult::default()
     } else {
         let change = Change {
             verb,
@@ -170,9 +170,9 @@ pub(super) async fn put(
             file: None,
         };
         let sent = change.send(&mut context, &way.message, &route).await;
-        sent.map_err(with_cure)?.1
+        sent.map_err(with_fix_hint)?.1
     };
-    let mut said = sentence(["release", "released"], &what, &released, &route);
+    let mut said = outcome_message(["release", "released"], &what, &released, &route);
     said.push_str(&latest_note(&document, before.as_deref(), is_latest));
     Ok(release::output(&context, said, &released))
 }
@@ -191,13 +191,13 @@ fn latest_note(document: &Document, previous: Option<&str>, is_latest: bool) -> 
             warn(format_args!(
                 "version {previous} remains the latest; use --latest to mark {version} as the latest"
             ));
-            served(previous)
+            still_latest_note(previous)
         }
         None => String::new(),
     }
 }
 
-fn with_cure(failure: Failure) -> Failure {
+fn with_fix_hint(failure: Failure) -> Failure {
     match failure.to_string() {
         why if why.contains("version") && why.ends_with(" already") => {
             Failure::NotDone(format!("{why}; set a new version in the file"))

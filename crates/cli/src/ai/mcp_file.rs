@@ -21,21 +21,21 @@ const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "htt
 
 /// A validation error in an input file.
 #[derive(Debug)]
-pub(super) struct Mistake {
+pub(super) struct InvalidDocument {
     /// A field name or value that locates the error in the file.
     pub(super) near: String,
     pub(super) why: String,
 }
 
-pub(super) fn mistake(near: &str, why: impl Into<String>) -> Mistake {
-    Mistake {
+pub(super) fn invalid_document(near: &str, why: impl Into<String>) -> InvalidDocument {
+    InvalidDocument {
         near: near.to_owned(),
         why: why.into(),
     }
 }
 
 /// Returns the parameters of the release request, by name.
-pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
+pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let mut parts = take_parts(&mut given);
     let mut server = match given.remove(SERVER) {
         Some(Value::Object(mut server)) => {
@@ -48,8 +48,13 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
             }
             server
         }
-        Some(_) => return Err(mistake(SERVER, format!("{SERVER} must be a JSON object"))),
-        None => bare(given, namespace)?,
+        Some(_) => {
+            return Err(invalid_document(
+                SERVER,
+                format!("{SERVER} must be a JSON object"),
+            ));
+        }
+        None => parse_bare_server(given, namespace)?,
     };
     let is_of_registry = ["$schema", "remotes", "packages"]
         .iter()
@@ -58,15 +63,18 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
         .get("remotes")
         .is_some_and(|remotes| !remotes.is_array() && !remotes.is_null())
     {
-        return Err(mistake(
+        return Err(invalid_document(
             "remotes",
             "remotes must be a JSON array; enclose it in [ and ]",
         ));
     }
     if server.contains_key("remote") {
-        return Err(mistake("remote", "unknown field remote; did you mean remotes?"));
+        return Err(invalid_document(
+            "remote",
+            "unknown field remote; did you mean remotes?",
+        ));
     }
-    check_fronts(&server)?;
+    check_front_endpoints(&server)?;
     if is_of_registry && text(&server, "protocol").is_none() {
         if let Some(endpoint) = add_remotes(&mut server)? {
             parts.entry(ENDPOINT).or_insert(endpoint);
@@ -84,7 +92,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
                 "unsupported protocol {protocol}; expected one of {}",
                 PROTOCOLS.join(", ")
             );
-            return Err(mistake(protocol, why));
+            return Err(invalid_document(protocol, why));
         }
     }
     parts.insert(SERVER.to_owned(), server.into());
@@ -100,11 +108,11 @@ fn take_parts(from: &mut Object) -> Object {
         .collect()
 }
 
-fn unknown(name: &str) -> Mistake {
+fn unknown(name: &str) -> InvalidDocument {
     let why = format!(
         "unknown field {name}; expected {SERVER}, toolSpecification, resourceSpecification or {ENDPOINT}"
     );
-    mistake(name, why)
+    invalid_document(name, why)
 }
 
 /// Whether a field of the server specification is probably a misspelling of one of [`PARTS`].
@@ -116,21 +124,21 @@ fn is_mistyped(name: &str) -> bool {
 }
 
 /// Parses a file that contains only the server specification. Removes the fields that the registry adds to responses.
-fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
+fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let has = |name: &str| server.contains_key(name);
     if let Some(name) = ["mcpServers", "servers"]
         .into_iter()
         .find(|name| has(name) && !has("name"))
     {
         let why = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
-        return Err(mistake(name, why));
+        return Err(invalid_document(name, why));
     }
     if !["protocol", "remotes", "packages"].into_iter().any(has) {
         if let Some(name) = ["skills", "supportedInterfaces"]
             .into_iter()
             .find(|name| has(name))
         {
-            return Err(mistake(
+            return Err(invalid_document(
                 name,
                 "this file is an agent card; use `rnacos agent put`",
             ));
@@ -138,7 +146,7 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
         if has("url") {
             let why =
                 r#"clients would not get this url: write "remotes": [{"type": "streamable-http", "url": …}]"#;
-            return Err(mistake("url", why));
+            return Err(invalid_document("url", why));
         }
     }
     // This describes the registry that the file came from.
@@ -148,13 +156,13 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
     if server.contains_key("namespaceId") {
         mcp::move_to(&mut server, None, namespace);
     }
-    server.retain(|name, _| name != "id" && !mcp::ONLY_SHOWN.contains(&name.as_str()));
+    server.retain(|name, _| name != "id" && !mcp::COMPUTED_FIELDS.contains(&name.as_str()));
     Ok(server)
 }
 
 /// Adds the fields from which Nacos clients read the protocol and addresses to a `server.json`. Returns the
 /// `endpointSpecification` if the server has an address without variables.
-fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
+fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();
     for remote in list(server, "remotes") {
         let protocol = match remote["type"].as_str() {
@@ -162,14 +170,14 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
             Some("sse") => "mcp-sse",
             other => {
                 let why = "each entry in remotes must have the type streamable-http or sse";
-                return Err(mistake(other.unwrap_or("remotes"), why));
+                return Err(invalid_document(other.unwrap_or("remotes"), why));
             }
         };
         let url = remote["url"].as_str();
-        let url = url.ok_or_else(|| mistake("remotes", "each entry in remotes must have a url"))?;
+        let url = url.ok_or_else(|| invalid_document("remotes", "each entry in remotes must have a url"))?;
         let known = Remote::of(url, remote);
         if known.is_none() && !url.contains('{') {
-            return Err(mistake(
+            return Err(invalid_document(
                 url,
                 "invalid URL; expected a URL such as https://example.com:8443/mcp",
             ));
@@ -185,7 +193,10 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
     let Some(first) = remotes.first() else {
         return Ok(None);
     };
-    let front: Vec<_> = remotes.iter().map(|remote| remote.front(protocol)).collect();
+    let front: Vec<_> = remotes
+        .iter()
+        .map(|remote| remote.front_endpoint(protocol))
+        .collect();
     let config = json!({"exportPath": first.path, "frontEndpointConfigList": front});
     server.insert("remoteServerConfig".to_owned(), config);
     let data = json!({"address": first.host, "port": first.port, "transportProtocol": first.scheme});
@@ -194,7 +205,7 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
 
 /// Rejects a server whose `remotes` contain an address that is missing from its `remoteServerConfig`. The output of
 /// `mcp get` has both fields, and Nacos clients read only the latter.
-fn check_fronts(server: &Object) -> Result<(), Mistake> {
+fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let addresses = |server: &Object| -> Option<Vec<(String, Value)>> {
         let fronts = server.get("remoteServerConfig")?["frontEndpointConfigList"].as_array()?;
         let address = |front: &Value| {
@@ -211,7 +222,7 @@ fn check_fronts(server: &Object) -> Result<(), Mistake> {
     let why = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
          field protocol so that remotes takes precedence";
     match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
-        true => Err(mistake("remotes", why)),
+        true => Err(invalid_document("remotes", why)),
         false => Ok(()),
     }
 }
@@ -238,14 +249,14 @@ impl Remote {
         }
         Some(Remote {
             scheme: scheme.to_owned(),
-            host: address::bare(uri.host()?).to_owned(),
+            host: address::strip_brackets(uri.host()?).to_owned(),
             port: uri.port_u16().unwrap_or(if scheme == "http" { 80 } else { 443 }),
             path: uri.path_and_query()?.to_string(),
             headers: remote["headers"].clone(),
         })
     }
 
-    fn front(&self, protocol: &str) -> Value {
+    fn front_endpoint(&self, protocol: &str) -> Value {
         json!({
             "type": protocol,
             "endpointType": "DIRECT",

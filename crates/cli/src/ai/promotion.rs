@@ -1,9 +1,9 @@
 //! Promotes prompts and skills for `rnacos config promote`: the latest version of each becomes the latest in the target
 //! namespace.
 
-use super::publishing::{NewVersion, has_routes};
+use super::publishing::{NewVersion, supports_publish_routes};
 use crate::{Context, Failure};
-use client::{ClientError, Route};
+use client::{ClientError, ReleaseOptions};
 use domain::ai::copy::VersionCopy;
 use domain::ai::mcp::{self, Summary};
 use domain::ai::prompt::Prompt;
@@ -13,14 +13,14 @@ use domain::ai::version;
 use domain::config::Pattern;
 use domain::kinds::Copier;
 use domain::model::NamespaceId;
-use migration::left_behind;
+use migration::skipped;
 
 /// The prompts and skills that a promotion publishes in addition to the configs.
 #[derive(Default)]
 pub(crate) struct Promotion {
     /// Target namespace.
     to: String,
-    steps: Vec<Step>,
+    steps: Vec<PromotedVersion>,
     /// Number of prompts and skills whose newest version in the target is identical.
     equal: usize,
     /// Entries that are not copied, with the reasons.
@@ -30,7 +30,7 @@ pub(crate) struct Promotion {
 }
 
 /// A version to publish.
-struct Step {
+struct PromotedVersion {
     /// The version, including its content.
     copy: VersionCopy,
     /// Whether the target has a published version.
@@ -76,7 +76,7 @@ impl Promotion {
             }
         }
         if pattern.is_empty() {
-            let left = left_behind::of_namespace(&mut context.client, from, Copier::Promote, &[]).await?;
+            let left = skipped::of_namespace(&mut context.client, from, Copier::Promote, &[]).await?;
             plan.left.extend(left.iter().map(ToString::to_string));
         }
         let all = context
@@ -127,7 +127,7 @@ impl Promotion {
             let why = format!("version {} is still a draft in {}", draft.version, self.to);
             self.left.push(format!("{} {name}: {why}", kind.as_str()));
         } else {
-            self.steps.push(Step {
+            self.steps.push(PromotedVersion {
                 is_known: newest.is_some(),
                 keeps_number: newest
                     .is_none_or(|newest| version::compare(&copy.version, &newest.version).is_gt()),
@@ -143,13 +143,13 @@ impl Promotion {
     }
 
     /// Whether any prompt or skill in the source matches the request.
-    pub(crate) fn has_found(&self) -> bool {
+    pub(crate) fn has_matches(&self) -> bool {
         self.steps.len() + self.equal > 0
     }
 
     /// Returns one line for each version to publish and for each skipped entry.
     pub(crate) fn describe(&self) -> String {
-        let steps = self.steps.iter().map(|Step { copy, is_known, .. }| {
+        let steps = self.steps.iter().map(|PromotedVersion { copy, is_known, .. }| {
             let sign = if *is_known { '~' } else { '+' };
             format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
         });
@@ -170,26 +170,26 @@ impl Promotion {
         &self,
         context: &mut Context,
         message: &str,
-        route: &Route,
+        route: &ReleaseOptions,
     ) -> Result<(), Failure> {
-        if self.is_empty() || (!route.needs_login() && !has_routes(context).await?) {
+        if self.is_empty() || (!route.needs_login() && !supports_publish_routes(context).await?) {
             return Ok(());
         }
-        let checked = self.carry_out(context, message, &route.dry_run()).await;
+        let checked = self.execute(context, message, &route.dry_run()).await;
         checked
             .map(drop)
             .map_err(|error| Failure::NotDone(format!("nothing was changed:\n{error}")))
     }
 
     /// Publishes the versions as parts of one release. Returns a message for each.
-    pub(crate) async fn carry_out(
+    pub(crate) async fn execute(
         &self,
         context: &mut Context,
         message: &str,
-        route: &Route,
+        route: &ReleaseOptions,
     ) -> Result<Vec<String>, Failure> {
         let (mut done, mut route) = (Vec::new(), route.clone());
-        for Step {
+        for PromotedVersion {
             copy, keeps_number, ..
         } in &self.steps
         {
@@ -261,10 +261,11 @@ pub(crate) async fn content_for(
 fn is_equal(copy: &VersionCopy, other: &[u8]) -> bool {
     let skills = || {
         Some((
-            Skill::of_packed(&copy.content).ok()?,
-            Skill::of_packed(other).ok()?,
+            Skill::from_packed(&copy.content).ok()?,
+            Skill::from_packed(other).ok()?,
         ))
     };
     copy.content == other
-        || (copy.kind == Kind::Skill && skills().is_some_and(|(own, other)| own.is_like(&other)))
+        || (copy.kind == Kind::Skill
+            && skills().is_some_and(|(own, other)| own.has_same_contents_and_modes(&other)))
 }

@@ -3,9 +3,9 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::release::{about_proposal, lacks_route};
+use crate::release::{proposal_suffix, unsupported_route_error};
 use crate::{Context, Failure};
-use client::{Released, Route};
+use client::{ReleaseOptions, ReleaseResult};
 
 /// A write request.
 pub(super) struct Change<'a> {
@@ -23,10 +23,10 @@ impl Change<'_> {
         self,
         context: &mut Context,
         reason: &str,
-        route: &Route,
-    ) -> Result<(Value, Released), Failure> {
-        if *route != Route::default() && !has_routes(context).await? {
-            return Err(lacks_route());
+        route: &ReleaseOptions,
+    ) -> Result<(Value, ReleaseResult), Failure> {
+        if *route != ReleaseOptions::default() && !supports_publish_routes(context).await? {
+            return Err(unsupported_route_error());
         }
         let client = &mut context.client;
         let routed = route.params(reason);
@@ -37,12 +37,12 @@ impl Change<'_> {
         let area = if route.needs_login() { "console" } else { "admin" };
         let path = format!("/v3/{area}/ai{}", self.path);
         let answer = match self.file {
-            Some(file) => client.own_file(&path, &params, file).await?,
+            Some(file) => client.upload_extension_file(&path, &params, file).await?,
             None => client.own(self.verb, &path, &params).await?,
         };
         // Nacos and rnacos 0.3 return only the result.
         if answer.get("isDryRun").is_none() {
-            return Ok((answer, Released::default()));
+            return Ok((answer, ReleaseResult::default()));
         }
         let result = answer.get("result").cloned().unwrap_or_default();
         let released = serde_json::from_value(answer).map_err(|error| Failure::NotDone(error.to_string()))?;
@@ -52,7 +52,7 @@ impl Change<'_> {
 
 /// Whether the server supports publish routes for the AI registry. Other servers would ignore the route and apply the
 /// change immediately.
-pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
+pub(super) async fn supports_publish_routes(context: &mut Context) -> Result<bool, Failure> {
     let known = context
         .client
         .modern(Method::GET, "/v3/client/ai/capabilities", &[])
@@ -61,9 +61,14 @@ pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
 }
 
 /// Describes the outcome of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
-pub(super) fn sentence(verbs: [&str; 2], what: &str, released: &Released, route: &Route) -> String {
-    let ([verb, done], about) = (verbs, about_proposal(released, route));
-    match (route.is_dry_run, route.is_later()) {
+pub(super) fn outcome_message(
+    verbs: [&str; 2],
+    what: &str,
+    released: &ReleaseResult,
+    route: &ReleaseOptions,
+) -> String {
+    let ([verb, done], about) = (verbs, proposal_suffix(released, route));
+    match (route.is_dry_run, route.becomes_proposal()) {
         (true, true) => format!("would propose to {verb} {what}{about}"),
         (true, false) => format!("would {verb} {what}"),
         (false, true) => format!("proposed to {verb} {what}{about}"),
@@ -88,12 +93,16 @@ pub(super) struct Published {
     pub(super) version: String,
     /// False if the newest version has this content.
     pub(super) is_new: bool,
-    pub(super) released: Released,
+    pub(super) released: ReleaseResult,
 }
 
 impl NewVersion<'_> {
     /// Publishes the version, unless the newest version is identical.
-    pub(super) async fn publish(&self, context: &mut Context, route: &Route) -> Result<Published, Failure> {
+    pub(super) async fn publish(
+        &self,
+        context: &mut Context,
+        route: &ReleaseOptions,
+    ) -> Result<Published, Failure> {
         let (noun, base, parameter, first) = match self.file {
             None => ("prompt", "/prompt", "promptKey", "draft"),
             Some(_) => ("skill", "/skills", "skillName", "upload"),
@@ -107,7 +116,11 @@ impl NewVersion<'_> {
             file: self.file,
         };
         // The message is stored with the version. A proposal also needs it as its reason.
-        let reason = if route.is_later() { self.message } else { "" };
+        let reason = if route.becomes_proposal() {
+            self.message
+        } else {
+            ""
+        };
         let (made, released) = change.send(context, reason, route).await?;
         let version = match made["version"].as_str() {
             Some(version) => version.to_owned(),
@@ -119,7 +132,7 @@ impl NewVersion<'_> {
         let what = format!("version {version} of {noun} {}", self.name);
         let is_new = made["isNew"] != false;
         let mut said = match is_new {
-            true => sentence(["publish", "published"], &what, &released, route),
+            true => outcome_message(["publish", "published"], &what, &released, route),
             false => format!("this content already exists on the server as {what}"),
         };
         if made["status"] == "offline" {
@@ -128,7 +141,7 @@ impl NewVersion<'_> {
         if !is_new && released.proposal.is_some() {
             said.push_str(&format!(
                 "; proposed its settings{}",
-                about_proposal(&released, route)
+                proposal_suffix(&released, route)
             ));
         }
         Ok(Published {

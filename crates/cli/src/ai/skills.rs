@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::{folder, publish};
+use super::{directory, publish};
 use crate::arguments::ai::{Place, Pushed};
 use crate::output::counted;
 use crate::{CommandResult, Context, Failure, Output, release};
-use client::Released;
-use domain::ai::skill::{self, BadSkill, Files, Skill};
+use client::ReleaseResult;
+use domain::ai::skill::{self, Files, InvalidSkill, Skill};
 use domain::ai::version::Version;
 use engine::settings::Settings;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.
 pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult {
-    let (folders, others) = folder::skills_in(&pushed.dir)?;
+    let (folders, others) = directory::skills_in(&pushed.dir)?;
     let mut context = pushed.place.open(settings).await?;
-    let (mut lines, mut all, mut names) = (Vec::new(), Released::default(), BTreeSet::new());
+    let (mut lines, mut all, mut names) = (Vec::new(), ReleaseResult::default(), BTreeSet::new());
     for dir in &folders {
         match push_one(&mut context, dir, pushed, &mut names).await {
             Ok((said, released)) => {
@@ -32,16 +32,16 @@ pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult 
             }
             Err(failure) if folders.len() == 1 => return Err(failure),
             Err(failure @ Failure::Client(_)) => {
-                complain(format_args!("rnacos: {}: {failure}", dir.display()))
+                print_error(format_args!("rnacos: {}: {failure}", dir.display()))
             }
-            Err(failure) => complain(format_args!("rnacos: {failure}")),
+            Err(failure) => print_error(format_args!("rnacos: {failure}")),
         }
     }
     let failed = folders.len() - lines.len();
     if !others.is_empty() {
         lines.push(format!(
             "skipped (not part of any skill): {}",
-            skill::listed(others)
+            skill::format_paths(others)
         ));
     }
     if failed > 0 {
@@ -60,12 +60,12 @@ async fn push_one(
     dir: &Path,
     pushed: &Pushed,
     names: &mut BTreeSet<String>,
-) -> Result<(String, Released), Failure> {
-    let refused = |error: BadSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
-    let (files, left_out) = folder::read(dir, pushed.all)?;
-    let found = Skill::of_files(files).map_err(refused)?;
+) -> Result<(String, ReleaseResult), Failure> {
+    let refused = |error: InvalidSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
+    let (files, left_out) = directory::read(dir, pushed.all)?;
+    let found = Skill::from_files(files).map_err(refused)?;
     if !names.insert(found.name.clone()) {
-        return Err(refused(BadSkill::Twice(found.name)));
+        return Err(refused(InvalidSkill::Twice(found.name)));
     }
     let mut params = vec![("overwrite", "true")];
     params.extend(pushed.public.then_some(("scope", "PUBLIC")));
@@ -95,7 +95,7 @@ async fn push_one(
     if !left_out.is_empty() {
         made.said.push_str(&format!(
             "; skipped (use --all to include): {}",
-            skill::listed(left_out)
+            skill::format_paths(left_out)
         ));
     }
     Ok((made.said, made.released))
@@ -123,12 +123,12 @@ pub(super) async fn get(
         .into_iter()
         .map(|(path, file)| (inside(path), file))
         .collect();
-    let others = folder::write(&dir, &files)?;
+    let others = directory::write(&dir, &files)?;
     let mut said = format!("wrote {} to {}", counted(files.len(), "file"), dir.display());
     if !others.is_empty() {
         said.push_str(&format!(
             "; existing files that are not part of this version: {}",
-            skill::listed(others)
+            skill::format_paths(others)
         ));
     }
     Ok(Output::done(context.json, said))

@@ -3,7 +3,7 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
-use client::Route;
+use client::ReleaseOptions;
 
 /// The ways around or through a rule for approvals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -20,8 +20,8 @@ pub(crate) struct ApprovalFlags {
 }
 
 impl ApprovalFlags {
-    pub(crate) fn route(&self, is_dry_run: bool) -> Route {
-        Route {
+    pub(crate) fn route(&self, is_dry_run: bool) -> ReleaseOptions {
+        ReleaseOptions {
             is_proposed: self.propose,
             at_ms: self.at,
             emergency: self.emergency.clone().unwrap_or_default(),
@@ -42,7 +42,7 @@ pub(crate) struct RouteFlags {
 }
 
 impl RouteFlags {
-    pub(crate) fn route(&self) -> Route {
+    pub(crate) fn route(&self) -> ReleaseOptions {
         self.approval.route(self.dry_run)
     }
 }

@@ -3,12 +3,12 @@
 
 use raft::{Index, NodeId, Space};
 
-use super::obstacle::{Obstacle, ObstacleKind};
 use super::report::{MemberView, Reports};
+use super::status_error::{StatusError, StatusErrorKind};
 use engine::cluster::{ReplicaState, StatusReport};
 
 /// States which node's membership the table shows when no leader has responded.
-pub(super) fn of_table(base: &StatusReport, is_explained: bool) -> String {
+pub(super) fn membership_source_note(base: &StatusReport, is_explained: bool) -> String {
     let id = base.identity.node_id;
     let shown = format!("the table shows the membership as seen by node {id}");
     if let Some(leader) = base.status.leader {
@@ -36,32 +36,35 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
         return vec![format!("this cluster was abandoned: {reason}")];
     }
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
-        return vec![follows(follower, reports)];
+        return vec![for_unreachable_leader(follower, reports)];
     }
-    if configuration.has_quorum(|id| report_of(id).is_some_and(counts)) {
+    if configuration.has_quorum(|id| report_of(id).is_some_and(vote_counts)) {
         return Vec::new();
     }
-    let missing: Vec<(NodeId, &Obstacle)> = reports
+    let missing: Vec<(NodeId, &StatusError)> = reports
         .iter()
         .filter(|(member, _)| configuration.is_voter(member.id))
         .filter_map(|(member, report)| Some((member.id, report.as_ref().err()?)))
         .collect();
-    let refusing: Vec<_> = missing.iter().filter(|(_, why)| why.kind.is_refusal()).collect();
+    let refusing: Vec<_> = missing
+        .iter()
+        .filter(|(_, why)| why.kind.is_rejection())
+        .collect();
     if !refusing.is_empty() {
         let are_majority =
             configuration.has_quorum(|id| refusing.iter().any(|(refusing, _)| *refusing == id));
-        return refused(base, reports, are_majority);
+        return for_rejecting_nodes(base, reports, are_majority);
     }
     let silent: Vec<NodeId> = missing.iter().map(|(id, _)| *id).collect();
-    if heard().any(is_emptied) {
-        return of_damaged(reports, &silent);
+    if heard().any(is_wiped_for_repair) {
+        return for_wiped_members(reports, &silent);
     }
     if configuration.has_quorum(|id| report_of(id).is_some()) {
         let doubtful = configuration.voters.iter().copied();
         let doubtful: Vec<NodeId> = doubtful
-            .filter(|id| report_of(*id).is_some_and(|report| !counts(report)))
+            .filter(|id| report_of(*id).is_some_and(|report| !vote_counts(report)))
             .collect();
-        return vec![of_doubtful(&doubtful, &silent)];
+        return vec![for_suspect_members(&doubtful, &silent)];
     }
     let best = heard().max_by_key(|report| (report.status.committed, report.status.last));
     let best = best.map_or(&base.identity, |report| &report.identity);
@@ -84,16 +87,16 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
 }
 
 /// Whether a node has discarded its state and its log for a repair.
-fn is_emptied(report: &StatusReport) -> bool {
+fn is_wiped_for_repair(report: &StatusReport) -> bool {
     report.status.suspicion.is_some() && report.status.last == Index(0)
 }
 
 /// Advice for the case that members have discarded their data for a repair and the others are not a majority.
-fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
+fn for_wiped_members(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let emptied = list(
         heard()
-            .filter(|report| is_emptied(report))
+            .filter(|report| is_wiped_for_repair(report))
             .map(|report| report.identity.node_id),
     );
     let mut sentences = vec![format!(
@@ -102,7 +105,7 @@ fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
     )];
     for report in heard() {
         let id = report.identity.node_id;
-        if !is_emptied(report) {
+        if !is_wiped_for_repair(report) {
             sentences.push(format!(
                 "node {id} still has its state, and its last log index is {}",
                 report.status.last
@@ -125,7 +128,7 @@ fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
 }
 
 /// Advice for the case that a follower is in contact with a leader that this command cannot reach. No data is lost.
-fn follows(follower: &StatusReport, reports: &Reports) -> String {
+fn for_unreachable_leader(follower: &StatusReport, reports: &Reports) -> String {
     let id = follower.identity.node_id;
     let missing = reports.iter().filter_map(|(member, report)| {
         let obstacle = report.as_ref().err()?;
@@ -139,12 +142,12 @@ fn follows(follower: &StatusReport, reports: &Reports) -> String {
 }
 
 /// Whether the node's vote counts.
-fn counts(report: &StatusReport) -> bool {
+fn vote_counts(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
 /// Advice for the case that the nodes whose votes count are not a majority.
-fn of_doubtful(doubtful: &[NodeId], silent: &[NodeId]) -> String {
+fn for_suspect_members(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow \"All machines were rolled back\" in docs/operations.md";
     let doubtful = list(doubtful.iter().copied());
     let cause = format!(
@@ -162,7 +165,7 @@ fn of_doubtful(doubtful: &[NodeId], silent: &[NodeId]) -> String {
 
 /// Advice for nodes that are running but reject `base`. If they are a majority, they probably form a cluster without
 /// it.
-fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<String> {
+fn for_rejecting_nodes(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<String> {
     let own = base.identity.node_id;
     let configuration = &base.status.configuration;
     let voters = reports
@@ -171,7 +174,7 @@ fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<St
     let missing: Vec<_> = voters
         .filter_map(|(member, report)| Some((member, report.as_ref().err()?)))
         .collect();
-    let mut kinds: Vec<ObstacleKind> = missing.iter().map(|(_, why)| why.kind).collect();
+    let mut kinds: Vec<StatusErrorKind> = missing.iter().map(|(_, why)| why.kind).collect();
     kinds.sort_unstable();
     kinds.dedup();
     let mut sentences = Vec::new();
@@ -180,29 +183,29 @@ fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<St
         let ids = list(of_kind.iter().map(|(member, _)| member.id));
         let details = of_kind.first().map_or("", |(_, why)| &why.sentence);
         sentences.push(match kind {
-            ObstacleKind::Silent => format!("node {ids} is not responding ({details}); start it with its existing data"),
-            ObstacleKind::Busy => format!("node {ids} is starting or stopping; retry in a few seconds"),
-            ObstacleKind::Token if are_majority => format!(
+            StatusErrorKind::Silent => format!("node {ids} is not responding ({details}); start it with its existing data"),
+            StatusErrorKind::Busy => format!("node {ids} is starting or stopping; retry in a few seconds"),
+            StatusErrorKind::Token if are_majority => format!(
                 "node {ids} is running but rejects node {own}, which has a different cluster token; set \
                  RNACOS_CLUSTER_TOKEN on node {own} to the token of the other nodes, and restart it"
             ),
-            ObstacleKind::Token => format!(
+            StatusErrorKind::Token => format!(
                 "node {ids} is running but rejects node {own} because their cluster tokens differ; set \
                  RNACOS_CLUSTER_TOKEN to the same value on all nodes, and restart the nodes whose token changed"
             ),
-            ObstacleKind::Tls => format!(
+            StatusErrorKind::Tls => format!(
                 "node {ids} is running, but TLS connections from node {own} fail ({details}); check the certificate \
                  files and RNACOS_PEER_TLS on both sides"
             ),
-            ObstacleKind::Version => {
+            StatusErrorKind::Version => {
                 format!("node {ids} runs a version that is incompatible with node {own} ({details})")
             }
-            ObstacleKind::OtherCluster | ObstacleKind::OtherNode => {
+            StatusErrorKind::OtherCluster | StatusErrorKind::OtherNode => {
                 format!("a different node responds at the address of node {ids} ({details})")
             }
         });
     }
-    if are_majority && let Some((member, _)) = missing.iter().find(|(_, why)| why.kind.is_refusal()) {
+    if are_majority && let Some((member, _)) = missing.iter().find(|(_, why)| why.kind.is_rejection()) {
         sentences.push(format!(
             "the other nodes form a quorum, so the cluster is probably working without node {own}; query one of \
              them, using its cluster token (`rnacos cluster status --at {}`)",
@@ -217,7 +220,7 @@ fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<St
 /// that are only affected by that get no advice.
 pub(super) fn for_member(
     member: &MemberView,
-    report: &Result<StatusReport, Obstacle>,
+    report: &Result<StatusReport, StatusError>,
     leads: bool,
     is_explained: bool,
 ) -> Option<String> {
@@ -261,30 +264,30 @@ pub(super) fn for_member(
     })
 }
 
-fn for_missing(id: u64, obstacle: &Obstacle, leads: bool) -> String {
+fn for_missing(id: u64, obstacle: &StatusError, leads: bool) -> String {
     match obstacle.kind {
-        ObstacleKind::Silent if leads => format!(
+        StatusErrorKind::Silent if leads => format!(
             "node {id} is not responding ({obstacle}); start it. If its data is lost, run `rnacos cluster remove \
              {id}`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member"
         ),
-        ObstacleKind::Silent => format!("node {id} is not responding ({obstacle}); start it"),
-        ObstacleKind::Busy => format!("node {id} is starting or stopping; retry in a few seconds"),
-        ObstacleKind::Token => format!(
+        StatusErrorKind::Silent => format!("node {id} is not responding ({obstacle}); start it"),
+        StatusErrorKind::Busy => format!("node {id} is starting or stopping; retry in a few seconds"),
+        StatusErrorKind::Token => format!(
             "node {id} is running but has a different cluster token; set its RNACOS_CLUSTER_TOKEN to the token of \
              the other nodes, and restart it. Do not remove the node: it still has its data"
         ),
-        ObstacleKind::Tls => format!(
+        StatusErrorKind::Tls => format!(
             "node {id} is running, but TLS connections to it fail ({obstacle}); check its certificate files and \
              RNACOS_PEER_TLS. Do not remove the node: it still has its data"
         ),
-        ObstacleKind::Version => format!(
+        StatusErrorKind::Version => format!(
             "node {id} runs a version that is incompatible with the other nodes ({obstacle}). Do not remove the \
              node: it still has its data"
         ),
-        ObstacleKind::OtherNode if leads => {
+        StatusErrorKind::OtherNode if leads => {
             format!("a node with different data responds at the address of node {id} ({obstacle})")
         }
-        ObstacleKind::OtherCluster | ObstacleKind::OtherNode => {
+        StatusErrorKind::OtherCluster | StatusErrorKind::OtherNode => {
             format!("a different node responds at the address of node {id} ({obstacle})")
         }
     }

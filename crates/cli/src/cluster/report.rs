@@ -11,15 +11,15 @@ use tokio::time::sleep;
 
 use super::Failure;
 use super::advice;
-use super::ask::{Operator, PAUSE, exactly, leader_of};
-use super::obstacle::Obstacle;
+use super::rpc::{Operator, RETRY_DELAY, exact_target, leader_of};
+use super::status_error::StatusError;
 use crate::output::table_of;
-use engine::capacity::{Share, lost_node_notice};
+use engine::capacity::{LimitUsage, lost_node_notice};
 use engine::clock;
 use engine::cluster::{Divergence, ReplicaState, StatusReport};
 
 /// Time for a lagging member to apply everything that was committed at the first query.
-const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The current state of a cluster according to its leader and its members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -87,34 +87,34 @@ pub struct MemberView {
     /// The logs that a suspect member has moved to `aside/`: their paths, and the indexes of their last entries.
     pub quarantined_logs: BTreeMap<String, u64>,
     /// The member's usage of each limit; empty if it does not report that.
-    pub shares: Vec<Share>,
+    pub shares: Vec<LimitUsage>,
     /// Where the member serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
 }
 
 /// Queries one member, then the leader that it reports, then all members.
-pub(super) async fn gather(operator: &Operator) -> Result<View, Failure> {
+pub(super) async fn collect_view(operator: &Operator) -> Result<View, Failure> {
     let first = operator.first_status().await?;
     let mut base = first.clone();
     // Only the leader knows the current membership; an isolated or removed member has a stale one. If a member turns
     // out to be the leader of a newer term than the presumed leader, the query is repeated with that member.
     for _ in 0..2 {
-        base = leader_instead_of(operator, base).await;
-        let reports = ask_all(operator, &base).await;
+        base = prefer_leader_status(operator, base).await;
+        let reports = query_all_members(operator, &base).await;
         let newer = reports
             .iter()
             .filter_map(|(_, report)| report.as_ref().ok())
             .find(|report| report.status.role == RoleKind::Leader && report.status.term > base.status.term);
         match newer {
             Some(newer) => base = newer.clone(),
-            None => return Ok(whole_view(operator, &first, &base, &reports).await),
+            None => return Ok(full_view(operator, &first, &base, &reports).await),
         }
     }
-    let reports = ask_all(operator, &base).await;
-    Ok(whole_view(operator, &first, &base, &reports).await)
+    let reports = query_all_members(operator, &base).await;
+    Ok(full_view(operator, &first, &base, &reports).await)
 }
 
-async fn whole_view(
+async fn full_view(
     operator: &Operator,
     first: &StatusReport,
     base: &StatusReport,
@@ -127,7 +127,7 @@ async fn whole_view(
         .filter(|(_, report)| report.replica_state != Some(ReplicaState::Lagging))
         .filter(|(_, report)| view.leader.is_some() && report.status.applied < base.status.committed);
     for (member, report) in behind {
-        if let Some(sentence) = falls_behind(operator, base, member, report).await {
+        if let Some(sentence) = lag_warning(operator, base, member, report).await {
             view.attention.push(sentence);
         }
     }
@@ -135,18 +135,18 @@ async fn whole_view(
 }
 
 /// Returns a warning if a member does not catch up. Any member may lag by some entries at a given moment. The warning
-/// is only given if it has not applied within [`CATCH_UP_WITHIN`] what was committed at the first query, and its
+/// is only given if it has not applied within [`CATCH_UP_TIMEOUT`] what was committed at the first query, and its
 /// distance to the leader has not decreased.
-async fn falls_behind(
+async fn lag_warning(
     operator: &Operator,
     leader: &StatusReport,
     member: &Member,
     before: &StatusReport,
 ) -> Option<String> {
-    let deadline = clock::now() + CATCH_UP_WITHIN;
-    let ask = async |id, address| operator.status(address, exactly(leader, id)).await.ok();
+    let deadline = clock::now() + CATCH_UP_TIMEOUT;
+    let ask = async |id, address| operator.status(address, exact_target(leader, id)).await.ok();
     loop {
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
         let report = ask(member.id, &member.address).await?;
         if report.status.applied >= leader.status.committed {
             return None;
@@ -164,7 +164,7 @@ async fn falls_behind(
                 "node {} is not catching up: its lag in log entries is {is}, and was {was} about {} s ago. Check its \
                  log, its disk (full or slow) and its network connection to the leader",
                 member.id,
-                CATCH_UP_WITHIN.as_secs()
+                CATCH_UP_TIMEOUT.as_secs()
             )
         });
     }
@@ -172,24 +172,24 @@ async fn falls_behind(
 
 /// If no leader can be elected, explains this and what to do. `None` if there is a leader or the nodes could elect one.
 pub(super) async fn lost_majority(operator: &Operator, first: &StatusReport) -> Option<String> {
-    let base = leader_instead_of(operator, first.clone()).await;
+    let base = prefer_leader_status(operator, first.clone()).await;
     if base.status.role == RoleKind::Leader {
         return None;
     }
-    let reports = ask_all(operator, &base).await;
+    let reports = query_all_members(operator, &base).await;
     let leads = |report: &StatusReport| report.status.role == RoleKind::Leader;
     let has_leader = reports.iter().any(|(_, report)| report.as_ref().is_ok_and(leads));
     let sentences = (!has_leader).then(|| advice::without_leader(&base, &reports))?;
     (!sentences.is_empty()).then(|| sentences.join("; "))
 }
 
-async fn leader_instead_of(operator: &Operator, report: StatusReport) -> StatusReport {
+async fn prefer_leader_status(operator: &Operator, report: StatusReport) -> StatusReport {
     let leader = match leader_of(&report) {
         Some(leader) if leader.id != report.identity.node_id => leader,
         _ => return report,
     };
     match operator
-        .status(&leader.address, exactly(&report, leader.id))
+        .status(&leader.address, exact_target(&report, leader.id))
         .await
     {
         Ok(better) if better.status.role == RoleKind::Leader => better,
@@ -197,12 +197,12 @@ async fn leader_instead_of(operator: &Operator, report: StatusReport) -> StatusR
     }
 }
 
-pub(super) type Reports = Vec<(Member, Result<StatusReport, Obstacle>)>;
+pub(super) type Reports = Vec<(Member, Result<StatusReport, StatusError>)>;
 
-async fn ask_all(operator: &Operator, base: &StatusReport) -> Reports {
+async fn query_all_members(operator: &Operator, base: &StatusReport) -> Reports {
     let mut asking = JoinSet::new();
     for member in base.status.configuration.members.values() {
-        let (operator, member, target) = (operator.clone(), member.clone(), exactly(base, member.id));
+        let (operator, member, target) = (operator.clone(), member.clone(), exact_target(base, member.id));
         let known = (member.id == base.identity.node_id).then(|| base.clone());
         asking.spawn(async move {
             let report = match known {
@@ -238,7 +238,7 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
     };
     let is_explained = !cause.is_empty();
     if !leads {
-        attention.push(advice::of_table(base, is_explained));
+        attention.push(advice::membership_source_note(base, is_explained));
     }
     attention.extend(cause);
     if !is_listed(&status.configuration, first) {
@@ -321,7 +321,7 @@ fn is_listed(configuration: &Configuration, report: &StatusReport) -> bool {
 fn member_view(
     base: &StatusReport,
     member: &Member,
-    report: &Result<StatusReport, Obstacle>,
+    report: &Result<StatusReport, StatusError>,
     seen: Option<&PeerStatus>,
     differs: Option<&Divergence>,
 ) -> MemberView {
@@ -385,14 +385,14 @@ fn space_name(space: Space) -> &'static str {
 
 /// Describes the most serious problem of the member.
 fn state(
-    report: &Result<StatusReport, Obstacle>,
+    report: &Result<StatusReport, StatusError>,
     seen: Option<&PeerStatus>,
     in_snapshot: bool,
     differs: Option<&Divergence>,
 ) -> String {
     let report = match report {
         Ok(report) => report,
-        Err(obstacle) if !obstacle.kind.is_refusal() && seen.is_some_and(|peer| peer.active) => {
+        Err(obstacle) if !obstacle.kind.is_rejection() && seen.is_some_and(|peer| peer.active) => {
             return "unreachable from here, the leader hears it".to_owned();
         }
         Err(obstacle) => return obstacle.kind.state().to_owned(),
@@ -424,7 +424,7 @@ fn state(
 
 impl View {
     /// Returns whether there is a leader and no problem.
-    pub fn is_well(&self) -> bool {
+    pub fn is_healthy(&self) -> bool {
         self.leader.is_some() && self.attention.is_empty()
     }
 }
@@ -445,8 +445,10 @@ impl fmt::Display for View {
             self.cluster, self.term, self.committed
         )?;
         let rows: Vec<_> = self.members.iter().map(MemberView::row).collect();
-        f.write_str(&table_of(HEAD, &rows, |row| row.each_ref().map(String::as_str)))?;
-        let uses = self.members.iter().filter_map(MemberView::uses);
+        f.write_str(&table_of(TABLE_HEADER, &rows, |row| {
+            row.each_ref().map(String::as_str)
+        }))?;
+        let uses = self.members.iter().filter_map(MemberView::limit_usage_line);
         let lines: Vec<String> = uses
             .chain(self.members.iter().filter_map(MemberView::dns))
             .collect();
@@ -465,7 +467,7 @@ impl fmt::Display for View {
     }
 }
 
-const HEAD: [&str; 10] = [
+const TABLE_HEADER: [&str; 10] = [
     "ID",
     "ADDRESS",
     "ROLE",
@@ -481,8 +483,8 @@ const HEAD: [&str; 10] = [
 impl MemberView {
     /// Returns a line with the usage of each limit. It does not start with the ID, so that scripts do not mistake it
     /// for a member row.
-    fn uses(&self) -> Option<String> {
-        let percent = |share: &Share| format!("{} {:.0} %", share.of, share.part() * 100.0);
+    fn limit_usage_line(&self) -> Option<String> {
+        let percent = |share: &LimitUsage| format!("{} {:.0} %", share.of, share.fraction_used() * 100.0);
         let shares: Vec<String> = self.shares.iter().map(percent).collect();
         (!shares.is_empty()).then(|| format!("node {} resource usage: {}", self.id, shares.join(", ")))
     }
@@ -491,7 +493,7 @@ impl MemberView {
         Some(format!("node {} serves DNS: {}", self.id, self.dns.as_ref()?))
     }
 
-    fn row(&self) -> [String; HEAD.len()] {
+    fn row(&self) -> [String; TABLE_HEADER.len()] {
         let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
         [
             self.id.to_string(),

@@ -3,17 +3,17 @@
 use raft::{Change, Member, NodeId, Refusal, RoleKind};
 
 use super::Failure;
-use super::ask::{Led, Operator, leader_of};
 use super::report::lost_majority;
+use super::rpc::{LeaderResponse, Operator, leader_of};
 use domain::model::address;
-use engine::cluster::{Call, CallRefused, StatusReport, Target, WhyRefused};
+use engine::cluster::{Call, CallRejection, CallRejectionReason, ExpectedPeer, StatusReport};
 
 /// Changes the address of member `id` after checking that the member responds at `address`. If `id` is not a member,
 /// explains how the node can join. Nodes must join by themselves, because only they know their incarnation, which is
 /// chosen when the data directory is created. A member added with a wrong incarnation would be a voter that never
 /// responds.
 pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<String, Failure> {
-    let leader = led(operator).await?;
+    let leader = leader_status(operator).await?;
     let Some(known) = leader.status.configuration.members.get(&NodeId(id)) else {
         return Err(Failure::NotDone(
             how_to_join(operator, &leader, id, address).await,
@@ -22,11 +22,11 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
     if address::same(&known.address, address) {
         return Ok(format!("node {id} is already a member at {address}"));
     }
-    let target = Target {
+    let target = ExpectedPeer {
         cluster_id: leader.identity.cluster_id,
         node_id: Some(NodeId(id)),
         incarnation: Some(known.incarnation),
-        ..Target::default()
+        ..ExpectedPeer::default()
     };
     if let Err(obstacle) = operator.status(address, target).await {
         return Err(Failure::NotDone(format!(
@@ -39,17 +39,20 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
         address: address.to_owned(),
         ..known.clone()
     };
-    match operator.lead(&Call::Change(Change::Readdress(member))).await? {
-        Led::Done => Ok(format!(
+    match operator
+        .call_leader(&Call::Change(Change::Readdress(member)))
+        .await?
+    {
+        LeaderResponse::Done => Ok(format!(
             "changed the address of node {id} to {address} (was {})",
             known.address
         )),
-        Led::Refused { refused, .. } => Err(not_done(&refused)),
+        LeaderResponse::Refused { refused, .. } => Err(not_done(&refused)),
     }
 }
 
 async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, address: &str) -> String {
-    let there = match operator.status(address, Target::default()).await {
+    let there = match operator.status(address, ExpectedPeer::default()).await {
         Ok(there) if there.identity.cluster_id == leader.identity.cluster_id => format!(
             "{address} is in use by node {}, which is no longer a member; stop it and empty its data directory \
              first. ",
@@ -72,7 +75,7 @@ async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, addres
 
 /// Removes member `id` and waits until the new membership is committed.
 pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failure> {
-    let leader = led(operator).await?;
+    let leader = leader_status(operator).await?;
     let id = NodeId(id);
     if !leader.status.configuration.members.contains_key(&id) {
         let members = ids(&leader);
@@ -83,16 +86,16 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
     if leader.identity.node_id == id && leader.status.configuration.voters.len() > 1 {
         // Transferring leadership first pauses writes for milliseconds instead of for a full election. If the transfer
         // fails, the leader is removed anyway.
-        let _handed_over = operator.lead(&Call::Transfer(None)).await;
+        let _handed_over = operator.call_leader(&Call::Transfer(None)).await;
     }
-    match operator.lead(&Call::Change(Change::Remove(id))).await? {
-        Led::Done => {}
+    match operator.call_leader(&Call::Change(Change::Remove(id))).await? {
+        LeaderResponse::Done => {}
         // An earlier attempt of this command removed the member, but the response was lost.
-        Led::Refused {
+        LeaderResponse::Refused {
             refused,
             maybe_done: true,
-        } if refused.why == WhyRefused::Core(Refusal::UnknownMember(id)) => {}
-        Led::Refused { refused, .. } => return Err(not_done(&refused)),
+        } if refused.why == CallRejectionReason::Core(Refusal::UnknownMember(id)) => {}
+        LeaderResponse::Refused { refused, .. } => return Err(not_done(&refused)),
     }
     let is_out = |report: &StatusReport| {
         let configuration = &report.status.configuration;
@@ -124,15 +127,15 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
 
 /// Transfers leadership and reports the new leader.
 pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<String, Failure> {
-    let before = led(operator).await?;
+    let before = leader_status(operator).await?;
     let (from, term) = (before.identity.node_id, before.status.term);
     let to = id.map(NodeId);
     if to == Some(from) {
         return Ok(format!("node {from} is already the leader"));
     }
-    match operator.lead(&Call::Transfer(to)).await? {
-        Led::Done => {}
-        Led::Refused { refused, .. } => return Err(not_done(&refused)),
+    match operator.call_leader(&Call::Transfer(to)).await? {
+        LeaderResponse::Done => {}
+        LeaderResponse::Refused { refused, .. } => return Err(not_done(&refused)),
     }
     let after = operator
         .wait_for("the leader stepped down, but no new leader was found", |report| {
@@ -152,7 +155,7 @@ pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<Str
 }
 
 /// The status of the leader.
-async fn led(operator: &Operator) -> Result<StatusReport, Failure> {
+async fn leader_status(operator: &Operator) -> Result<StatusReport, Failure> {
     // Fails immediately with a suitable message if no member responds.
     let first = operator.first_status().await?;
     if first.status.role == RoleKind::Leader {
@@ -176,7 +179,7 @@ async fn led(operator: &Operator) -> Result<StatusReport, Failure> {
     }
 }
 
-fn not_done(refused: &CallRefused) -> Failure {
+fn not_done(refused: &CallRejection) -> Failure {
     Failure::NotDone(format!("{}; nothing was changed", refused.sentence))
 }
 

@@ -7,24 +7,24 @@ use raft::{
 };
 use storage::ClusterId;
 
-use super::obstacle::{Obstacle, ObstacleKind};
 use super::report::{Reports, view};
-use super::{ClusterAnswer, Failure, exit, to_json};
+use super::status_error::{StatusError, StatusErrorKind};
+use super::{ClusterOutcome, Failure, exit, to_json};
 use engine::cluster::{Divergence, Identity, StatusReport};
 
 #[test]
-fn a_cluster_that_is_well_is_a_table_and_nothing_else() {
+fn healthy_cluster_prints_only_table() {
     let leader = report(1, RoleKind::Leader);
     let view = view(
         &leader,
         &leader,
-        &heard([
+        &successful_reports([
             leader.clone(),
             report(2, RoleKind::Follower),
             report(3, RoleKind::Follower),
         ]),
     );
-    assert!(view.is_well());
+    assert!(view.is_healthy());
     assert_eq!(
         view.to_string(),
         "\
@@ -36,11 +36,11 @@ ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 3   node-3:9848  follower  7     41    40         37       3    ample  ok
 "
     );
-    assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 0);
+    assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 0);
 }
 
 #[test]
-fn what_is_wrong_is_said_with_what_to_do() {
+fn problems_are_reported_with_advice() {
     let mut leader = report(1, RoleKind::Leader);
     leader.status.configuration.voters.remove(&NodeId(3));
     leader.status.peers = vec![PeerStatus {
@@ -55,11 +55,11 @@ fn what_is_wrong_is_said_with_what_to_do() {
     }];
     let mut suspect = report(2, RoleKind::Follower);
     suspect.status.suspicion = Some(Boot(4));
-    let mut reports = heard([leader.clone(), suspect]);
+    let mut reports = successful_reports([leader.clone(), suspect]);
     reports.push((
         member(3),
-        Err(obstacle(
-            ObstacleKind::Silent,
+        Err(status_error(
+            StatusErrorKind::Silent,
             "node-3:9848 cannot be reached: refused",
         )),
     ));
@@ -80,18 +80,18 @@ if that does not happen, run `rnacos recover inspect` on that node
 remove 3`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member
 "
     );
-    assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 4);
+    assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 4);
 }
 
 #[test]
-fn a_node_that_was_taken_out_and_a_missing_leader_are_named() {
+fn removed_node_and_missing_leader_are_reported() {
     let mut base = report(1, RoleKind::Follower);
     base.status.leader = None;
     let mut removed = report(4, RoleKind::PreCandidate);
     removed.status.leader = None;
-    let view = view(&removed, &base, &heard([base.clone()]));
+    let view = view(&removed, &base, &successful_reports([base.clone()]));
     assert_eq!(view.leader, None);
-    assert!(!view.is_well());
+    assert!(!view.is_healthy());
     let text = view.to_string();
     assert!(text.contains("no leader is responding"), "{text}");
     assert!(
@@ -102,11 +102,11 @@ fn a_node_that_was_taken_out_and_a_missing_leader_are_named() {
 }
 
 #[test]
-fn a_lost_majority_is_answered_by_the_steps_of_a_recovery() {
+fn lost_majority_prints_recovery_steps() {
     let mut base = report(1, RoleKind::Follower);
     base.status.leader = None;
-    let mut reports = heard([base.clone()]);
-    let silent = || Err(obstacle(ObstacleKind::Silent, "refused"));
+    let mut reports = successful_reports([base.clone()]);
+    let silent = || Err(status_error(StatusErrorKind::Silent, "refused"));
     reports.extend([(member(2), silent()), (member(3), silent())]);
     let text = view(&base, &base, &reports).to_string();
     assert!(text.contains("(missing: node 2, 3)"), "{text}");
@@ -123,18 +123,18 @@ fn a_lost_majority_is_answered_by_the_steps_of_a_recovery() {
 
 /// Node 2 was restarted with wrong settings. The others are running, reject it, and form a cluster without it.
 #[test]
-fn a_refusal_is_no_silence() {
+fn rejecting_node_is_not_reported_as_unresponsive() {
     let mut odd = report(2, RoleKind::PreCandidate);
     odd.status.leader = None;
     for (kind, setting) in [
-        (ObstacleKind::Token, "set RNACOS_CLUSTER_TOKEN on node 2"),
-        (ObstacleKind::Tls, "RNACOS_PEER_TLS"),
-        (ObstacleKind::Version, "a version"),
-        (ObstacleKind::OtherCluster, "a different node responds"),
-        (ObstacleKind::Busy, "retry in a few seconds"),
+        (StatusErrorKind::Token, "set RNACOS_CLUSTER_TOKEN on node 2"),
+        (StatusErrorKind::Tls, "RNACOS_PEER_TLS"),
+        (StatusErrorKind::Version, "a version"),
+        (StatusErrorKind::OtherCluster, "a different node responds"),
+        (StatusErrorKind::Busy, "retry in a few seconds"),
     ] {
-        let mut reports = heard([odd.clone()]);
-        reports.extend([1, 3].map(|id| (member(id), Err(obstacle(kind, "no")))));
+        let mut reports = successful_reports([odd.clone()]);
+        reports.extend([1, 3].map(|id| (member(id), Err(status_error(kind, "no")))));
         let text = view(&odd, &odd, &reports).to_string();
         assert!(text.contains("node 1, 3"), "{text}");
         assert!(text.contains(setting), "{text}");
@@ -144,8 +144,8 @@ fn a_refusal_is_no_silence() {
     }
     // The same query on another node, which is in contact with the leader.
     let leader = report(1, RoleKind::Leader);
-    let mut reports = heard([leader.clone(), report(3, RoleKind::Follower)]);
-    reports.push((member(2), Err(obstacle(ObstacleKind::Token, "no"))));
+    let mut reports = successful_reports([leader.clone(), report(3, RoleKind::Follower)]);
+    reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
     let text = view(&leader, &leader, &reports).to_string();
     assert!(text.contains("refuses: other token"), "{text}");
     assert!(
@@ -158,12 +158,12 @@ fn a_refusal_is_no_silence() {
 /// One missing voter rejects the request and the other is unresponsive. Recovery is not advised while either is
 /// reachable.
 #[test]
-fn a_cluster_is_given_up_only_if_nobody_can_be_reached() {
+fn recovery_is_advised_only_if_no_missing_voter_is_reachable() {
     let mut base = report(1, RoleKind::Follower);
     base.status.leader = None;
-    let mut reports = heard([base.clone()]);
-    reports.push((member(2), Err(obstacle(ObstacleKind::Token, "no"))));
-    reports.push((member(3), Err(obstacle(ObstacleKind::Silent, "refused"))));
+    let mut reports = successful_reports([base.clone()]);
+    reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
+    reports.push((member(3), Err(status_error(StatusErrorKind::Silent, "refused"))));
     let text = view(&base, &base, &reports).to_string();
     assert!(text.contains("the same value on all nodes"), "{text}");
     assert!(text.contains("node 3 is not responding"), "{text}");
@@ -172,10 +172,10 @@ fn a_cluster_is_given_up_only_if_nobody_can_be_reached() {
 
 /// The command reaches a follower, but not the leader. No data is lost.
 #[test]
-fn a_leader_that_only_others_reach_is_no_loss() {
+fn leader_reachable_only_by_followers_is_not_reported_lost() {
     let base = report(2, RoleKind::Follower);
-    let mut reports = heard([base.clone()]);
-    let silent = || Err(obstacle(ObstacleKind::Silent, "no route"));
+    let mut reports = successful_reports([base.clone()]);
+    let silent = || Err(status_error(StatusErrorKind::Silent, "no route"));
     reports.extend([(member(1), silent()), (member(3), silent())]);
     let text = view(&base, &base, &reports).to_string();
     assert!(
@@ -191,7 +191,7 @@ fn a_leader_that_only_others_reach_is_no_loss() {
 
 /// All machines were rolled back to snapshots, so most nodes are suspect. Per-node advice does not help.
 #[test]
-fn suspects_without_a_majority_are_one_problem() {
+fn suspect_majority_is_reported_as_one_problem() {
     let mut reports = [1, 2, 3].map(|id| report(id, RoleKind::Follower));
     for report in &mut reports {
         report.status.leader = None;
@@ -199,7 +199,7 @@ fn suspects_without_a_majority_are_one_problem() {
     reports[0].status.suspicion = Some(Boot(4));
     reports[1].status.suspicion = Some(Boot(4));
     let base = reports[2].clone();
-    let mut reports = heard(reports);
+    let mut reports = successful_reports(reports);
     let attention = view(&base, &base, &reports).attention;
     assert_eq!(attention.len(), 2, "{attention:?}");
     let step = &attention[1];
@@ -214,7 +214,7 @@ fn suspects_without_a_majority_are_one_problem() {
     // If the third node is down, it may be the one with the complete data.
     let mut base = report(1, RoleKind::Follower);
     (base.status.leader, base.status.suspicion) = (None, Some(Boot(4)));
-    reports[2].1 = Err(obstacle(ObstacleKind::Silent, "refused"));
+    reports[2].1 = Err(status_error(StatusErrorKind::Silent, "refused"));
     let attention = view(&base, &base, &reports).attention;
     assert!(
         attention[1].contains("Start node 3 with its existing data"),
@@ -223,9 +223,9 @@ fn suspects_without_a_majority_are_one_problem() {
 }
 
 #[test]
-fn programs_get_an_object_and_a_code() {
+fn json_output_and_exit_code_match_outcome() {
     let cases = [
-        (Ok(ClusterAnswer::Done("node 3 leads".to_owned())), "done", 0),
+        (Ok(ClusterOutcome::Done("node 3 leads".to_owned())), "done", 0),
         (Err(Failure::NotDone("no".to_owned())), "not-done", 1),
         (Err(Failure::Unknown("perhaps".to_owned())), "unknown", 3),
     ];
@@ -235,10 +235,10 @@ fn programs_get_an_object_and_a_code() {
         assert_eq!(json["outcome"], outcome);
     }
     let leader = report(1, RoleKind::Leader);
-    let answer = Ok(ClusterAnswer::View(Box::new(view(
+    let answer = Ok(ClusterOutcome::View(Box::new(view(
         &leader,
         &leader,
-        &heard([leader.clone()]),
+        &successful_reports([leader.clone()]),
     ))));
     let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
     assert_eq!(json["leader"], 1);
@@ -247,7 +247,7 @@ fn programs_get_an_object_and_a_code() {
 
 /// A certificate that expires in ten days must not block an upgrade that waits for exit code 0.
 #[test]
-fn what_is_to_be_done_by_a_date_is_shown_and_no_problem_yet() {
+fn notices_are_shown_without_affecting_health() {
     let mut leader = report(1, RoleKind::Leader);
     leader.notices = vec![
         "the API token ci ends".to_owned(),
@@ -255,30 +255,30 @@ fn what_is_to_be_done_by_a_date_is_shown_and_no_problem_yet() {
     ];
     let mut follower = report(2, RoleKind::Follower);
     follower.notices = vec!["the API token ci ends".to_owned()];
-    let shown = view(&leader, &leader, &heard([leader.clone(), follower]));
-    assert!(shown.is_well());
+    let shown = view(&leader, &leader, &successful_reports([leader.clone(), follower]));
+    assert!(shown.is_healthy());
     let text = shown.to_string();
     assert!(
         text.ends_with("ok\n\n- node 1: a certificate ends\n- the API token ci ends\n"),
         "{text}"
     );
-    let answer = Ok(ClusterAnswer::View(Box::new(shown)));
+    let answer = Ok(ClusterOutcome::View(Box::new(shown)));
     assert_eq!(exit(&answer) as u8, 0);
     let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
     assert_eq!(json["notices"][1], "the API token ci ends");
 }
 
 #[test]
-fn the_use_of_each_limit_is_shown_and_whether_a_node_may_fail() {
-    use engine::capacity::Share;
+fn limit_usage_and_failure_headroom_are_shown() {
+    use engine::capacity::LimitUsage;
     let (mut leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
     leader.shares = vec![
-        Share::new(Share::MEMORY, 1, 4),
-        Share::new(Share::CONNECTIONS, 70, 100),
+        LimitUsage::new(LimitUsage::MEMORY, 1, 4),
+        LimitUsage::new(LimitUsage::CONNECTIONS, 70, 100),
     ];
-    follower.shares = vec![Share::new(Share::CONNECTIONS, 40, 100)];
-    let shown = view(&leader, &leader, &heard([leader.clone(), follower]));
-    assert!(shown.is_well());
+    follower.shares = vec![LimitUsage::new(LimitUsage::CONNECTIONS, 40, 100)];
+    let shown = view(&leader, &leader, &successful_reports([leader.clone(), follower]));
+    assert!(shown.is_healthy());
     let text = shown.to_string();
     let expected = "\n\nnode 1 resource usage: memory 25 %, connections 70 %\nnode 2 resource usage: connections 40 %\n\n\
                     - if node 1 fails, the other nodes do not have enough capacity for its connections: ";
@@ -286,27 +286,27 @@ fn the_use_of_each_limit_is_shown_and_whether_a_node_may_fail() {
 }
 
 #[test]
-fn members_with_a_dns_port_have_a_line() {
+fn dns_line_is_shown_for_members_with_dns_port() {
     let (leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
     follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
-    let text = view(&leader, &leader, &heard([leader.clone(), follower])).to_string();
+    let text = view(&leader, &leader, &successful_reports([leader.clone(), follower])).to_string();
     let expected = "\n\nnode 2 serves DNS: *.nacos at 10.0.0.2:5353, for namespace public\n";
     assert!(text.ends_with(expected), "{text}");
 }
 
-fn obstacle(kind: ObstacleKind, sentence: &str) -> Obstacle {
+fn status_error(kind: StatusErrorKind, sentence: &str) -> StatusError {
     let sentence = sentence.to_owned();
-    Obstacle { kind, sentence }
+    StatusError { kind, sentence }
 }
 
-fn heard<const N: usize>(reports: [StatusReport; N]) -> Reports {
+fn successful_reports<const N: usize>(reports: [StatusReport; N]) -> Reports {
     reports
         .map(|report| (member(report.identity.node_id.0), Ok(report)))
         .into()
 }
 
 #[test]
-fn data_that_differ_are_reported_once_with_the_member_that_is_wrong() {
+fn divergence_is_reported_once_with_diverged_member() {
     let found = |node, from: &[u64], from_majority| Divergence {
         node: NodeId(node),
         from: from.iter().copied().map(NodeId).collect(),
@@ -328,7 +328,7 @@ fn data_that_differ_are_reported_once_with_the_member_that_is_wrong() {
     reports[1].divergences = vec![found(1, &[2], false)];
     reports[2].divergences = vec![found(2, &[3], true)];
     let leader = reports[0].clone();
-    let view = view(&leader, &leader, &heard(reports));
+    let view = view(&leader, &leader, &successful_reports(reports));
     assert_eq!(
         view.attention,
         [
@@ -342,7 +342,7 @@ fn data_that_differ_are_reported_once_with_the_member_that_is_wrong() {
         (view.members[0].differs_since, view.members[1].differs_since),
         (None, Some(30))
     );
-    assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 4);
+    assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 4);
 }
 
 fn member(id: u64) -> Member {

@@ -6,24 +6,25 @@ use std::path::{Path, PathBuf};
 
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
-use crate::config::write::{Verb, Way};
-use crate::config::{difference, full_name, key};
+use crate::config::write::{ChangeOptions, Verb};
+use crate::config::{full_name, key, unified_diff};
 use crate::{CommandResult, Context, Failure, profile, release};
-use client::{ClientError, Condition, Config, NewConfig, Released};
+use client::{ClientError, Condition, Config, NewConfig, ReleaseResult};
 use domain::archive::kind_of;
 use engine::platform;
 
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
-pub(super) async fn edit(mut context: Context, name: &ConfigName, how: Way<'_>) -> CommandResult {
+pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
     let mut there = context.client.config(key(name)).await?;
     let file = TextFile::new(&name.data_id)?;
     let mut text = content(&there).to_owned();
     let mut has_markers = false;
     loop {
         file.write(&text)?;
-        open_editor(&file.path).map_err(|failure| file.kept(&failure.to_string()))?;
-        let edited = read_config(&file.path).map_err(|failure| file.kept(&failure.to_string()))?;
+        open_editor(&file.path).map_err(|failure| file.keep_after_failure(&failure.to_string()))?;
+        let edited =
+            read_config(&file.path).map_err(|failure| file.keep_after_failure(&failure.to_string()))?;
         text = edited.text;
         if has_markers
             && text
@@ -31,7 +32,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: Way<'_>) 
                 .any(|line| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>"))
         {
             return Err(file
-                .kept("the content still has conflict markers; resolve them, then publish it with `rnacos config put`"));
+                .keep_after_failure("the content still has conflict markers; resolve them, then publish it with `rnacos config put`"));
         }
         let merged = publish(&mut context, name, how, &mut there, &mut text).await;
         match merged {
@@ -43,13 +44,13 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: Way<'_>) 
                 text = marked;
                 has_markers = true;
             }
-            Err(failure) => return Err(file.kept(&failure.to_string())),
+            Err(failure) => return Err(file.keep_after_failure(&failure.to_string())),
         }
     }
 }
 
 enum Published {
-    Done(String, Released),
+    Done(String, ReleaseResult),
     /// Both sides changed the same lines. The content has both versions between conflict markers.
     Overlaps(String),
 }
@@ -58,7 +59,7 @@ enum Published {
 async fn publish(
     context: &mut Context,
     name: &ConfigName,
-    how: Way<'_>,
+    how: ChangeOptions<'_>,
     there: &mut Option<Config>,
     text: &mut String,
 ) -> Result<Published, Failure> {
@@ -67,17 +68,17 @@ async fn publish(
         if text == content(there) {
             return Ok(Published::Done(
                 format!("{} is unchanged", full_name(name)),
-                Released::default(),
+                ReleaseResult::default(),
             ));
         }
         context.confirm_write(&format!(
             "{}\n{}",
             full_name(name),
-            difference(content(there), text)
+            unified_diff(content(there), text)
         ))?;
-        let refusal = match publish_over(context, name, how, there.as_ref(), text).await {
+        let refusal = match publish_if_unchanged(context, name, how, there.as_ref(), text).await {
             Ok(released) => {
-                let mut sentence = how.sentence(name, Verb::Publish, &released);
+                let mut sentence = how.outcome_message(name, Verb::Publish, &released);
                 if was_merged {
                     sentence.push_str(", merged with a concurrent change");
                 }
@@ -103,13 +104,13 @@ async fn publish(
 }
 
 /// Publishes `text` if `there` is still the version on the server.
-async fn publish_over(
+async fn publish_if_unchanged(
     context: &mut Context,
     name: &ConfigName,
-    how: Way<'_>,
+    how: ChangeOptions<'_>,
     there: Option<&Config>,
     text: &str,
-) -> Result<Released, Failure> {
+) -> Result<ReleaseResult, Failure> {
     let now = context.client.config(key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
         return Err(ClientError::Conflict("the config was modified concurrently".to_owned()).into());
@@ -144,7 +145,7 @@ struct TextFile {
 impl TextFile {
     fn new(data_id: &str) -> Result<TextFile, Failure> {
         let folder = std::env::temp_dir().join(format!("rnacos-edit-{}", std::process::id()));
-        storage::platform::private_folder()
+        storage::platform::private_dir_builder()
             .create(&folder)
             .map_err(Failure::file(&folder))?;
         // Editors recognise the format by the file extension.
@@ -159,7 +160,7 @@ impl TextFile {
             })
             .collect();
         let path = match name.trim_start_matches('.') {
-            name if platform::can_name_file(name) => folder.join(name),
+            name if platform::is_valid_file_name(name) => folder.join(name),
             name => folder.join(format!("_{}", name.trim_end_matches('.'))),
         };
         Ok(TextFile { folder, path })
@@ -170,7 +171,7 @@ impl TextFile {
     }
 
     /// Keeps the file after a failure, and tells the user where it is, so that no work is lost.
-    fn kept(&self, why: &str) -> Failure {
+    fn keep_after_failure(&self, why: &str) -> Failure {
         Failure::NotDone(format!(
             "{why}. Your changes are saved in {}",
             self.path.display()

@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::arguments::config::Excluded;
 use crate::config::tree::is_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{lacks_route, summary, unchecked};
+use crate::release::{summary, unchecked_dry_run, unsupported_route_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
-    Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig, Released, Route,
+    Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
+    ReleaseOptions, ReleaseResult,
 };
 use domain::ai::mcp;
 use domain::archive::kind_of;
@@ -20,7 +21,7 @@ use domain::model::{Md5, Md5Hex, NamespaceId, validate};
 
 /// The desired state of a config.
 #[derive(Debug, Default)]
-pub(crate) struct Desired {
+pub(crate) struct DesiredConfig {
     pub(crate) group: String,
     pub(crate) data_id: String,
     pub(crate) content: String,
@@ -30,14 +31,14 @@ pub(crate) struct Desired {
     pub(crate) file_md5: Option<Md5>,
 }
 
-impl Desired {
+impl DesiredConfig {
     fn name(&self) -> String {
         format!("{}/{}", self.group, self.data_id)
     }
 
     /// Returns a warning if a new config looks encrypted and its data key is unknown. Client plugins decrypt every
     /// config whose Data ID has this prefix.
-    fn doubt(&self) -> Option<&'static str> {
+    fn encryption_warning(&self) -> Option<&'static str> {
         let lacks_key = self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
         lacks_key.then_some(
             "the Data ID indicates client-side encryption, but the key is unknown; clients may be unable to decrypt \
@@ -46,7 +47,7 @@ impl Desired {
     }
 
     /// Whether the listed config has the same content.
-    fn is_text_of(&self, listed: &Listed) -> bool {
+    fn has_same_content(&self, listed: &ListedConfig) -> bool {
         let md5s = [Some(Md5::of(self.content.as_bytes())), self.file_md5];
         let mut md5s = md5s.into_iter().flatten();
         md5s.any(|md5| listed.md5 == Some(md5.hex()))
@@ -69,18 +70,18 @@ impl Desired {
 
 /// Options for the changes.
 #[derive(Clone, Copy)]
-pub(crate) struct How<'a> {
+pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
     /// If set, all other configs that can be stored in a directory are deleted, except the excluded ones.
     pub(crate) prune: Option<&'a Excluded>,
-    pub(crate) route: &'a Route,
+    pub(crate) route: &'a ReleaseOptions,
     pub(crate) yes: bool,
 }
 
 /// A config that exists and will be changed.
-struct Changed {
-    desired: Desired,
-    there: Listed,
+struct ChangedConfig {
+    desired: DesiredConfig,
+    there: ListedConfig,
     /// Describes the change if it is not in the content or is invisible.
     note: String,
 }
@@ -88,9 +89,9 @@ struct Changed {
 /// The necessary changes.
 #[derive(Default)]
 struct PublishPlan {
-    new: Vec<Desired>,
-    changed: Vec<Changed>,
-    gone: Vec<Listed>,
+    new: Vec<DesiredConfig>,
+    changed: Vec<ChangedConfig>,
+    gone: Vec<ListedConfig>,
     equal: usize,
     /// Configs that the server cannot store, with the reason.
     left_out: Vec<String>,
@@ -100,7 +101,7 @@ impl PublishPlan {
     async fn of(
         context: &mut Context,
         namespace: &str,
-        wanted: Vec<Desired>,
+        wanted: Vec<DesiredConfig>,
         prune: Option<&Excluded>,
     ) -> Result<PublishPlan, Failure> {
         let there = context.client.configs_with_attributes(namespace).await?;
@@ -117,8 +118,8 @@ impl PublishPlan {
             );
         }
         let mut plan = PublishPlan::default();
-        let keeps_keys =
-            !wanted.iter().any(|it| it.attributes.is_encrypted()) || context.client.keeps_keys().await?;
+        let keeps_keys = !wanted.iter().any(|it| it.attributes.is_encrypted())
+            || context.client.accepts_data_keys().await?;
         let target = NamespaceId::new(namespace);
         for mut one in wanted {
             if let Some(moved) = mcp::moved(&one.group, &one.content, None, &target) {
@@ -126,7 +127,8 @@ impl PublishPlan {
             }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
-                plan.left_out.push(format!("{}: {NO_PLACE_FOR_KEYS}", one.name()));
+                plan.left_out
+                    .push(format!("{}: {DATA_KEYS_UNSUPPORTED}", one.name()));
                 continue;
             }
             match listed {
@@ -135,7 +137,7 @@ impl PublishPlan {
             }
         }
         if let Some(excluded) = prune {
-            let can_be_held = |it: &Listed| {
+            let can_be_held = |it: &ListedConfig| {
                 is_file_name(&it.group)
                     && is_file_name(&it.data_id)
                     && !excluded.contains(&it.group, &it.data_id)
@@ -150,8 +152,8 @@ impl PublishPlan {
         &mut self,
         context: &mut Context,
         namespace: &str,
-        desired: Desired,
-        mut there: Listed,
+        desired: DesiredConfig,
+        mut there: ListedConfig,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
         // Nacos list responses omit some fields.
@@ -161,7 +163,7 @@ impl PublishPlan {
             there.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
             there.attributes = Some(Box::new(known.attributes));
         }
-        let has_text = desired.is_text_of(&there);
+        let has_text = desired.has_same_content(&there);
         let differences = match &there.attributes {
             Some(known) if has_attributes => desired.attributes.clone().or(known).differences(known),
             _ => Vec::new(),
@@ -183,7 +185,7 @@ impl PublishPlan {
             let invisible = desired.invisible_difference(there.md5);
             invisible.unwrap_or_default().to_owned()
         };
-        self.changed.push(Changed { desired, there, note });
+        self.changed.push(ChangedConfig { desired, there, note });
         Ok(())
     }
 
@@ -193,7 +195,7 @@ impl PublishPlan {
 
     /// One line for each write.
     fn describe(&self) -> String {
-        let new = self.new.iter().map(|it| match it.doubt() {
+        let new = self.new.iter().map(|it| match it.encryption_warning() {
             None => format!("+ {}\n", it.name()),
             Some(doubt) => format!("+ {} ({doubt})\n", it.name()),
         });
@@ -224,11 +226,11 @@ impl PublishPlan {
     }
 
     /// Returns the changes that the server would reject, with the reasons.
-    async fn refused(
+    async fn rejected_changes(
         &self,
         context: &mut Context,
         namespace: &str,
-        how: How<'_>,
+        how: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
         let limits = context.client.limits().await?;
         let mut refused: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
@@ -250,7 +252,7 @@ impl PublishPlan {
         } else {
             written.as_slice()
         };
-        let not_allowed = context.client.refused_writes(namespace, written).await?;
+        let not_allowed = context.client.denied_writes(namespace, written).await?;
         refused.extend(
             not_allowed
                 .iter()
@@ -271,7 +273,7 @@ impl PublishPlan {
 
     /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
     /// config could not be published, because that config may replace a deleted one.
-    async fn carry_out(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
+    async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.writes() as u64), Unit::Configs);
         let mut failed = Vec::new();
         let new = self.new.into_iter().map(|it| (it, None));
@@ -304,18 +306,18 @@ impl PublishPlan {
 pub(crate) async fn publish(
     context: Context,
     namespace: &str,
-    wanted: Vec<Desired>,
-    how: How<'_>,
+    wanted: Vec<DesiredConfig>,
+    how: PlanOptions<'_>,
 ) -> CommandResult {
-    publish_noted(context, namespace, wanted, how, "").await
+    publish_with_notes(context, namespace, wanted, how, "").await
 }
 
 /// Like [`publish`]. `notes` are messages about the source to show to the user.
-pub(crate) async fn publish_noted(
+pub(crate) async fn publish_with_notes(
     mut context: Context,
     namespace: &str,
-    wanted: Vec<Desired>,
-    how: How<'_>,
+    wanted: Vec<DesiredConfig>,
+    how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
     let plan = PublishPlan::of(&mut context, namespace, wanted, how.prune).await?;
@@ -324,21 +326,21 @@ pub(crate) async fn publish_noted(
 
 /// The changes that revert a release.
 #[derive(Default)]
-pub(crate) struct TakenBack {
+pub(crate) struct RevertPlan {
     /// Configs as they were before the release.
-    pub(crate) before: Vec<Desired>,
+    pub(crate) before: Vec<DesiredConfig>,
     /// Configs that did not exist before the release.
-    pub(crate) new: Vec<Listed>,
+    pub(crate) new: Vec<ListedConfig>,
     /// Configs that are not reverted, with the reasons.
     pub(crate) left_out: Vec<String>,
 }
 
 /// Restores configs to their state before a release, and deletes those that the release created.
-pub(crate) async fn take_back(
+pub(crate) async fn revert_release(
     mut context: Context,
     namespace: &str,
-    back: TakenBack,
-    how: How<'_>,
+    back: RevertPlan,
+    how: PlanOptions<'_>,
 ) -> CommandResult {
     let mut plan = PublishPlan::of(&mut context, namespace, back.before, None).await?;
     plan.gone = back.new;
@@ -354,20 +356,20 @@ async fn write(
     mut context: Context,
     namespace: &str,
     plan: PublishPlan,
-    how: How<'_>,
+    how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
     let (all, mut counts) = (plan.writes(), plan.counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
     // Servers accept configs in a nonexistent namespace, but then no list shows them.
-    let is_new = all > 0 && !is_known(&mut context, namespace).await?;
+    let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
         allowed.map_err(|why| Failure::NotDone(format!("nothing was changed: {why}")))?;
         counts.push_str("; the namespace is new");
     }
     let refused = if all > 0 {
-        plan.refused(&mut context, namespace, how).await?
+        plan.rejected_changes(&mut context, namespace, how).await?
     } else {
         Vec::new()
     };
@@ -377,26 +379,29 @@ async fn write(
             refused.join("\n")
         )));
     }
-    if plan.entries() > 1 {
+    if plan.batch_count() > 1 {
         counts.push_str(&format!(
             "; clients receive the changes in {} batches",
-            plan.entries()
+            plan.batch_count()
         ));
     }
     let (route, is_partial) = (how.route, !plan.left_out.is_empty());
-    let done = |context: &Context, released: &Released| {
-        summary(context, format!("{shown}{counts}"), released, route).no_if(is_partial)
+    let done = |context: &Context, released: &ReleaseResult| {
+        summary(context, format!("{shown}{counts}"), released, route).not_done_if(is_partial)
     };
     // Validate with the server first, unless the real run would be rejected just as early.
-    if route.is_dry_run || is_new || !how.yes || plan.entries() > 1 {
+    if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
             .release(&mut context, namespace, how.message, &route.dry_run())
             .await?;
         if all == 0 || route.is_dry_run {
-            return Ok(done(&context, &foreseen.map_or_else(|| unchecked(route), Ok)?));
+            return Ok(done(
+                &context,
+                &foreseen.map_or_else(|| unchecked_dry_run(route), Ok)?,
+            ));
         }
     } else if all == 0 {
-        return Ok(done(&context, &Released::default()));
+        return Ok(done(&context, &ReleaseResult::default()));
     }
     context.confirm_changes(&format!("{shown}{counts}"), how.yes)?;
     if is_new {
@@ -404,12 +409,12 @@ async fn write(
     }
     match plan.release(&mut context, namespace, how.message, route).await? {
         Some(released) => return Ok(done(&context, &released)),
-        None if route.needs_login() => return Err(lacks_route()),
+        None if route.needs_login() => return Err(unsupported_route_error()),
         None => {}
     }
-    let failed = plan.carry_out(&mut context, namespace, how.message).await;
+    let failed = plan.apply_one_by_one(&mut context, namespace, how.message).await;
     if failed.is_empty() {
-        return Ok(done(&context, &Released::default()));
+        return Ok(done(&context, &ReleaseResult::default()));
     }
     Err(Failure::NotDone(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
@@ -420,7 +425,7 @@ async fn write(
 }
 
 /// Whether a namespace exists.
-pub(crate) async fn is_known(context: &mut Context, namespace: &str) -> Result<bool, Failure> {
+pub(crate) async fn namespace_exists(context: &mut Context, namespace: &str) -> Result<bool, Failure> {
     if matches!(namespace, "public" | "") {
         return Ok(true);
     }
@@ -431,11 +436,11 @@ pub(crate) async fn is_known(context: &mut Context, namespace: &str) -> Result<b
 
 /// Returns the version that a config replaces and the attributes to publish. Fails if the config has changed on the
 /// server since planning.
-async fn prepared(
+async fn prepare_publish(
     context: &mut Context,
     namespace: &str,
-    one: &Desired,
-    planned: Option<&Listed>,
+    one: &DesiredConfig,
+    planned: Option<&ListedConfig>,
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently"));
@@ -466,11 +471,11 @@ async fn prepared(
 async fn publish_one(
     context: &mut Context,
     namespace: &str,
-    one: &Desired,
-    planned: Option<&Listed>,
+    one: &DesiredConfig,
+    planned: Option<&ListedConfig>,
     message: &str,
 ) -> client::Result<()> {
-    let (known, attributes) = prepared(context, namespace, one, planned).await?;
+    let (known, attributes) = prepare_publish(context, namespace, one, planned).await?;
     let condition = match &known {
         None => Condition::Absent,
         Some(known) => Condition::Md5(&known.md5),
@@ -486,7 +491,7 @@ async fn publish_one(
 }
 
 /// Deletes a config, unless it has changed since it was listed.
-async fn delete_one(context: &mut Context, namespace: &str, one: &Listed) -> client::Result<()> {
+async fn delete_one(context: &mut Context, namespace: &str, one: &ListedConfig) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     match context.client.config(key).await? {
         None => Ok(()),

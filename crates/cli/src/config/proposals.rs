@@ -29,22 +29,22 @@ pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
 
 /// Reads a proposal together with the contents of the same revision.
 async fn review(context: &mut Context, id: u64) -> Result<Review, Failure> {
-    let proposal = known(context, id).await?;
+    let proposal = fetch_proposal(context, id).await?;
     let (path, number) = (format!("{PATH}/texts"), id.to_string());
     let texts = context.client.own(Method::GET, &path, &[("id", &number)]).await?;
-    if known(context, id).await?["revision"] != proposal["revision"] {
-        return Err(changed_meanwhile(id));
+    if fetch_proposal(context, id).await?["revision"] != proposal["revision"] {
+        return Err(concurrent_change_error(id));
     }
     Ok(Review { proposal, texts })
 }
 
-fn changed_meanwhile(id: u64) -> Failure {
+fn concurrent_change_error(id: u64) -> Failure {
     Failure::NotDone(format!(
         "proposal {id} was modified concurrently; review it again with `rnacos config proposals {id}`"
     ))
 }
 
-async fn known(context: &mut Context, id: u64) -> Result<Value, Failure> {
+async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure> {
     let number = id.to_string();
     let found = context.client.own(Method::GET, PATH, &[("id", &number)]).await?;
     // Version 0.3 servers return all proposals.
@@ -112,7 +112,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
             )?;
             review.revision()
         }
-        None => revision_for_script(&known(&mut context, id).await?)?,
+        None => revision_for_script(&fetch_proposal(&mut context, id).await?)?,
     };
     decide(
         &mut context,
@@ -152,7 +152,7 @@ async fn confirm_if_protected(
     }
     let review = review(context, id).await?;
     if review.revision() != revision {
-        return Err(changed_meanwhile(id));
+        return Err(concurrent_change_error(id));
     }
     context.confirm_write(&format!("{}\n{action} proposal {id}", review.text()))
 }

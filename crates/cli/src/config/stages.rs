@@ -7,7 +7,7 @@ use crate::output::field;
 use crate::{CommandResult, Context, Output};
 
 /// Configs per request.
-const PAGE: usize = 1_000;
+const PAGE_SIZE: usize = 1_000;
 
 /// Lists the configs that differ between the namespaces, or all.
 pub(super) async fn list(
@@ -33,7 +33,7 @@ pub(super) async fn list(
             break;
         }
         for page in 1.. {
-            let (page, size) = (page.to_string(), PAGE.to_string());
+            let (page, size) = (page.to_string(), PAGE_SIZE.to_string());
             let params = [
                 ("namespaces", namespaces.join(",")),
                 ("name", name.to_owned()),
@@ -49,7 +49,7 @@ pub(super) async fn list(
             has_unknown = answer.get("unknown").and_then(Value::as_u64) > Some(0);
             let items = answer.pointer_mut("/configs/pageItems").map(Value::take);
             let Some(Value::Array(items)) = items else { break };
-            let is_last = items.len() < PAGE;
+            let is_last = items.len() < PAGE_SIZE;
             found.extend(items);
             if is_last {
                 break;
@@ -101,7 +101,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn the_same_letter_is_the_same_text() {
+    fn equal_content_gets_same_letter() {
         let namespaces = ["dev", "test", "prod", "old", "closed"].map(str::to_owned);
         let cells = json!([{"md5": "x"}, {"md5": "y"}, {"md5": "x"}, null, null]);
         let config =

@@ -98,7 +98,7 @@ mod tests {
     use super::decode;
 
     #[test]
-    fn texts_are_read_as_people_save_them() {
+    fn common_encodings_are_decoded() {
         let read = |bytes: &[u8]| decode(bytes).map(|file| (file.text, file.converted));
         assert_eq!(read("a: é\r\n".as_bytes()), Ok(("a: é\r\n".to_owned(), "")));
         let marked = Ok(("a: 1".to_owned(), "without its byte order mark"));

@@ -11,7 +11,7 @@ use engine::platform;
 const MISPLACED_MAX: usize = 100;
 
 /// Files that operating systems create in directories.
-const LEFTOVERS: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
+const OS_METADATA_FILES: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
 
 /// Whether this group or Data ID can be used as a file name. Hidden files, editor backups and operating system files
 /// are not configs.
@@ -19,8 +19,8 @@ pub(super) fn is_file_name(name: &str) -> bool {
     !name.is_empty()
         && !name.starts_with('.')
         && !name.ends_with('~')
-        && platform::can_name_file(name)
-        && !LEFTOVERS.contains(&name.to_ascii_lowercase().as_str())
+        && platform::is_valid_file_name(name)
+        && !OS_METADATA_FILES.contains(&name.to_ascii_lowercase().as_str())
 }
 
 /// A file at GROUP/DATA_ID.
@@ -50,7 +50,7 @@ impl Tree {
         let mut tree = Tree::default();
         for (path, group) in entries(dir)? {
             if !path.is_dir() {
-                tree.misplace(dir, &path);
+                tree.record_misplaced(dir, &path);
                 continue;
             }
             for (path, data_id) in entries(&path)? {
@@ -58,7 +58,7 @@ impl Tree {
                     let group = group.clone();
                     tree.configs.push(ConfigFile { group, data_id, path });
                 } else {
-                    tree.misplace(dir, &path);
+                    tree.record_misplaced(dir, &path);
                 }
             }
         }
@@ -67,7 +67,7 @@ impl Tree {
     }
 
     /// Records an entry that is not a config. For a directory, records each file in it.
-    fn misplace(&mut self, dir: &Path, path: &Path) {
+    fn record_misplaced(&mut self, dir: &Path, path: &Path) {
         if self.misplaced.len() >= MISPLACED_MAX {
             return;
         }
@@ -79,7 +79,9 @@ impl Tree {
         // Symlinks to directories are not followed here, because they may form a cycle.
         if about.is_dir() {
             match entries(path) {
-                Ok(entries) => entries.iter().for_each(|(path, _)| self.misplace(dir, path)),
+                Ok(entries) => entries
+                    .iter()
+                    .for_each(|(path, _)| self.record_misplaced(dir, path)),
                 Err(failure) => drop(self.misplaced.insert(format!("{shown}: {failure}"))),
             }
             return;
@@ -97,20 +99,20 @@ impl Tree {
 }
 
 /// The names in a directory on a case-insensitive file system, where `App.yaml` would overwrite `app.yaml`, and a
-/// config of group `Shop` would end up in the directory of `shop`.
+/// config of group `CopyFixture` would end up in the directory of `shop`.
 #[derive(Debug, Default)]
-pub(super) struct Spellings {
+pub(super) struct CaseInsensitiveNames {
     /// Each GROUP and GROUP/DATA_ID, keyed by its lowercase form.
     taken: BTreeMap<String, String>,
 }
 
-impl Spellings {
+impl CaseInsensitiveNames {
     /// Collects the names in a directory; `None` on a case-sensitive system.
-    pub(super) fn of(dir: &Path) -> Result<Option<Spellings>, Failure> {
+    pub(super) fn of(dir: &Path) -> Result<Option<CaseInsensitiveNames>, Failure> {
         if !platform::IGNORES_CASE {
             return Ok(None);
         }
-        let mut spellings = Spellings::default();
+        let mut spellings = CaseInsensitiveNames::default();
         let groups = if dir.is_dir() { entries(dir)? } else { Vec::new() };
         for (path, group) in groups.into_iter().filter(|(path, _)| path.is_dir()) {
             let files = entries(&path)?.into_iter();
@@ -172,8 +174,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_spelling_keeps_a_name() {
-        let mut spellings = Spellings::default();
+    fn first_spelling_wins_case_collision() {
+        let mut spellings = CaseInsensitiveNames::default();
         assert_eq!(spellings.take("shop", "app.yaml"), None);
         assert_eq!(
             spellings.take("shop", "App.yaml").as_deref(),

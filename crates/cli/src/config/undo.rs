@@ -3,19 +3,19 @@
 
 use std::collections::BTreeSet;
 
-use super::plan::{Desired, How, TakenBack, take_back};
+use super::plan::{DesiredConfig, PlanOptions, RevertPlan, revert_release};
 use crate::arguments::config::UndoCommand;
 use crate::release::summary;
 use crate::{CommandResult, Context, Failure};
-use client::{Listed, Undo, Undone, Version};
+use client::{ListedConfig, Undo, UndoResult, Version};
 use domain::config::has_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
-const PAUSE_MS: i64 = 2_000;
+const CHANGE_GAP_MAX_MS: i64 = 2_000;
 
 /// A config that a release has changed.
 struct Released {
-    listed: Listed,
+    listed: ListedConfig,
     change: Version,
     at_ms: i64,
     /// True if the config has not changed since the release.
@@ -56,11 +56,11 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .changes
         .iter()
         .any(|change| ["keep", "final"].contains(&&*change.action));
-    Ok(summary(&context, describe(&undone), &undone.released, &route).no_if(is_partial))
+    Ok(summary(&context, describe(&undone), &undone.released, &route).not_done_if(is_partial))
 }
 
 /// Returns one line for each change, followed by the counts.
-fn describe(undone: &Undone) -> String {
+fn describe(undone: &UndoResult) -> String {
     let namespaces: BTreeSet<_> = undone
         .changes
         .iter()
@@ -128,7 +128,7 @@ async fn undo_by_message(
             "no config in namespace {namespace} was changed with the message {message:?}"
         )));
     }
-    let mut back = TakenBack::default();
+    let mut back = RevertPlan::default();
     for one in released {
         let name = format!("{}/{}", one.listed.group, one.listed.data_id);
         if !one.is_newest {
@@ -140,7 +140,7 @@ async fn undo_by_message(
         let key = (namespace, one.listed.group.as_str(), one.listed.data_id.as_str());
         match context.client.replaced(key, &one.change).await? {
             None => back.new.push(one.listed),
-            Some((content, attributes)) => back.before.push(Desired {
+            Some((content, attributes)) => back.before.push(DesiredConfig {
                 group: one.listed.group.to_string(),
                 data_id: one.listed.data_id.to_string(),
                 content,
@@ -150,13 +150,13 @@ async fn undo_by_message(
         }
     }
     let message = format!("undo: {message}");
-    let how = How {
+    let how = PlanOptions {
         message: &message,
         prune: None,
         route: &command.route.route(),
         yes: command.yes,
     };
-    take_back(context, namespace, back, how).await
+    revert_release(context, namespace, back, how).await
 }
 
 /// Returns the configs changed by the most recent release with this message.
@@ -184,7 +184,7 @@ async fn last_release(
     }
     released.sort_by_key(|one| std::cmp::Reverse(one.at_ms));
     let mut pairs = released.windows(2);
-    let end = pairs.position(|pair| pair[0].at_ms - pair[1].at_ms > PAUSE_MS);
+    let end = pairs.position(|pair| pair[0].at_ms - pair[1].at_ms > CHANGE_GAP_MAX_MS);
     released.truncate(end.map_or(released.len(), |last| last + 1));
     Ok(released)
 }

@@ -4,11 +4,13 @@ use std::path::Path;
 
 use super::proposals::escape_lines;
 use super::text_file::read_config;
-use super::{arrival, difference, find, full_name, key};
+use super::{delivery, find, full_name, key, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, about_proposal, lacks_route, unchecked};
+use crate::release::{self, proposal_suffix, unchecked_dry_run, unsupported_route_error};
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Released, Route};
+use client::{
+    Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
+};
 use domain::archive::kind_of;
 
 /// Maximum number of publish attempts when the same config is modified concurrently.
@@ -16,9 +18,9 @@ const ATTEMPTS: usize = 20;
 
 /// The message and the publish route of a change.
 #[derive(Clone, Copy)]
-pub(super) struct Way<'a> {
+pub(super) struct ChangeOptions<'a> {
     pub(super) message: &'a str,
-    route: &'a Route,
+    route: &'a ReleaseOptions,
 }
 
 /// What a command does to a config.
@@ -28,9 +30,9 @@ pub(super) enum Verb {
     Delete,
 }
 
-impl<'a> Way<'a> {
-    pub(super) fn new(message: &'a str, route: &'a Route) -> Way<'a> {
-        Way { message, route }
+impl<'a> ChangeOptions<'a> {
+    pub(super) fn new(message: &'a str, route: &'a ReleaseOptions) -> ChangeOptions<'a> {
+        ChangeOptions { message, route }
     }
 
     /// Publishes a config. Without a publish route, uses the plain API that every server supports.
@@ -39,13 +41,15 @@ impl<'a> Way<'a> {
         context: &mut Context,
         name: &ConfigName,
         new: NewConfig<'_>,
-    ) -> Result<Released, Failure> {
-        if *self.route == Route::default() {
+    ) -> Result<ReleaseResult, Failure> {
+        if *self.route == ReleaseOptions::default() {
             context.client.publish(key(name), new).await?;
-            return Ok(Released::default());
+            return Ok(ReleaseResult::default());
         }
         let change = ConfigChange::publish(&name.place.group, &name.data_id, new);
-        self.release(context, name, change).await?.ok_or_else(lacks_route)
+        self.release(context, name, change)
+            .await?
+            .ok_or_else(unsupported_route_error)
     }
 
     /// Returns `None` if the server does not support releases. A dry run then reports that.
@@ -54,21 +58,21 @@ impl<'a> Way<'a> {
         context: &mut Context,
         name: &ConfigName,
         change: ConfigChange<'_>,
-    ) -> Result<Option<Released>, Failure> {
+    ) -> Result<Option<ReleaseResult>, Failure> {
         let (namespace, changes) = (&name.place.namespace, [change]);
         let released = context
             .client
             .release(namespace, &changes, self.message, self.route)
             .await?;
         match released {
-            None if self.route.is_dry_run => unchecked(self.route).map(Some),
+            None if self.route.is_dry_run => unchecked_dry_run(self.route).map(Some),
             released => Ok(released),
         }
     }
 
     /// Describes the outcome for a config.
-    pub(super) fn sentence(self, name: &ConfigName, verb: Verb, released: &Released) -> String {
-        let verb = match (self.route.is_dry_run, self.route.is_later(), verb) {
+    pub(super) fn outcome_message(self, name: &ConfigName, verb: Verb, released: &ReleaseResult) -> String {
+        let verb = match (self.route.is_dry_run, self.route.becomes_proposal(), verb) {
             (true, true, _) => "would propose",
             (true, false, Verb::Publish) => "would publish",
             (true, false, Verb::Delete) => "would delete",
@@ -79,16 +83,16 @@ impl<'a> Way<'a> {
         format!(
             "{verb} {}{}",
             full_name(name),
-            about_proposal(released, self.route)
+            proposal_suffix(released, self.route)
         )
     }
 
     /// Asks for confirmation before changing a protected server.
     fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
-        match (self.route.is_dry_run, self.route.is_later()) {
+        match (self.route.is_dry_run, self.route.becomes_proposal()) {
             (true, _) => Ok(()),
             (false, true) => {
-                let when = about_proposal(&Released::default(), self.route);
+                let when = proposal_suffix(&ReleaseResult::default(), self.route);
                 context.confirm_write(&format!("propose{when}: {}", escape_lines(shown)))
             }
             (false, false) => context.confirm_write(shown),
@@ -98,7 +102,7 @@ impl<'a> Way<'a> {
 
 /// Content to publish, with its attributes.
 #[derive(Default)]
-struct NewText<'a> {
+struct NewContent<'a> {
     content: &'a str,
     /// Unset attributes keep their current values.
     attributes: Attributes,
@@ -111,8 +115,8 @@ struct NewText<'a> {
 
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
     let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.route());
-    let how = Way::new(command.message.as_deref().unwrap_or_default(), &route);
-    let new = NewText {
+    let how = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &route);
+    let new = NewContent {
         content: &file.text,
         attributes: Attributes {
             kind: command.kind.clone().unwrap_or_default(),
@@ -127,7 +131,7 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
     };
     let before = context.client.listeners(key(name)).await?;
     let mut output = put(&mut context, name, &new, how).await?;
-    let arrived = arrival::wait(context, key(name), &file.text, seconds, &before).await?;
+    let arrived = delivery::wait(context, key(name), &file.text, seconds, &before).await?;
     output.text.extend_from_slice(&arrived.text);
     output.exit = arrived.exit;
     Ok(output)
@@ -137,11 +141,11 @@ pub(super) async fn propose_file(
     mut context: Context,
     name: &ConfigName,
     file: &Path,
-    how: Way<'_>,
+    how: ChangeOptions<'_>,
 ) -> CommandResult {
-    let new = NewText {
+    let new = NewContent {
         content: &read_config(file)?.text,
-        ..NewText::default()
+        ..NewContent::default()
     };
     put(&mut context, name, &new, how).await
 }
@@ -150,24 +154,24 @@ pub(super) async fn rollback(
     mut context: Context,
     name: &ConfigName,
     version: u64,
-    how: Way<'_>,
+    how: ChangeOptions<'_>,
 ) -> CommandResult {
     let (content, attributes) = context.client.version(key(name), version).await?;
-    let new = NewText {
+    let new = NewContent {
         content: &content,
         // Nacos before 2.5 keeps neither the type nor the description in its history.
         is_exact: !attributes.kind.is_empty(),
         attributes,
-        ..NewText::default()
+        ..NewContent::default()
     };
     put(&mut context, name, &new, how).await
 }
 
-pub(super) async fn remove(mut context: Context, name: &ConfigName, how: Way<'_>) -> CommandResult {
+pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
     let known = find(&mut context, name).await?;
     how.confirm(&context, &format!("delete {}", full_name(name)))?;
     let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
-    let is_plain = *how.route == Route::default();
+    let is_plain = *how.route == ReleaseOptions::default();
     let released = match is_plain && how.message.is_empty() {
         true => None,
         false => how.release(&mut context, name, change).await?,
@@ -178,19 +182,24 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: Way<'_>
             .client
             .delete_config(key(name))
             .await
-            .map(|()| Released::default())?,
-        None => return Err(lacks_route()),
+            .map(|()| ReleaseResult::default())?,
+        None => return Err(unsupported_route_error()),
     };
     Ok(release::output(
         &context,
-        how.sentence(name, Verb::Delete, &released),
+        how.outcome_message(name, Verb::Delete, &released),
         &released,
     ))
 }
 
 /// Publishes the content, unless it is already current. Retries on a concurrent publish, because the request must
 /// include the other attributes of the newest version.
-async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: Way<'_>) -> CommandResult {
+async fn put(
+    context: &mut Context,
+    name: &ConfigName,
+    new: &NewContent<'_>,
+    how: ChangeOptions<'_>,
+) -> CommandResult {
     let mut known = context.client.config(key(name)).await?;
     for _ in 0..ATTEMPTS {
         match try_put(context, name, new, known.as_ref(), how).await {
@@ -199,7 +208,7 @@ async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: W
             {
                 let before = std::mem::replace(&mut known, context.client.config(key(name)).await?);
                 // Proposals can also fail with other conflicts, which a retry does not resolve.
-                if how.route.is_later() && before == known {
+                if how.route.becomes_proposal() && before == known {
                     return Err(ClientError::Conflict(why).into());
                 }
             }
@@ -216,9 +225,9 @@ async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: W
 async fn try_put(
     context: &mut Context,
     name: &ConfigName,
-    new: &NewText<'_>,
+    new: &NewContent<'_>,
     known: Option<&Config>,
-    how: Way<'_>,
+    how: ChangeOptions<'_>,
 ) -> CommandResult {
     let nothing = Config::default();
     let there = known.unwrap_or(&nothing);
@@ -231,14 +240,14 @@ async fn try_put(
     if known.is_some()
         && there.content == new.content
         && attributes == there.attributes
-        && !how.route.is_later()
+        && !how.route.becomes_proposal()
     {
         return Ok(Output::done(
             context.json,
             format!("{} is unchanged", full_name(name)),
         ));
     }
-    check_md5(name, new, known, how.route.is_later())?;
+    check_md5(name, new, known, how.route.becomes_proposal())?;
     if known.is_none() {
         crate::hints::check_group_of_config(&mut context.client, key(name)).await;
     }
@@ -249,7 +258,7 @@ async fn try_put(
         changed if known.is_none() || changed.is_empty() => String::new(),
         changed => format!(" (also changes: {})", changed.join(", ")),
     };
-    let shown = format!("{others}\n{}", difference(&there.content, new.content));
+    let shown = format!("{others}\n{}", unified_diff(&there.content, new.content));
     how.confirm(context, &format!("{}{shown}", full_name(name)))?;
     let config = NewConfig {
         content: new.content,
@@ -262,7 +271,7 @@ async fn try_put(
         },
     };
     let released = how.publish(context, name, config).await?;
-    let mut done = how.sentence(name, Verb::Publish, &released);
+    let mut done = how.outcome_message(name, Verb::Publish, &released);
     if !new.converted.is_empty() {
         done.push_str(&format!(" {}", new.converted));
     }
@@ -275,7 +284,7 @@ async fn try_put(
 /// Checks `--if-md5` in the cases in which the server does not: it would create a missing config, and accept a proposal.
 fn check_md5(
     name: &ConfigName,
-    new: &NewText<'_>,
+    new: &NewContent<'_>,
     known: Option<&Config>,
     is_proposal: bool,
 ) -> Result<(), ClientError> {

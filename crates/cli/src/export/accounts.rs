@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use client::{About, AccessList, Client, ClientError};
+use client::{AccessList, Client, ClientError, ServerInfo};
 use migration::item::{Permission, Role};
-use migration::report::{Imported, Outcome};
+use migration::report::{ItemImportResult, Outcome};
 use migration::writing;
 use serde_json::Value;
 
@@ -14,14 +14,14 @@ pub(super) struct Accounts {
     users: Vec<Value>,
     roles: Vec<Value>,
     permissions: Vec<Value>,
-    about: About,
+    about: ServerInfo,
     /// Roles that this export has assigned to users, or would have assigned in a dry run.
     added_roles: BTreeSet<String>,
 }
 
 impl Accounts {
     /// Reads the lists. An unreadable list is treated as empty; the attempt to add to it reports the error.
-    pub(super) async fn read(client: &mut Client, about: About) -> Accounts {
+    pub(super) async fn read(client: &mut Client, about: ServerInfo) -> Accounts {
         Accounts {
             users: client.access_list(AccessList::Users).await.unwrap_or_default(),
             roles: client.access_list(AccessList::Roles).await.unwrap_or_default(),
@@ -43,7 +43,7 @@ impl Accounts {
         client: &mut Client,
         it: &Role,
         dry_run: bool,
-    ) -> Result<Imported, ClientError> {
+    ) -> Result<ItemImportResult, ClientError> {
         let is_it = |row: &Value| row["role"] == it.role.as_str() && row["username"] == it.user.as_str();
         if self.roles.iter().any(is_it) {
             return Ok(Outcome::Equal.into());
@@ -51,7 +51,7 @@ impl Accounts {
         // If Nacos lists its users at all, the list contains at least the caller.
         if !self.users.is_empty() && !self.has_user(&it.user) {
             let why = "the user does not exist in the target; create the user, then export again";
-            return Ok(Imported::new(Outcome::Refused, why));
+            return Ok(ItemImportResult::new(Outcome::Refused, why));
         }
         if !dry_run {
             writing::add_role(client, it).await?;
@@ -65,7 +65,7 @@ impl Accounts {
         client: &mut Client,
         it: &Permission,
         dry_run: bool,
-    ) -> Result<Imported, ClientError> {
+    ) -> Result<ItemImportResult, ClientError> {
         if it.action.chars().all(|action| self.allows(it, action)) {
             return Ok(Outcome::Equal.into());
         }
@@ -73,9 +73,9 @@ impl Accounts {
             || self.roles.iter().any(|row| row["role"] == it.role.as_str());
         if !self.users.is_empty() && !has_role {
             let why = "no user in the target has this role; create the users, then export again";
-            return Ok(Imported::new(Outcome::Refused, why));
+            return Ok(ItemImportResult::new(Outcome::Refused, why));
         }
-        let resources = self.spellings(&it.resource);
+        let resources = self.resource_forms(&it.resource);
         for resource in resources.iter().filter(|_| !dry_run) {
             let resource = resource.clone();
             writing::add_permission(
@@ -90,14 +90,14 @@ impl Accounts {
         if resources == [it.resource.as_str()] {
             return Ok(Outcome::Created.into());
         }
-        Ok(Imported::new(
+        Ok(ItemImportResult::new(
             Outcome::Created,
             format!("as {}", resources.join(" and ")),
         ))
     }
 
     fn allows(&self, it: &Permission, action: char) -> bool {
-        let wanted = self.spellings(&it.resource).into_iter().next();
+        let wanted = self.resource_forms(&it.resource).into_iter().next();
         self.permissions.iter().any(|row| {
             let text = |name: &str| row[name].as_str().unwrap_or_default();
             let resource = if self.is_before_3() {
@@ -111,7 +111,7 @@ impl Accounts {
 
     /// Returns the forms in which a resource must be written to the target. Nacos 1 and 2 use an empty ID for the
     /// default namespace.
-    fn spellings(&self, resource: &str) -> Vec<String> {
+    fn resource_forms(&self, resource: &str) -> Vec<String> {
         let whole = with_public(resource);
         let Some(rest) = whole.strip_prefix("public:").filter(|_| self.is_before_3()) else {
             return vec![whole];

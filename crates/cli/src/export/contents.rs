@@ -8,61 +8,61 @@ use std::iter::Peekable;
 use client::Attributes;
 use domain::access::DirectoryChange;
 use domain::model::ConfigKey;
-use engine::backup::{Backup, BackupError, Detail, Gray, History, Operation, Stored, Version};
+use engine::backup::{Backup, BackupError, BackupRow, EntryWithAuthor, Gray, History, Operation, Version};
 use migration::item::{
-    self, Config, Found, Item, Name, Namespace, PastChange, Permission, Role, Rule, User, Variant,
+    self, Config, Item, Name, Namespace, PastChange, Permission, Role, Rule, SourceEvent, User, Variant,
 };
-use migration::source::{Each, Result, SourceError};
+use migration::source::{ItemCallback, Result, SourceError};
 
 /// Reads namespaces, configs with their history, gray versions, users, roles and permissions.
 ///
 /// # Errors
 /// The file is corrupt.
-pub(super) fn read_backup(backup: &Backup, each: Each<'_>) -> Result<()> {
+pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()> {
     // History rows come after all config rows, in the same order.
-    let history = backup.rows().map_err(broken)?;
+    let history = backup.rows().map_err(to_source_error)?;
     let mut history = history
-        .filter(|row| matches!(row, Ok(Stored::History { .. }) | Err(_)))
+        .filter(|row| matches!(row, Ok(BackupRow::History { .. }) | Err(_)))
         .peekable();
-    for row in backup.rows().map_err(broken)? {
-        let item = match row.map_err(broken)? {
-            Stored::Namespace(id, row) => Item::Namespace(Namespace {
+    for row in backup.rows().map_err(to_source_error)? {
+        let item = match row.map_err(to_source_error)? {
+            BackupRow::Namespace(id, row) => Item::Namespace(Namespace {
                 id: id.as_str().to_owned(),
                 name: row.name,
                 description: row.description,
                 is_implicit: false,
             }),
-            Stored::Config(detail) => {
+            BackupRow::Config(detail) => {
                 let changes = changes_of(&detail, &mut history)?;
                 Item::Config(Box::new(config(&detail, changes)))
             }
-            Stored::Variant(gray) => Item::Variant(Box::new(variant(&gray))),
-            Stored::Access(change) => match access(change) {
+            BackupRow::Variant(gray) => Item::Variant(Box::new(variant(&gray))),
+            BackupRow::Access(change) => match access(change) {
                 Some(item) => item,
                 None => continue,
             },
-            Stored::History { .. } | Stored::Instance | Stored::Other => continue,
+            BackupRow::History { .. } | BackupRow::Instance | BackupRow::Other => continue,
         };
-        each(Found::Item(item))?;
+        each(SourceEvent::Item(item))?;
     }
     Ok(())
 }
 
 /// Takes the changes of one config from the history rows, skipping the rows of deleted configs that sort before it.
 fn changes_of(
-    config: &Detail,
-    history: &mut Peekable<impl Iterator<Item = std::result::Result<Stored, BackupError>>>,
+    config: &EntryWithAuthor,
+    history: &mut Peekable<impl Iterator<Item = std::result::Result<BackupRow, BackupError>>>,
 ) -> Result<Vec<PastChange>> {
     let key = &config.entry.key;
     let mut changes = Vec::new();
     // Changes that take their content from the next change.
     let mut open = Vec::new();
-    let is_up_to = |row: &std::result::Result<Stored, BackupError>| match row {
-        Ok(Stored::History { row, .. }) => row.key.as_bytes() <= key.as_bytes(),
+    let is_up_to = |row: &std::result::Result<BackupRow, BackupError>| match row {
+        Ok(BackupRow::History { row, .. }) => row.key.as_bytes() <= key.as_bytes(),
         _ => true,
     };
     while let Some(row) = history.next_if(is_up_to) {
-        let Stored::History { row, content_follows } = row.map_err(broken)? else {
+        let BackupRow::History { row, content_follows } = row.map_err(to_source_error)? else {
             continue;
         };
         if row.key != *key || row.variant != Version::Formal {
@@ -104,7 +104,7 @@ fn change(row: &History) -> Result<PastChange> {
     })
 }
 
-fn config(detail: &Detail, history: Vec<PastChange>) -> Config {
+fn config(detail: &EntryWithAuthor, history: Vec<PastChange>) -> Config {
     let entry = &detail.entry;
     Config {
         name: name(&entry.key),
@@ -166,6 +166,6 @@ fn text(content: &[u8]) -> Result<&str> {
         .map_err(|error| SourceError::Unreadable(format!("corrupted content: {error}")))
 }
 
-fn broken(error: BackupError) -> SourceError {
+fn to_source_error(error: BackupError) -> SourceError {
     SourceError::Unreadable(error.to_string())
 }

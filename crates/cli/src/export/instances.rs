@@ -10,27 +10,28 @@ use std::time::Duration;
 use client::{Address, Client, ClientError, Instance as Listed};
 use domain::follow::instance_md5;
 use domain::model::{Md5, address};
-use migration::base::{Drift, md5_of_instance};
 use migration::item::{Instance, Item};
-use migration::report::{Imported, Outcome, Report};
-use migration::running::Kind;
+use migration::live_server::Kind;
+use migration::report::{ItemImportResult, Outcome, Report};
+use migration::sync_base::{Drift, md5_of_instance};
 use migration::writing;
 
-use super::target::{Base, step};
+use super::target::{Base, decide_outcome};
 
 /// Number of times the instance lists are polled before a registration is considered ineffective. Nacos refreshes the
 /// lists after 0.5 s.
-const LOOKS_AFTER_REGISTERING: u32 = 6;
+const POLLS_AFTER_REGISTRATION: u32 = 6;
 /// Number of times the instance lists are polled after writing operator overrides.
-const LOOKS_AFTER_SETTING: u32 = 20;
+const POLLS_AFTER_OVERRIDE: u32 = 20;
 /// Delay between two polls.
-const PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-const DIFFERS: &str = "the instance has a different cluster, weight, state or metadata in the target";
+const INSTANCE_DIFFERS_MESSAGE: &str =
+    "the instance has a different cluster, weight, state or metadata in the target";
 
 /// Registered instances, each with the outcome to report once the registry lists it.
 #[derive(Default)]
-pub(super) struct Registered(Vec<(Instance, Imported)>);
+pub(super) struct Registered(Vec<(Instance, ItemImportResult)>);
 
 impl Registered {
     /// Registers an instance if it is missing or may be replaced. Its result is then reported by
@@ -42,9 +43,9 @@ impl Registered {
         base: Base,
         overwrites: bool,
         dry_run: bool,
-    ) -> Result<Option<Imported>, ClientError> {
+    ) -> Result<Option<ItemImportResult>, ClientError> {
         let mut there = client.instances(it.name.key()).await.or_else(none_if_missing)?;
-        there.retain(|there| is_at(there, it));
+        there.retain(|there| has_same_address(there, it));
         let differs = (!there.is_empty()).then(|| !there.iter().any(|there| is_same(there, it)));
         let ours = md5_of_instance(it);
         let theirs = match differs {
@@ -52,10 +53,10 @@ impl Registered {
             _ => there.iter().find(|there| there.cluster == it.cluster).map(md5_of),
         };
         let drift = Drift::between(ours, theirs, base);
-        if let Some(kept) = drift.kept(overwrites) {
+        if let Some(kept) = drift.skip_result(overwrites) {
             return Ok(Some(kept));
         }
-        let outcome = match step(differs, overwrites, DIFFERS) {
+        let outcome = match decide_outcome(differs, overwrites, INSTANCE_DIFFERS_MESSAGE) {
             Ok(outcome) => drift.annotate(outcome.into()),
             Err(done) => return Ok(Some(drift.annotate(done))),
         };
@@ -80,18 +81,21 @@ impl Registered {
         kind: Kind,
         report: &mut Report,
     ) -> Result<(), ClientError> {
-        self.wait(client, kind, LOOKS_AFTER_REGISTERING, report).await?;
+        self.wait(client, kind, POLLS_AFTER_REGISTRATION, report).await?;
         for (it, outcome) in std::mem::take(&mut self.0) {
             match writing::override_instance(client, &it).await {
                 Ok(()) => self.0.push((it, outcome)),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
-                Err(error) => report.add(label(it), Imported::new(Outcome::Refused, error.to_string())),
+                Err(error) => report.add(
+                    label(it),
+                    ItemImportResult::new(Outcome::Refused, error.to_string()),
+                ),
             }
         }
-        self.wait(client, kind, LOOKS_AFTER_SETTING, report).await?;
+        self.wait(client, kind, POLLS_AFTER_OVERRIDE, report).await?;
         for (it, _) in self.0.drain(..) {
             let why = "the target accepted the instance but does not list it with the exported values";
-            report.add(label(it), Imported::new(Outcome::Refused, why));
+            report.add(label(it), ItemImportResult::new(Outcome::Refused, why));
         }
         Ok(())
     }
@@ -106,7 +110,7 @@ impl Registered {
     ) -> Result<(), ClientError> {
         for look in 0..looks {
             if look > 0 && !self.0.is_empty() {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             let mut lists = BTreeMap::new();
             for (it, outcome) in std::mem::take(&mut self.0) {
@@ -118,7 +122,7 @@ impl Registered {
                     .get(&it.name)
                     .into_iter()
                     .flatten()
-                    .filter(|there| is_at(there, &it));
+                    .filter(|there| has_same_address(there, &it));
                 let is_shown = match kind {
                     // r-nacos does not list disabled instances.
                     Kind::RNacos if !it.enabled => there.all(|there| is_same(there, &it)),
@@ -156,7 +160,7 @@ fn md5_of(there: &Listed) -> Md5 {
     )
 }
 
-fn is_at(there: &Listed, it: &Instance) -> bool {
+fn has_same_address(there: &Listed, it: &Instance) -> bool {
     address::same_host(&there.ip, &it.ip) && there.port == it.port.to_string()
 }
 

@@ -8,7 +8,7 @@ use client::{Client, ClientError, Result};
 use domain::ai::copy::{Settings, VersionCopy};
 use domain::ai::resource::{Kind, State};
 use domain::ai::version;
-use migration::report::{Imported, Outcome};
+use migration::report::{ItemImportResult, Outcome};
 
 /// Writes a version, unless this is a dry run.
 pub(super) async fn put(
@@ -16,7 +16,7 @@ pub(super) async fn put(
     it: &VersionCopy,
     overwrites: bool,
     dry_run: bool,
-) -> Result<Imported> {
+) -> Result<ItemImportResult> {
     let all = client.resource_versions(it.kind, &it.namespace, &it.name).await?;
     let there = all.iter().find(|there| there.version == it.version);
     let mut has_content = false;
@@ -29,16 +29,16 @@ pub(super) async fn put(
         }
         if !overwrites {
             let why = format!("differs in the target: {}", differences.join(", "));
-            return Ok(Imported::new(Outcome::Kept, why));
+            return Ok(ItemImportResult::new(Outcome::Kept, why));
         }
     }
-    if let Some(why) = obstacle(it, there, has_content, &all) {
+    if let Some(why) = unsupported_reason(it, there, has_content, &all) {
         let outcome = if overwrites {
             Outcome::Refused
         } else {
             Outcome::Kept
         };
-        return Ok(Imported::new(outcome, why));
+        return Ok(ItemImportResult::new(outcome, why));
     }
     if !dry_run {
         if !has_content {
@@ -56,7 +56,7 @@ pub(super) async fn put(
 }
 
 /// Returns the reason why the API cannot create this version in the target registry, if any.
-fn obstacle(
+fn unsupported_reason(
     it: &VersionCopy,
     there: Option<&VersionCopy>,
     has_content: bool,

@@ -5,21 +5,22 @@ use std::time::Duration;
 
 use super::accounts::Accounts;
 use super::instances::Registered;
-use super::surplus::newest_change;
+use super::remote_only::newest_change;
 use crate::Failure;
-use crate::base::ExportBase;
+use crate::sync_base::ExportBase;
 use client::{
-    About, Attributes, Audience, Client, ClientError, ClusterSettings, Condition, NewConfig, ServiceSettings,
+    Attributes, Audience, Client, ClientError, ClusterSettings, Condition, NewConfig, ServerInfo,
+    ServiceSettings,
 };
 use domain::ai::resource;
-use domain::follow::Agreed;
+use domain::follow::BaseMd5s;
 use domain::model::Md5;
-use migration::base::{Drift, subject};
 use migration::item::{
     Config, Item, Name, Namespace, Service, Variant, default_as_empty, is_message_of_import,
 };
-use migration::report::{Imported, Outcome, Report};
-use migration::running::Kind;
+use migration::live_server::Kind;
+use migration::report::{ItemImportResult, Outcome, Report};
+use migration::sync_base::{Drift, base_key_and_md5};
 use migration::writing;
 
 pub(super) struct Target {
@@ -28,7 +29,7 @@ pub(super) struct Target {
     pub(super) base: ExportBase,
     /// Client for the rnacos server, used to read its history.
     own: Client,
-    about: About,
+    about: ServerInfo,
     /// Whether the target supports prompts and skills.
     holds_resources: bool,
     /// The namespaces by ID.
@@ -43,26 +44,31 @@ pub(super) struct Target {
 /// Number of attempts to set the clusters of a service in Nacos 1.
 const ATTEMPTS: u32 = 5;
 /// Time that Nacos 1 usually needs to apply a change to a service.
-const APPLIED_WITHIN: Duration = Duration::from_millis(500);
+const SERVICE_APPLY_DELAY: Duration = Duration::from_millis(500);
 
-const ANOTHER: &str = "a different version exists in the target; use --policy overwrite to replace it";
+const ALREADY_EXISTS_MESSAGE: &str =
+    "a different version exists in the target; use --policy overwrite to replace it";
 
 /// The local and remote MD5s from the last time that both sides were in sync.
 pub(super) type Base = Option<(Md5, Md5)>;
 
-type Written = Result<Imported, ClientError>;
+type WriteResult = Result<ItemImportResult, ClientError>;
 
-fn refused(why: &str) -> Written {
-    Ok(Imported::new(Outcome::Refused, why))
+fn refused(why: &str) -> WriteResult {
+    Ok(ItemImportResult::new(Outcome::Refused, why))
 }
 
 /// Decides what to do with an item that may exist in the target. `differs` is `None` if it does not exist.
-pub(super) fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Result<Outcome, Imported> {
+pub(super) fn decide_outcome(
+    differs: Option<bool>,
+    overwrites: bool,
+    what: &str,
+) -> Result<Outcome, ItemImportResult> {
     match differs {
         None => Ok(Outcome::Created),
         Some(false) => Err(Outcome::Equal.into()),
         Some(true) if overwrites => Ok(Outcome::Changed),
-        Some(true) => Err(Imported::new(Outcome::Kept, what)),
+        Some(true) => Err(ItemImportResult::new(Outcome::Kept, what)),
     }
 }
 
@@ -77,9 +83,9 @@ impl Target {
         let named = namespaces
             .into_iter()
             .map(|it| (default_as_empty(&it.id).to_owned(), it));
-        let (mut about, mut accounts) = (About::default(), Accounts::default());
+        let (mut about, mut accounts) = (ServerInfo::default(), Accounts::default());
         if kind == Kind::Nacos {
-            about = client.about().await?;
+            about = client.server_info().await?;
             accounts = Accounts::read(&mut client, about.clone()).await;
         }
         let holds_resources = kind == Kind::Nacos
@@ -104,7 +110,7 @@ impl Target {
     }
 
     /// Returns the reason why the registry cannot store this kind of item, if any.
-    pub(super) fn cannot_hold(&self, item: &Item) -> Option<&'static str> {
+    pub(super) fn unsupported_reason(&self, item: &Item) -> Option<&'static str> {
         match item {
             Item::User(it) if !self.accounts.has_user(&it.user) => Some(
                 "the user does not exist in the target, and its API does not accept password hashes; create the \
@@ -128,8 +134,8 @@ impl Target {
         item: &Item,
         overwrites: bool,
         dry_run: bool,
-    ) -> Result<Option<Imported>, Failure> {
-        let base = subject(item).and_then(|(about, _)| self.base.of(&about));
+    ) -> Result<Option<ItemImportResult>, Failure> {
+        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.of(&about));
         let done = match item {
             Item::Namespace(it) => self.namespace(it, base, overwrites, dry_run).await,
             Item::Config(it) => self.config(it, base, overwrites, dry_run).await,
@@ -160,9 +166,9 @@ impl Target {
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
                 Err(Failure::NotDone(format!("{}: {error}", item.label())))
             }
-            Err(error) => Ok(Some(Imported::new(Outcome::Refused, error.to_string()))),
+            Err(error) => Ok(Some(ItemImportResult::new(Outcome::Refused, error.to_string()))),
             // If the registry has lost all its data, this must not be reported as a success.
-            Ok(outcome) => Ok(Some(Imported {
+            Ok(outcome) => Ok(Some(ItemImportResult {
                 is_newer: outcome.is_newer && !self.base.is_emptied,
                 ..outcome
             })),
@@ -177,11 +183,17 @@ impl Target {
             .await?)
     }
 
-    async fn namespace(&mut self, it: &Namespace, base: Base, overwrites: bool, dry_run: bool) -> Written {
+    async fn namespace(
+        &mut self,
+        it: &Namespace,
+        base: Base,
+        overwrites: bool,
+        dry_run: bool,
+    ) -> WriteResult {
         let is_nacos = self.kind == Kind::Nacos;
         let there = self.namespaces.get(&it.id);
-        let exists = Agreed::EXISTS.ours;
-        if let Some(kept) = Drift::between(exists, there.map(|_| exists), base).kept(overwrites) {
+        let exists = BaseMd5s::EXISTS.ours;
+        if let Some(kept) = Drift::between(exists, there.map(|_| exists), base).skip_result(overwrites) {
             return Ok(kept);
         }
         // r-nacos has no descriptions.
@@ -191,7 +203,7 @@ impl Target {
             Some(there) if there.name != it.name => format!("has the name {} in the target", there.name),
             _ => "has a different description in the target".to_owned(),
         };
-        let done = match step(differs, overwrites && is_nacos, &what) {
+        let done = match decide_outcome(differs, overwrites && is_nacos, &what) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
         };
@@ -209,7 +221,7 @@ impl Target {
         Ok(done.into())
     }
 
-    async fn config(&mut self, it: &Config, base: Base, overwrites: bool, dry_run: bool) -> Written {
+    async fn config(&mut self, it: &Config, base: Base, overwrites: bool, dry_run: bool) -> WriteResult {
         let key = it.name.key();
         let there = self.client.config(key).await?;
         self.missing = there.is_none().then(|| it.name.clone());
@@ -218,15 +230,15 @@ impl Target {
             .as_ref()
             .map(|there| md5_of(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
         let drift = Drift::between(ours, theirs, base);
-        if let Some(kept) = drift.kept(overwrites) {
+        if let Some(kept) = drift.skip_result(overwrites) {
             return Ok(kept);
         }
-        let attributes = self.kept_of(&it.attributes);
+        let attributes = self.supported_attributes(&it.attributes);
         let lost = it.attributes.differences(&attributes);
         let differs = there
             .as_ref()
-            .map(|there| !has_text(there, it) || self.has_other_attributes(there, &attributes));
-        let done = match step(differs, overwrites, ANOTHER) {
+            .map(|there| !has_same_content(there, it) || self.has_other_attributes(there, &attributes));
+        let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
             Err(outcome) => return Ok(drift.annotate(outcome)),
         };
@@ -248,11 +260,11 @@ impl Target {
         } else {
             format!("without {}", lost.join(", "))
         };
-        Ok(drift.annotate(Imported::new(done, why)))
+        Ok(drift.annotate(ItemImportResult::new(done, why)))
     }
 
     /// Returns the subset of the attributes that the registry can store.
-    fn kept_of(&self, all: &Attributes) -> Attributes {
+    fn supported_attributes(&self, all: &Attributes) -> Attributes {
         match self.kind {
             Kind::Nacos if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.release()) => {
                 Attributes {
@@ -282,7 +294,7 @@ impl Target {
         self.kind == Kind::Nacos && wanted.differences(&there.attributes).iter().any(counts)
     }
 
-    async fn variant(&mut self, it: &Variant, overwrites: bool, dry_run: bool) -> Written {
+    async fn variant(&mut self, it: &Variant, overwrites: bool, dry_run: bool) -> WriteResult {
         let audience = match it.rule.kind.as_str() {
             "beta" => Audience::Addresses(&it.rule.expression),
             "tag" => Audience::Tag(&it.rule.expression),
@@ -299,7 +311,7 @@ impl Target {
         if there.is_none() && matches!(audience, Audience::Tag(_)) && !self.about.is_rnacos() && !overwrites {
             let why =
                 "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
-            return Ok(Imported::new(Outcome::Kept, why));
+            return Ok(ItemImportResult::new(Outcome::Kept, why));
         }
         if there.is_none()
             && matches!(audience, Audience::Addresses(_))
@@ -309,13 +321,13 @@ impl Target {
             if newest.is_some_and(|change| is_message_of_import(&change.message)) {
                 let why = "this gray release was imported and has since been stopped in the target; publish it again in \
                      this cluster to export it";
-                return Ok(Imported::new(Outcome::Kept, why));
+                return Ok(ItemImportResult::new(Outcome::Kept, why));
             }
         }
         let differs = there.map(|there| {
-            !has_text(&there.config, &it.config) || there.rule["expr"] != it.rule.expression.as_str()
+            !has_same_content(&there.config, &it.config) || there.rule["expr"] != it.rule.expression.as_str()
         });
-        let done = match step(differs, overwrites, ANOTHER) {
+        let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
         };
@@ -327,17 +339,17 @@ impl Target {
                 .publish_variant(key, audience, content, attributes)
                 .await?;
         }
-        Ok(Imported::new(done, ""))
+        Ok(ItemImportResult::new(done, ""))
     }
 
-    async fn service(&mut self, it: &Service, overwrites: bool, dry_run: bool) -> Written {
+    async fn service(&mut self, it: &Service, overwrites: bool, dry_run: bool) -> WriteResult {
         let there = self.client.service_settings(it.name.key()).await?;
         // A service that exists only implicitly, through its instances, has no settings that could be overwritten.
         let set = there
             .as_ref()
-            .filter(|there| !there.is_default() || has_settings(there, it));
-        let differs = set.map(|there| !has_settings(there, it));
-        let done = match step(differs, overwrites, "has different settings in the target") {
+            .filter(|there| !there.is_default() || has_same_settings(there, it));
+        let differs = set.map(|there| !has_same_settings(there, it));
+        let done = match decide_outcome(differs, overwrites, "has different settings in the target") {
             Ok(done) => done,
             Err(outcome) => {
                 // Nacos does not return the settings of clusters without instances, so they may differ.
@@ -359,27 +371,30 @@ impl Target {
                 all.clusters.entry(name.clone()).or_default();
             }
             writing::set_clusters(&mut self.client, &all).await?;
-            if self.about.release().0 == 1 && !all.clusters.is_empty() && !self.keeps_clusters(&all).await? {
+            if self.about.release().0 == 1
+                && !all.clusters.is_empty()
+                && !self.ensure_clusters_applied(&all).await?
+            {
                 return refused("Nacos accepted the service settings but did not store them");
             }
         }
         let is_empty = there.is_none() && it.ephemeral && self.about.release() >= (2, 0);
         let why = "Nacos removes the service after one minute unless an application registers; export again after one has \
              registered";
-        Ok(Imported::new(done, if is_empty { why } else { "" }))
+        Ok(ItemImportResult::new(done, if is_empty { why } else { "" }))
     }
 
     /// Nacos 1 applies a service update asynchronously, which can overwrite a subsequent cluster update. In that case
     /// the cluster is written again.
-    async fn keeps_clusters(&mut self, it: &Service) -> Result<bool, ClientError> {
+    async fn ensure_clusters_applied(&mut self, it: &Service) -> Result<bool, ClientError> {
         let mut wanted = it.clone();
         wanted
             .clusters
             .retain(|_, cluster| *cluster != ClusterSettings::default());
         for _ in 0..ATTEMPTS {
-            tokio::time::sleep(APPLIED_WITHIN).await;
+            tokio::time::sleep(SERVICE_APPLY_DELAY).await;
             let there = self.client.service_settings(it.name.key()).await?;
-            if there.is_some_and(|there| has_settings(&there, &wanted)) {
+            if there.is_some_and(|there| has_same_settings(&there, &wanted)) {
                 return Ok(true);
             }
             writing::set_clusters(&mut self.client, it).await?;
@@ -397,12 +412,12 @@ pub(super) fn md5_of(there: &client::Config, known: impl IntoIterator<Item = Md5
 
 /// Whether the remote config has the same content. If the registry decrypts configs, only the MD5 reflects the
 /// ciphertext.
-fn has_text(there: &client::Config, it: &Config) -> bool {
+fn has_same_content(there: &client::Config, it: &Config) -> bool {
     there.has_md5(&Md5::of(it.content.as_bytes()).to_string())
 }
 
 /// Whether the remote service has the same settings, as far as the registry returns them.
-fn has_settings(there: &ServiceSettings, it: &Service) -> bool {
+fn has_same_settings(there: &ServiceSettings, it: &Service) -> bool {
     let is_same = |name: &String| there.clusters.get(name) == it.clusters.get(name);
     there.protect_threshold.total_cmp(&it.protect_threshold).is_eq()
         && there.metadata == it.metadata

@@ -7,25 +7,25 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 use tokio::sync::mpsc::{self, Receiver};
 
-use super::AHEAD;
+use super::READ_AHEAD_ITEMS;
 use super::contents::read_backup;
 use crate::arguments::import::{How, Policy};
 use crate::backup::download;
+use crate::import::ignore_stopped;
 use crate::import::report::output;
-use crate::import::stopped;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use engine::backup::Backup;
 use engine::clock;
 use engine::settings::Settings;
-use engine::terminal::complain;
-use migration::item::Found;
-use migration::r_nacos::{TransferWriter, Written};
-use migration::report::{Imported, Outcome, Report};
-use migration::running::read_beside_backup;
+use engine::terminal::print_error;
+use migration::item::SourceEvent;
+use migration::live_server::read_backup_supplement;
+use migration::r_nacos::{ItemWriteResult, TransferWriter};
+use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::read_blocking;
 
-pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> CommandResult {
+pub(super) async fn export_to_file(file: &Path, how: &How, settings: &Settings) -> CommandResult {
     if how.policy != Policy::Overwrite && !how.dry_run && file.exists() {
         let why = format!(
             "{} already exists; use `--policy overwrite` to replace it",
@@ -49,15 +49,15 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
     let unfinished = download(&mut context.client, &params, place.clone()).await?;
     let backup = Backup::open(&place)?;
 
-    let (sender, receiver) = mpsc::channel(AHEAD);
+    let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let reading = async {
         let read = read_blocking(sender.clone(), move |each| read_backup(&backup, each)).await;
-        stopped(read)?;
-        stopped(read_beside_backup(&mut context.client, &sender).await)?;
+        ignore_stopped(read)?;
+        ignore_stopped(read_backup_supplement(&mut context.client, &sender).await)?;
         drop(sender);
         Ok::<_, Failure>(())
     };
-    let taking = take(receiver, written.as_file());
+    let taking = write_items(receiver, written.as_file());
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
     // If the disk is full, the source only sees a closed channel, so this error is checked first.
     let report = taken.map_err(Failure::file(file))?;
@@ -69,26 +69,26 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
             .persist(file)
             .map_err(|error| Failure::file(file)(error.error))?;
         if !how.without_users {
-            complain(format!(
+            print_error(format!(
                 "{} contains the password hashes of any exported users; store it securely",
                 file.display()
             ));
         }
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))
+    Ok(output(&report, context.json, how.dry_run).not_done_if(is_incomplete))
 }
 
-async fn take(mut found: Receiver<Found>, file: &File) -> io::Result<Report> {
+async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Result<Report> {
     let progress = Progress::new(None, Unit::Items);
     let now_ms = clock::wall_ms().unsigned_abs();
     let mut writer = TransferWriter::new(BufWriter::new(file), now_ms)?;
     let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {
-            Found::Left(left) => report.leave(left),
-            Found::Configs(_) | Found::Notice(..) => continue,
-            Found::Item(item) => {
+            SourceEvent::Left(left) => report.add_skipped(left),
+            SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
+            SourceEvent::Item(item) => {
                 let shown = item.label();
                 if let Some(written) = writer.take(item)? {
                     add(&mut report, shown, written);
@@ -105,16 +105,16 @@ async fn take(mut found: Receiver<Found>, file: &File) -> io::Result<Report> {
     Ok(report)
 }
 
-fn add(report: &mut Report, item: String, written: Written) {
+fn add(report: &mut Report, item: String, written: ItemWriteResult) {
     match written {
-        Written::Left(left) => report.leave(left),
-        Written::Without(lost) => {
+        ItemWriteResult::Left(left) => report.add_skipped(left),
+        ItemWriteResult::Without(lost) => {
             let why = if lost.is_empty() {
                 String::new()
             } else {
                 format!("without {}", lost.join(", "))
             };
-            report.add(item, Imported::new(Outcome::Created, why));
+            report.add(item, ItemImportResult::new(Outcome::Created, why));
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Formats the import report: one line for each imported or skipped item.
 
-use migration::item::Left;
+use migration::item::SkippedItem;
 use migration::notice::{Notices, Topic};
-use migration::report::{Imported, Outcome, Report};
+use migration::report::{ItemImportResult, Outcome, Report};
 
 use super::sources::WITHOUT_MYSQL;
 use crate::Output;
@@ -12,7 +12,7 @@ use crate::output::{counted, one_line};
 const NAMES_SHOWN: usize = 20;
 
 /// Returns the line marker of an outcome, and its label in the counts.
-fn words(outcome: Outcome) -> (char, &'static str) {
+fn marker_and_label(outcome: Outcome) -> (char, &'static str) {
     match outcome {
         Outcome::Created => ('+', "created"),
         Outcome::Changed => ('~', "changed"),
@@ -40,24 +40,24 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         };
         text.push_str(&format!("{sign} {}\n", one_line(&format!("{what}{why}"))));
     };
-    let is_news = |(_, it): &&(String, Imported)| it.outcome != Outcome::Equal || !it.why.is_empty();
+    let is_news = |(_, it): &&(String, ItemImportResult)| it.outcome != Outcome::Equal || !it.why.is_empty();
     for (item, it) in report.items().iter().filter(is_news) {
-        line(words(it.outcome).0, item, &it.why);
+        line(marker_and_label(it.outcome).0, item, &it.why);
     }
-    for Left { what, why, .. } in report.left() {
+    for SkippedItem { what, why, .. } in report.left() {
         line('-', what, why);
     }
-    for Left { what, why, .. } in report.surplus() {
+    for SkippedItem { what, why, .. } in report.surplus() {
         line('?', what, why);
     }
-    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), words(outcome).1));
+    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), marker_and_label(outcome).1));
     let mut counts: Vec<_> = counts
         .into_iter()
         .filter(|(count, _)| *count > 0)
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
     if !report.left().is_empty() {
-        counts.push(format!("{} skipped", report.left_count()));
+        counts.push(format!("{} skipped", report.skipped_count()));
     }
     if !report.surplus().is_empty() {
         counts.push(format!("{} only in the target", report.surplus().len()));

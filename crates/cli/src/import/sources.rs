@@ -8,13 +8,13 @@ use tokio::sync::mpsc::Sender;
 use crate::Failure;
 use crate::arguments::import::Remote;
 use client::http::{Route, Tls, Url};
-use client::{Client, ClientError, Login, TlsFiles, Transport};
-use domain::model::without_login;
+use client::{Client, ClientError, Credentials, TlsFiles, Transport};
+use domain::model::without_credentials;
 use migration::archive::read_archive;
-use migration::intake::Wanted;
-use migration::item::Found;
-use migration::r_nacos::{fetch_backup, read_file, read_folder, read_transfer};
-use migration::running::{self, Kind};
+use migration::batcher::ImportFilter;
+use migration::item::SourceEvent;
+use migration::live_server::{self, Kind};
+use migration::r_nacos::{fetch_backup, read_data_dir, read_file, read_transfer};
 use migration::source::{SourceError, read_blocking};
 
 /// The error for `import mysql` in a build without the feature `mysql`.
@@ -24,14 +24,14 @@ pub(super) const WITHOUT_MYSQL: &str = "this binary was built without `import my
 /// The source of an import.
 pub(super) enum Origin {
     /// A running server.
-    Running(Box<Route>, Login, Kind),
+    Running(Box<Route>, Credentials, Kind),
     /// A running r-nacos, and the token for downloading its transfer file.
     Backup(Box<Route>, String),
     #[cfg(feature = "mysql")]
     /// A database URL, credentials that override those in the URL, and the time zone of its timestamps.
     Mysql(
         String,
-        Option<migration::mysql::Login>,
+        Option<migration::mysql::DatabaseCredentials>,
         Option<migration::mysql::Zone>,
     ),
     File(PathBuf),
@@ -46,10 +46,10 @@ impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Origin::Running(route, ..) | Origin::Backup(route, _) => {
-                f.write_str(&without_login(&format!("{:?}", route.url)))
+                f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             #[cfg(feature = "mysql")]
-            Origin::Mysql(url, ..) => f.write_str(&without_login(
+            Origin::Mysql(url, ..) => f.write_str(&without_credentials(
                 url.rsplit_once('@').map_or(url, |(_, place)| place),
             )),
             Origin::File(path) | Origin::Folder(path) | Origin::Zip { file: path, .. } => {
@@ -78,7 +78,7 @@ impl Origin {
         let password = password.unwrap_or_default();
         Ok(Origin::Mysql(
             url,
-            user.map(|user| migration::mysql::Login { user, password }),
+            user.map(|user| migration::mysql::DatabaseCredentials { user, password }),
             zone.map(str::parse).transpose().map_err(Failure::NotDone)?,
         ))
     }
@@ -116,11 +116,11 @@ impl Origin {
     }
 
     /// Checks the namespaces that the user selected from a running registry.
-    pub(super) async fn check_namespaces(&self, wanted: &Wanted) -> Result<(), Failure> {
+    pub(super) async fn check_namespaces(&self, wanted: &ImportFilter) -> Result<(), Failure> {
         let Origin::Running(route, login, _) = self else {
             return Ok(());
         };
-        let mut client = Client::new(Transport::by((**route).clone(), login.clone())?);
+        let mut client = Client::new(Transport::with_route((**route).clone(), login.clone())?);
         for id in wanted.named_namespaces() {
             let checked = crate::hints::check_namespace(&mut client, id).await;
             checked.map_err(|failure| Failure::NotDone(format!("{self}: {failure}")))?;
@@ -129,12 +129,14 @@ impl Origin {
     }
 
     /// Sends all items to `out`, or stops early if the receiver is dropped.
-    pub(super) async fn read(&self, wanted: &Wanted, out: Sender<Found>) -> Result<(), Failure> {
+    pub(super) async fn read(&self, wanted: &ImportFilter, out: Sender<SourceEvent>) -> Result<(), Failure> {
         let read = match self {
             Origin::Running(route, login, kind) => {
-                let transport = Transport::by((**route).clone(), login.clone());
+                let transport = Transport::with_route((**route).clone(), login.clone());
                 match transport {
-                    Ok(transport) => running::read(&mut Client::new(transport), *kind, wanted, &out).await,
+                    Ok(transport) => {
+                        live_server::read(&mut Client::new(transport), *kind, wanted, &out).await
+                    }
                     Err(error) => Err(error.into()),
                 }
             }
@@ -152,7 +154,7 @@ impl Origin {
             }
             Origin::Folder(path) => {
                 let path = path.clone();
-                read_blocking(out, move |each| read_folder(&path, each)).await
+                read_blocking(out, move |each| read_data_dir(&path, each)).await
             }
             Origin::Zip { file, namespace } => {
                 let (file, namespace, decrypts) = (file.clone(), namespace.clone(), wanted.decrypts());
@@ -190,13 +192,13 @@ pub(crate) fn route(remote: &Remote) -> Result<Route, Failure> {
     })
 }
 
-pub(crate) fn login(remote: &Remote) -> Result<Login, Failure> {
+pub(crate) fn login(remote: &Remote) -> Result<Credentials, Failure> {
     match (&remote.remote_token, &remote.remote_user, &remote.remote_password) {
-        (Some(token), ..) => Ok(Login::Token(token.clone())),
-        (None, Some(user), Some(password)) => Ok(Login::Password(user.clone(), vec![password.clone()])),
+        (Some(token), ..) => Ok(Credentials::Token(token.clone())),
+        (None, Some(user), Some(password)) => Ok(Credentials::Password(user.clone(), vec![password.clone()])),
         (None, Some(user), None) => Err(Failure::NotDone(format!(
             "no password for user {user}; set RNACOS_REMOTE_PASSWORD"
         ))),
-        (None, None, _) => Ok(Login::None),
+        (None, None, _) => Ok(Credentials::None),
     }
 }

@@ -41,7 +41,7 @@ impl Body {
     ///
     /// # Errors
     /// As [`Body::next`], or the body is larger than [`Limits::body_bytes`].
-    pub async fn whole(mut self) -> Result<Bytes> {
+    pub async fn read_to_end(mut self) -> Result<Bytes> {
         let most = self.limits.body_bytes;
         let mut whole = BytesMut::new();
         while let Some(part) = self.next().await? {

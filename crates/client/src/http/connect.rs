@@ -17,13 +17,13 @@ use tokio::time::timeout;
 use super::{HttpError, Result, Route, Url, first_success};
 
 /// Delay before the next address of a host is tried in parallel, as RFC 8305 recommends.
-const HEAD_START: Duration = Duration::from_millis(250);
+const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 type Sender = SendRequest<Full<Bytes>>;
 
 /// Opens a connection over which requests can be sent.
 pub(super) async fn connect(route: &Route) -> Result<Sender> {
-    in_time(route, Box::pin(connect_without_timeout(route))).await
+    with_connect_timeout(route, Box::pin(connect_without_timeout(route))).await
 }
 
 /// Opens a connection for gRPC. It bypasses the proxy, because proxies rarely allow ports other than the web ports.
@@ -41,10 +41,10 @@ pub(crate) async fn open_for_http2(
         let secured = tls.for_http2().connect(&url.host, socket).await;
         Ok(Either::Right(secured.map_err(|why| unreachable(url, why))?))
     };
-    in_time(route, Box::pin(opening)).await
+    with_connect_timeout(route, Box::pin(opening)).await
 }
 
-async fn in_time<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
     let within = route.limits.connect;
     let late = |_| {
         unreachable(
@@ -62,8 +62,8 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let Some(proxy) = &route.proxy else {
         let socket = open(route).await?;
         return match tls {
-            None => shake_hands(socket).await.map_err(why),
-            Some(tls) => shake_hands(tls.connect(&url.host, socket).await.map_err(why)?)
+            None => http_handshake(socket).await.map_err(why),
+            Some(tls) => http_handshake(tls.connect(&url.host, socket).await.map_err(why)?)
                 .await
                 .map_err(why),
         };
@@ -77,11 +77,11 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let socket = open_socket(&proxy.host, proxy.port).await;
     let socket = socket.map_err(|error| through(error.to_string()))?;
     match tls {
-        None => shake_hands(socket).await.map_err(through),
+        None => http_handshake(socket).await.map_err(through),
         Some(tls) => {
             let tunnel = tunnel(socket, url, proxy).await.map_err(through)?;
             let secured = tls.connect(&url.host, tunnel).await.map_err(why)?;
-            shake_hands(secured).await.map_err(why)
+            http_handshake(secured).await.map_err(why)
         }
     }
 }
@@ -96,7 +96,7 @@ async fn open(route: &Route) -> Result<TcpStream> {
 /// # Errors
 /// The host has no address, or all addresses refuse the connection.
 pub async fn open_socket(host: &str, port: u16) -> io::Result<TcpStream> {
-    first_answering(resolve(host.to_owned(), port).await?, connect_to).await
+    connect_first_responding(resolve(host.to_owned(), port).await?, connect_to).await
 }
 
 async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
@@ -128,13 +128,13 @@ where
     if let (None, Some(at)) = (allowed.first(), refused.first()) {
         return Err(forbidden(url, at.ip()));
     }
-    let opened = first_answering(allowed, connect).await;
+    let opened = connect_first_responding(allowed, connect).await;
     opened.map_err(|error| unreachable(url, error.to_string()))
 }
 
 /// Alternates between IPv4 and IPv6, because a network that drops packets for one address often drops them for the
 /// entire address family.
-async fn first_answering<Socket, Opened>(
+async fn connect_first_responding<Socket, Opened>(
     mut addresses: Vec<SocketAddr>,
     connect: impl Fn(SocketAddr) -> Opened,
 ) -> io::Result<Socket>
@@ -148,7 +148,7 @@ where
         }
     }
     let attempts = addresses.into_iter().map(connect).collect();
-    let opened = first_success(attempts, HEAD_START).await;
+    let opened = first_success(attempts, CONNECTION_ATTEMPT_DELAY).await;
     opened.map_err(|mut errors| {
         errors
             .pop()
@@ -185,7 +185,7 @@ async fn tunnel(
     upgraded.map(TokioIo::new).map_err(|error| error.to_string())
 }
 
-async fn shake_hands(
+async fn http_handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> std::result::Result<Sender, String> {
     let (sender, connection) = http1::handshake(TokioIo::new(socket))
@@ -212,10 +212,10 @@ mod tests {
 
     use super::*;
     use crate::http::AddressRule;
-    use engine::probe::Guard;
+    use engine::probe::AddressGuard;
 
     /// Addresses that a webhook must not reach.
-    const REFUSED: [&str; 8] = [
+    const FORBIDDEN_ADDRESSES: [&str; 8] = [
         "127.0.0.1",
         "0.0.0.0",
         "::1",
@@ -229,7 +229,7 @@ mod tests {
     /// The addresses that would be contacted if the URL's host resolved to `has`. The test stubs name resolution and
     /// records each address instead of connecting.
     async fn contacted(has: &[&str]) -> (Vec<String>, HttpError) {
-        let guard = Guard::default();
+        let guard = AddressGuard::default();
         let route = Route {
             rule: AddressRule::new(move |address, port| guard.allows(address, port)),
             ..Route::to(Url::parse("http://receiver.example:80").expect("a URL"))
@@ -250,19 +250,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_allowed_addresses_of_a_name_are_contacted() {
-        for address in REFUSED {
+    async fn only_allowed_addresses_are_contacted() {
+        for address in FORBIDDEN_ADDRESSES {
             let (contacted, error) = contacted(&[address]).await;
             assert_eq!(contacted, Vec::<String>::new(), "{address}");
             assert!(matches!(error, HttpError::Forbidden { .. }), "{address}: {error}");
         }
-        let (contacted, error) = contacted(&REFUSED).await;
+        let (contacted, error) = contacted(&FORBIDDEN_ADDRESSES).await;
         assert_eq!(contacted, Vec::<String>::new());
         assert!(matches!(error, HttpError::Forbidden { .. }), "{error}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silent_addresses_are_passed_over() {
+    async fn unresponsive_addresses_are_skipped() {
         let silent = (1..40).map(|number| format!("[fd00::{number}]:80"));
         let all = silent.chain(["10.0.0.1:80".to_owned(), "10.0.0.2:80".to_owned()]);
         let all: Vec<SocketAddr> = all.map(|text| text.parse().expect("an address")).collect();
@@ -273,13 +273,16 @@ mod tests {
             }
             Ok(address)
         };
-        assert_eq!(first_answering(all, connect).await.expect("a socket"), well);
-        assert_eq!(begin.elapsed(), 3 * HEAD_START);
+        assert_eq!(
+            connect_first_responding(all, connect).await.expect("a socket"),
+            well
+        );
+        assert_eq!(begin.elapsed(), 3 * CONNECTION_ATTEMPT_DELAY);
     }
 
     #[tokio::test]
-    async fn a_name_with_two_addresses_is_contacted_at_the_allowed_one() {
-        for address in REFUSED {
+    async fn host_with_two_addresses_uses_allowed_one() {
+        for address in FORBIDDEN_ADDRESSES {
             for both in [[address, "10.0.0.1"], ["10.0.0.1", address]] {
                 assert_eq!(contacted(&both).await.0, ["10.0.0.1"], "{both:?}");
             }

@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn neither_a_silent_nor_a_slow_attempt_spoils_the_others() {
+    async fn unresponsive_or_slow_attempt_does_not_block_others() {
         assert_eq!(race(&[(9, true), (0, true)]).await, (Ok(0), 9));
         assert_eq!(race(&[(1, false), (1, true)]).await, (Ok(1), 2));
         assert_eq!(race(&[(99, true), (99, true), (1, true)]).await, (Ok(2), 21));

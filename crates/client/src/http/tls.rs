@@ -12,7 +12,7 @@ use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 
-use super::trust::Trust;
+use super::trust::TrustVerifier;
 use super::{HttpError, Result};
 use engine::error::with_causes;
 
@@ -33,7 +33,7 @@ impl TlsFiles {
     ///
     /// # Errors
     /// A key is given without a certificate.
-    pub fn of_client(&self) -> Result<Option<(&Path, &Path)>> {
+    pub fn client_cert_paths(&self) -> Result<Option<(&Path, &Path)>> {
         match (&self.certificate, &self.key) {
             (None, None) => Ok(None),
             (Some(certificate), key) => Ok(Some((certificate, key.as_ref().unwrap_or(certificate)))),
@@ -47,7 +47,7 @@ impl TlsFiles {
 #[derive(Clone)]
 pub struct Tls {
     files: TlsFiles,
-    trust: Trust,
+    trust: TrustVerifier,
     connector: TlsConnector,
 }
 
@@ -67,7 +67,7 @@ impl Tls {
         let config = ClientConfig::builder()
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(trust.clone()));
-        let config = match files.of_client()? {
+        let config = match files.client_cert_paths()? {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
                 let (certificates, key_read) = (certificates(certificate)?, private_key(key)?);
@@ -125,11 +125,13 @@ impl Tls {
     }
 }
 
-fn trust(files: &TlsFiles) -> Result<Trust> {
+fn trust(files: &TlsFiles) -> Result<TrustVerifier> {
     match &files.authorities {
-        Some(file) => Trust::new(certificates(file)?)
+        Some(file) => TrustVerifier::new(certificates(file)?)
             .ok_or_else(|| unusable(file, "the file contains no valid CA certificate")),
-        None => Trust::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority),
+        None => {
+            TrustVerifier::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority)
+        }
     }
 }
 

@@ -17,19 +17,19 @@ use x509_cert::ext::pkix::SubjectAltName;
 
 /// The trusted certificates.
 #[derive(Clone, Debug)]
-pub(super) struct Trust {
+pub(super) struct TrustVerifier {
     authorities: Arc<WebPkiServerVerifier>,
     certificates: Arc<[CertificateDer<'static>]>,
     /// The required server name, which overrides that of the connection.
     name: Option<ServerName<'static>>,
 }
 
-impl Trust {
+impl TrustVerifier {
     /// `None` if none of the certificates is usable.
-    pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> Option<Trust> {
+    pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> Option<TrustVerifier> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());
-        Some(Trust {
+        Some(TrustVerifier {
             authorities: WebPkiServerVerifier::builder(Arc::new(roots)).build().ok()?,
             certificates: certificates.into(),
             name: None,
@@ -37,15 +37,15 @@ impl Trust {
     }
 
     /// Trusts only a server with this name.
-    pub(super) fn only(&self, name: ServerName<'static>) -> Trust {
-        Trust {
+    pub(super) fn only(&self, name: ServerName<'static>) -> TrustVerifier {
+        TrustVerifier {
             name: Some(name),
             ..self.clone()
         }
     }
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for TrustVerifier {
     fn verify_server_cert(
         &self,
         shown: &CertificateDer<'_>,

@@ -19,17 +19,17 @@ pub struct Url {
     /// Path prefix of the server, without a trailing slash.
     pub prefix: String,
     /// Credentials before the `@`. The client automatically sends only those of a proxy.
-    pub login: Option<UrlLogin>,
+    pub login: Option<UrlCredentials>,
 }
 
 /// Credentials in a URL, percent-decoded, as `name:password`. The second field is the undecoded form, if it differs.
 #[derive(Clone, PartialEq, Eq)]
-pub struct UrlLogin(Vec<u8>, Option<String>);
+pub struct UrlCredentials(Vec<u8>, Option<String>);
 
-impl UrlLogin {
+impl UrlCredentials {
     /// The credentials as written in the URL, if they contain escapes.
-    pub(super) fn undecoded(&self) -> Option<UrlLogin> {
-        Some(UrlLogin(self.1.clone()?.into_bytes(), None))
+    pub(super) fn undecoded(&self) -> Option<UrlCredentials> {
+        Some(UrlCredentials(self.1.clone()?.into_bytes(), None))
     }
 
     /// Username and password. The username contains no colon.
@@ -71,7 +71,7 @@ impl Url {
     /// As [`Url::parse`], with another default port for `http`.
     pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
         // Error messages must not contain the password.
-        let wrong = || HttpError::NotUrl(domain::model::without_login(text));
+        let wrong = || HttpError::NotUrl(domain::model::without_credentials(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let is_tls = scheme.eq_ignore_ascii_case("https");
         // The parser would drop some of these characters silently.
@@ -98,7 +98,7 @@ impl Url {
                 let written = parts.map(as_written).join(":");
                 let decoded: Vec<u8> = percent_decode_str(&written).collect();
                 let written = Some(written).filter(|written| written.as_bytes() != decoded);
-                UrlLogin(decoded, written)
+                UrlCredentials(decoded, written)
             }),
         })
     }

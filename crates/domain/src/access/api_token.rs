@@ -39,15 +39,15 @@ impl TokenHash {
 
 /// The user name under which the token with this name appears, for example in the audit log.
 pub(super) fn named(name: &str) -> String {
-    format!("{NAMED}{name}")
+    format!("{TOKEN_USER_PREFIX}{name}")
 }
 
 /// Extracts the token name from the user name of a token; empty for a regular user.
 pub fn name_of(named: &str) -> &str {
-    named.strip_prefix(NAMED).unwrap_or_default()
+    named.strip_prefix(TOKEN_USER_PREFIX).unwrap_or_default()
 }
 
-const NAMED: &str = "token ";
+const TOKEN_USER_PREFIX: &str = "token ";
 
 /// Generates a token.
 pub fn new_token() -> String {
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_are_recognised_by_their_beginning_and_differ() {
+    fn tokens_are_unique_and_recognised_by_prefix() {
         let (one, other) = (new_token(), new_token());
         assert_eq!(one.len(), PREFIX.len() + 43);
         assert_ne!(TokenHash::of(&one), TokenHash::of(&other));

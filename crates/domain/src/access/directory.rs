@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::api_token::{ApiToken, TokenHash, name_of, named};
-use super::company::{Account, CompanyLogin, CompanyUser};
+use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
 use super::resource::{Action, Actions, Kind, Resource, matches, normal};
 use super::secrets::{SecretsChange, TokenSecrets};
-use super::visible::Visible;
+use super::visible::VisibilityFilter;
 
 /// The role with all permissions.
 pub const ADMINISTRATOR: &str = "ROLE_ADMIN";
@@ -31,7 +31,7 @@ pub struct User {
     /// Tokens issued before this log index are invalid. A new password raises it.
     pub tokens_since: u64,
     /// External account that the user logs in with. Such a user has no password.
-    pub company: Option<Arc<CompanyUser>>,
+    pub company: Option<Arc<ExternalUser>>,
     /// A locked user has no access.
     pub locked: bool,
 }
@@ -136,7 +136,7 @@ pub enum Edit {
     /// Deletes the former secrets that have expired by this Unix time, in seconds.
     ForgetSecrets(u64),
     /// Records the first login of an external account, or a login with changed roles.
-    CompanyLogin(CompanyLogin),
+    CompanyLogin(ExternalLogin),
     /// Links a user to an external account and disables its password.
     Link {
         /// The user.
@@ -162,7 +162,7 @@ pub enum Edit {
 
 /// Reason why an edit is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum DirectoryRefusal {
+pub enum DirectoryError {
     /// The user, binding or secret already exists.
     #[error("the user, role assignment, API token or signing secret already exists")]
     Exists,
@@ -264,15 +264,15 @@ impl Directory {
     /// Computes the changes that result from `edit`, whose log entry has this index.
     ///
     /// # Errors
-    /// See [`DirectoryRefusal`].
-    pub fn decide(&self, edit: &Edit, index: u64) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+    /// See [`DirectoryError`].
+    pub fn decide(&self, edit: &Edit, index: u64) -> Result<Vec<DirectoryChange>, DirectoryError> {
         match edit {
             Edit::Begin { user, password } if !self.begun => Ok(begin(user, password, index)),
-            Edit::Begin { .. } => Err(DirectoryRefusal::Begun),
+            Edit::Begin { .. } => Err(DirectoryError::Begun),
             Edit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
-                Err(DirectoryRefusal::Exists)
+                Err(DirectoryError::Exists)
             }
-            Edit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => Err(DirectoryRefusal::TooMany),
+            Edit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => Err(DirectoryError::TooMany),
             Edit::CreateUser { user, password } => Ok(vec![DirectoryChange::User(
                 user.as_ref().into(),
                 Some(User::new(password.clone(), index)),
@@ -286,7 +286,7 @@ impl Directory {
             Edit::Bind { role, user } => self.bind(role, user),
             Edit::Unbind { role, user } => self.unbind(role, user),
             Edit::DeleteRole(role) => {
-                self.keeps_an_administrator(role, |_| false)?;
+                self.ensure_administrator_remains(role, |_| false)?;
                 let users = self.users_of(role).map(|user| binding(role, user, false));
                 let permissions = self.permissions_of(role);
                 Ok(users
@@ -300,10 +300,10 @@ impl Directory {
                 is_mapped,
             } => {
                 if !is_mapped && self.users_of(role).next().is_none() {
-                    return Err(DirectoryRefusal::NoRole);
+                    return Err(DirectoryError::NoRole);
                 }
                 if self.permissions().count() >= ENTRIES_MAX {
-                    return Err(DirectoryRefusal::TooMany);
+                    return Err(DirectoryError::TooMany);
                 }
                 Ok(vec![permission(role, &normal(resource), *actions, true)])
             }
@@ -312,7 +312,7 @@ impl Directory {
                 resource,
                 actions,
             } => Ok(vec![permission(role, &normal(resource), *actions, false)]),
-            Edit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryRefusal::Exists),
+            Edit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
             Edit::KeepSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
             Edit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
             Edit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
@@ -322,20 +322,20 @@ impl Directory {
                 None => Vec::new(),
             }),
             Edit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
-            Edit::ForgetSecrets(now_s) if !self.secrets.has_ended(*now_s) => Ok(Vec::new()),
+            Edit::ForgetSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
             Edit::ForgetSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
-                self.secrets.without_ended(*now_s),
+                self.secrets.without_expired(*now_s),
             ))]),
-            Edit::CompanyLogin(login) => self.company_login(login, index),
-            Edit::CompanyAnswer { account, login_ms } => self.company_answer(account, *login_ms),
+            Edit::CompanyLogin(login) => self.external_login(login, index),
+            Edit::CompanyAnswer { account, login_ms } => self.record_account_status(account, *login_ms),
             Edit::Link { user, account } => self.link(user, account, index),
             Edit::LockUser { user, locked } => self.lock_user(user, *locked, index),
         }
     }
 
-    fn unbind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        self.keeps_an_administrator(role, |one| one != user)?;
-        let has = self.is_given(user, role);
+    fn unbind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        self.ensure_administrator_remains(role, |one| one != user)?;
+        let has = self.has_binding(user, role);
         Ok(if has {
             vec![binding(role, user, false)]
         } else {
@@ -344,7 +344,7 @@ impl Directory {
     }
 
     fn change_secrets(&self, change: &SecretsChange, index: u64) -> Vec<DirectoryChange> {
-        if self.secret.is_some() && self.secrets.fits(&change.cluster, &change.set) {
+        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.set) {
             return Vec::new();
         }
         // Without an administrator there are no tokens, and the set-up code in the logs depends on the secret.
@@ -358,17 +358,17 @@ impl Directory {
         changes
     }
 
-    fn create_token(&self, name: &str, token: &ApiToken) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+    fn create_token(&self, name: &str, token: &ApiToken) -> Result<Vec<DirectoryChange>, DirectoryError> {
         if self.tokens.contains_key(name) || self.token_names.contains_key(&token.hash) {
-            return Err(DirectoryRefusal::Exists);
+            return Err(DirectoryError::Exists);
         }
         let role = &*token.role;
         let has_role = self.users_of(role).next().is_some() || self.permissions.contains_key(role);
         if !has_role {
-            return Err(DirectoryRefusal::NoRole);
+            return Err(DirectoryError::NoRole);
         }
         if self.tokens.len() >= ENTRIES_MAX {
-            return Err(DirectoryRefusal::TooMany);
+            return Err(DirectoryError::TooMany);
         }
         Ok(vec![DirectoryChange::Token(name.into(), Some(token.clone()))])
     }
@@ -380,8 +380,8 @@ impl Directory {
         password: &PasswordHash,
         keep_tokens: bool,
         index: u64,
-    ) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        let (name, before) = self.user_with_name(user).ok_or(DirectoryRefusal::NoUser)?;
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
         let keep_tokens = keep_tokens && before.company.is_none();
         let after = User {
             password: password.clone(),
@@ -392,39 +392,39 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
-    fn delete_user(&self, user: &str) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        let (name, _) = self.user_with_name(user).ok_or(DirectoryRefusal::NoUser)?;
-        self.keeps_an_administrator_without(user)?;
+    fn delete_user(&self, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let (name, _) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
+        self.ensure_other_administrator(user)?;
         let mut changes = vec![DirectoryChange::User(Arc::clone(name), None)];
-        changes.extend(self.given_roles(user).map(|role| binding(role, user, false)));
+        changes.extend(self.bound_roles(user).map(|role| binding(role, user, false)));
         Ok(changes)
     }
 
-    fn bind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+    fn bind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
         if !self.users.contains_key(user) {
-            return Err(DirectoryRefusal::NoUser);
+            return Err(DirectoryError::NoUser);
         }
-        if self.is_given(user, role) {
-            return Err(DirectoryRefusal::Exists);
+        if self.has_binding(user, role) {
+            return Err(DirectoryError::Exists);
         }
         if self.bindings().count() >= ENTRIES_MAX {
-            return Err(DirectoryRefusal::TooMany);
+            return Err(DirectoryError::TooMany);
         }
         Ok(vec![binding(role, user, true)])
     }
 
     /// Rejects a change that would remove this user as the last administrator.
-    pub(super) fn keeps_an_administrator_without(&self, user: &str) -> Result<(), DirectoryRefusal> {
-        self.keeps_an_administrator(ADMINISTRATOR, |one| one != user)
+    pub(super) fn ensure_other_administrator(&self, user: &str) -> Result<(), DirectoryError> {
+        self.ensure_administrator_remains(ADMINISTRATOR, |one| one != user)
     }
 
     /// Rejects a change that would leave no administrator. `stays` returns whether a user keeps the role. Only users
     /// who can log in without the LDAP directory or identity provider count.
-    fn keeps_an_administrator(
+    fn ensure_administrator_remains(
         &self,
         role: &str,
         stays: impl Fn(&str) -> bool,
-    ) -> Result<(), DirectoryRefusal> {
+    ) -> Result<(), DirectoryError> {
         let counts = |name: &&str| {
             let user = self.users.get(*name);
             user.is_none_or(|user| user.company.is_none() && !user.locked)
@@ -433,13 +433,13 @@ impl Directory {
         if role != ADMINISTRATOR || administrators.peek().is_none() || administrators.any(stays) {
             return Ok(());
         }
-        Err(DirectoryRefusal::LastAdministrator)
+        Err(DirectoryError::LastAdministrator)
     }
 
     /// Applies a change returned by [`Directory::decide`] or read from a stored row.
     pub fn take(&mut self, change: DirectoryChange) {
         match change {
-            DirectoryChange::User(name, user) => self.take_user(name, user),
+            DirectoryChange::User(name, user) => self.apply_user(name, user),
             DirectoryChange::Binding { role, user, there } => change_set(&mut self.roles, user, role, there),
             DirectoryChange::Permission {
                 role,
@@ -466,7 +466,7 @@ impl Directory {
         }
     }
 
-    fn take_user(&mut self, name: Arc<str>, user: Option<User>) {
+    fn apply_user(&mut self, name: Arc<str>, user: Option<User>) {
         let account = |user: &User| user.company.as_ref().map(|company| company.account.clone());
         let after = user.as_ref().and_then(account);
         let before = match user {
@@ -493,7 +493,7 @@ impl Directory {
     }
 
     /// Returns whether the cluster has ever had an administrator.
-    pub fn has_begun(&self) -> bool {
+    pub fn is_initialized(&self) -> bool {
         self.begun
     }
 
@@ -516,7 +516,7 @@ impl Directory {
     /// account.
     pub fn account_id(&self, name: &str) -> u64 {
         let of_token = || {
-            self.token_named(name)
+            self.token_by_user_name(name)
                 .map(|token| token.created_ms.unsigned_abs())
         };
         self.user(name)
@@ -537,11 +537,11 @@ impl Directory {
 
     /// Returns whether the user is the last administrator who can log in locally, and so must keep the role.
     pub fn is_last_administrator(&self, user: &str) -> bool {
-        self.keeps_an_administrator_without(user).is_err()
+        self.ensure_other_administrator(user).is_err()
     }
 
     /// Returns whether this role is bound directly to the user.
-    pub fn is_given(&self, user: &str, role: &str) -> bool {
+    pub fn has_binding(&self, user: &str, role: &str) -> bool {
         self.roles.get(user).is_some_and(|roles| roles.contains(role))
     }
 
@@ -552,11 +552,11 @@ impl Directory {
         resource: &Resource<'_>,
         action: Action,
     ) -> bool {
-        self.permitting(roles, resource, action).is_some()
+        self.find_permitting_role(roles, resource, action).is_some()
     }
 
     /// The first role that permits the action, with the pattern that matches the resource.
-    pub fn permitting<'r>(
+    pub fn find_permitting_role<'r>(
         &self,
         mut roles: impl Iterator<Item = &'r str>,
         resource: &Resource<'_>,
@@ -580,11 +580,11 @@ impl Directory {
         roles: impl Iterator<Item = &'r str>,
         kind: Kind,
         namespace: Option<&str>,
-    ) -> Option<Visible> {
+    ) -> Option<VisibilityFilter> {
         let mut rules = Vec::new();
         for role in roles {
             if role == ADMINISTRATOR {
-                return Some(Visible::everything());
+                return Some(VisibilityFilter::everything());
             }
             rules.extend(
                 self.permissions
@@ -593,7 +593,7 @@ impl Directory {
                     .flat_map(|rules| rules.iter()),
             );
         }
-        Visible::by(
+        VisibilityFilter::by(
             rules.into_iter().map(|(pattern, actions)| (pattern, *actions)),
             kind,
             namespace,
@@ -611,13 +611,13 @@ impl Directory {
     }
 
     /// The API token with this hash, and its user name.
-    pub fn token_by(&self, hash: &TokenHash) -> Option<(&Arc<str>, &ApiToken)> {
+    pub fn token_by_hash(&self, hash: &TokenHash) -> Option<(&Arc<str>, &ApiToken)> {
         let named = self.token_names.get(hash)?;
-        Some((named, self.token_named(named)?))
+        Some((named, self.token_by_user_name(named)?))
     }
 
     /// The API token that appears under this user name.
-    pub fn token_named(&self, named: &str) -> Option<&ApiToken> {
+    pub fn token_by_user_name(&self, named: &str) -> Option<&ApiToken> {
         self.token(name_of(named))
     }
 
@@ -658,7 +658,7 @@ impl Directory {
         let mapped = self
             .mapped_roles(user)
             .filter(move |role| given.is_none_or(|given| !given.contains(*role)));
-        self.given_roles(user).chain(mapped)
+        self.bound_roles(user).chain(mapped)
     }
 
     /// Whether a user has a role, bound directly or mapped.
@@ -667,7 +667,7 @@ impl Directory {
     }
 
     /// The roles bound directly to a user.
-    pub fn given_roles(&self, user: &str) -> impl Iterator<Item = &str> {
+    pub fn bound_roles(&self, user: &str) -> impl Iterator<Item = &str> {
         let given = self.roles.get(user).into_iter();
         given.flat_map(|roles| roles.iter()).map(AsRef::as_ref)
     }

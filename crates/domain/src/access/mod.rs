@@ -6,9 +6,9 @@
 //! permissions.
 
 mod api_token;
-mod company;
 mod denied;
 mod directory;
+mod external;
 mod jwt;
 mod password;
 mod renewal;
@@ -18,15 +18,15 @@ mod token;
 mod visible;
 
 pub use api_token::{ApiToken, TokenHash, name_of as token_name_of, new_token};
-pub use company::{Account, CompanyLogin, CompanyUser, LDAP, MAPPED_ROLES_MAX};
 pub use denied::Denied;
 pub use directory::{
-    ADMINISTRATOR, Directory, DirectoryChange, DirectoryRefusal, ENTRIES_MAX, Edit, NAME_BYTES_MAX, User,
+    ADMINISTRATOR, Directory, DirectoryChange, DirectoryError, ENTRIES_MAX, Edit, NAME_BYTES_MAX, User,
 };
+pub use external::{Account, ExternalLogin, ExternalUser, LDAP, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
 pub use password::{PasswordError, PasswordHash};
-pub use renewal::{ConsoleLogin, EndedLogins};
+pub use renewal::{ConsoleSessionClaims, RevokedSessions};
 pub use resource::{Action, Actions, Kind, Resource};
-pub use secrets::{FormerSecret, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenSecrets};
+pub use secrets::{CONFIGURED_SECRETS_MAX, FormerSecret, SECRET_TEXT_MAX, SecretsChange, TokenSecrets};
 pub use token::{Claims, KeyError, TokenError, TokenKeys, encoded};
-pub use visible::Visible;
+pub use visible::VisibilityFilter;

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hashes_verify_and_are_not_shown() {
+    fn hashes_verify_and_are_redacted() {
         let hash = PasswordHash::of("correct horse").unwrap();
         assert!(hash.verify("correct horse") && !hash.verify("correct horse "));
         assert_eq!(format!("{hash:?}"), "***");
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_of_other_registries_are_checked() {
+    fn imported_hashes_are_validated() {
         let theirs = "$2b$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
         assert!(PasswordHash::imported(theirs).is_ok_and(|hash| hash.verify("nacos")));
         for wrong in ["", "nacos", &theirs[1..], &theirs.replace("$10$", "$31$")] {
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_that_are_cut_or_guessed_are_refused() {
+    fn overlong_and_weak_passwords_are_rejected() {
         assert_eq!(PasswordHash::of(&"x".repeat(73)), Err(PasswordError::TooLong));
         assert_eq!(PasswordHash::of(" "), Err(PasswordError::Empty));
         assert_eq!(PasswordHash::check_new("short"), Err(PasswordError::TooShort));

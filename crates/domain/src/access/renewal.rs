@@ -8,14 +8,14 @@ use super::directory::User;
 use super::token::Claims;
 
 /// Maximum number of logged-out sessions to track. Beyond it, the session whose tokens expire first is evicted.
-const ENDED_MAX: usize = 10_000;
+const REVOKED_SESSIONS_MAX: usize = 10_000;
 
 /// Maximum lifetime of a session even if it is in use, in seconds. A stolen cookie is useless afterwards.
-const LOGIN_S_MAX: u64 = 24 * 3600;
+const SESSION_LIFETIME_S_MAX: u64 = 24 * 3600;
 
 /// Session data in a web console token. Renewed tokens carry the same data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ConsoleLogin {
+pub struct ConsoleSessionClaims {
     /// Random session ID.
     pub id: u64,
     /// Start of the session, as Unix time in seconds.
@@ -39,7 +39,7 @@ impl Claims {
         let is_due = 0 < left_s && left_s <= lifetime_s / 2;
         let is_same_user = self.created == user.created && self.issued >= user.tokens_since;
         let may_last = is_same_user && login.password == user.password.fingerprint();
-        let expires_s = (now_s + lifetime_s).min(login.since_s + LOGIN_S_MAX);
+        let expires_s = (now_s + lifetime_s).min(login.since_s + SESSION_LIFETIME_S_MAX);
         (is_due && may_last && expires_s > self.expires_s).then(|| Claims {
             expires_s,
             ..self.clone()
@@ -49,12 +49,12 @@ impl Claims {
 
 /// Console sessions whose users have logged out.
 #[derive(Debug, Default)]
-pub struct EndedLogins {
+pub struct RevokedSessions {
     /// Expiry of each session's last token, as Unix time in seconds, by session ID.
     until_s: HashMap<u64, u64>,
 }
 
-impl EndedLogins {
+impl RevokedSessions {
     /// Records the logout of a session whose tokens expire at `until_s` at the latest.
     pub fn note(&mut self, login: u64, until_s: u64, now_s: u64) {
         // Nodes send each other entries that may already be known.
@@ -63,7 +63,7 @@ impl EndedLogins {
             return;
         }
         self.until_s.retain(|_, until_s| *until_s > now_s);
-        if self.until_s.len() >= ENDED_MAX {
+        if self.until_s.len() >= REVOKED_SESSIONS_MAX {
             let first = self.until_s.iter().min_by_key(|(_, until_s)| **until_s);
             if let Some(id) = first.map(|(id, _)| *id) {
                 self.until_s.remove(&id);
@@ -78,7 +78,7 @@ impl EndedLogins {
     }
 
     /// Returns whether the session was logged out.
-    pub fn has(&self, login: ConsoleLogin) -> bool {
+    pub fn has(&self, login: ConsoleSessionClaims) -> bool {
         self.until_s.contains_key(&login.id)
     }
 }
@@ -103,7 +103,7 @@ mod tests {
             created: 7,
             issued: 9,
             cluster: None,
-            console: Some(ConsoleLogin {
+            console: Some(ConsoleSessionClaims {
                 id: 1,
                 since_s: 1_000,
                 password: user().password.fingerprint(),
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_renewed_in_the_second_half_of_its_time() {
+    fn token_is_renewed_in_second_half_of_lifetime() {
         let renewed = |now_s| claims().renewed(&user(), now_s, 100);
         assert_eq!(renewed(1_049), None);
         let expected = Claims {
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_that_were_revoked_or_have_an_old_password_are_not_renewed() {
+    fn revocation_or_password_change_prevents_renewal() {
         let renewed = |claims: Claims, user: User| claims.renewed(&user, 1_060, 100);
         assert!(renewed(claims(), user()).is_some());
         let made_again = User {
@@ -151,8 +151,8 @@ mod tests {
     }
 
     #[test]
-    fn a_login_lasts_a_day_at_most() {
-        let last_s = 1_000 + LOGIN_S_MAX;
+    fn session_lasts_at_most_one_day() {
+        let last_s = 1_000 + SESSION_LIFETIME_S_MAX;
         let renewed = |expires_s, now_s| {
             let claims = Claims {
                 expires_s,
@@ -165,21 +165,21 @@ mod tests {
     }
 
     #[test]
-    fn ended_logins_are_remembered_until_their_tokens_expire() {
-        let login = |id| ConsoleLogin {
+    fn logouts_are_tracked_until_tokens_expire() {
+        let login = |id| ConsoleSessionClaims {
             id,
             since_s: 0,
             password: 0,
         };
-        let mut ended = EndedLogins::default();
+        let mut ended = RevokedSessions::default();
         ended.note(1, 100, 50);
         assert!(ended.has(login(1)) && !ended.has(login(2)));
         ended.note(2, 200, 100);
         assert!(!ended.has(login(1)) && ended.has(login(2)));
-        for id in 3..=ENDED_MAX as u64 + 2 {
+        for id in 3..=REVOKED_SESSIONS_MAX as u64 + 2 {
             ended.note(id, 200 + id, 100);
         }
-        assert_eq!(ended.all().count(), ENDED_MAX);
+        assert_eq!(ended.all().count(), REVOKED_SESSIONS_MAX);
         assert!(!ended.has(login(2)) && ended.has(login(3)));
     }
 }

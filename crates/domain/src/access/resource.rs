@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn resources_are_written_as_patterns_expect_them() {
+    fn resource_format_matches_pattern_syntax() {
         let resource = Resource {
             namespace: "",
             group: Some("g"),
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_matches_the_whole_text() {
+    fn pattern_must_match_entire_string() {
         for (pattern, text, expected) in [
             ("dev:*:*", "dev:g:config/app.yaml", true),
             ("dev:*:*", "dev2:g:config/app.yaml", false),
@@ -234,7 +234,7 @@ mod tests {
 
     /// Property: the matcher agrees with a brute-force implementation that tries every split.
     #[test]
-    fn matching_agrees_with_trying_everything() {
+    fn matcher_agrees_with_brute_force() {
         fn slow(pattern: &[u8], text: &[u8]) -> bool {
             match pattern.split_first() {
                 None => text.is_empty(),

@@ -14,10 +14,10 @@
 use std::sync::Arc;
 
 /// Maximum number of configured secrets that the cluster stores. Part of the log format.
-pub const SET_MAX: usize = 8;
+pub const CONFIGURED_SECRETS_MAX: usize = 8;
 
 /// Maximum number of former secrets; beyond it the oldest are dropped. Part of the log format.
-const FORMER_MAX: usize = 16;
+const FORMER_SECRETS_MAX: usize = 16;
 
 /// Maximum length of a secret in bytes.
 pub const SECRET_TEXT_MAX: usize = 4_096;
@@ -60,7 +60,7 @@ pub struct SecretsChange {
 
 impl TokenSecrets {
     /// Returns whether the state already matches this cluster name and these configured secrets.
-    pub fn fits(&self, cluster: &str, set: &[Box<str>]) -> bool {
+    pub fn is_up_to_date(&self, cluster: &str, set: &[Box<str>]) -> bool {
         *self.cluster == *cluster
             && self
                 .set
@@ -70,7 +70,7 @@ impl TokenSecrets {
     }
 
     /// Returns whether any former secret has expired.
-    pub fn has_ended(&self, now_s: u64) -> bool {
+    pub fn has_expired_secret(&self, now_s: u64) -> bool {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
@@ -103,7 +103,7 @@ impl TokenSecrets {
                 until_s: change.until_s,
             }));
             former.retain(|former| !set.contains(&former.secret));
-            let surplus = former.len().saturating_sub(FORMER_MAX);
+            let surplus = former.len().saturating_sub(FORMER_SECRETS_MAX);
             former.drain(..surplus);
         }
         TokenSecrets {
@@ -115,7 +115,7 @@ impl TokenSecrets {
     }
 
     /// Returns a copy without the expired former secrets.
-    pub(super) fn without_ended(&self, now_s: u64) -> TokenSecrets {
+    pub(super) fn without_expired(&self, now_s: u64) -> TokenSecrets {
         let mut left = self.clone();
         left.former.retain(|former| former.until_s > now_s);
         left
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_survive_each_smooth_change() {
+    fn tokens_survive_graceful_rotation() {
         let begun = after(&TokenSecrets::default(), "one", "made 1", &[]);
         assert_eq!((former(&begun), begun.since), (vec!["made 1"], 7));
         let set = after(&begun, "one", "made 2", &["a"]);
@@ -179,26 +179,28 @@ mod tests {
         assert_eq!(former(&removed)[3..], ["b", "a", "made 4"]);
         let restored = after(&removed, "two", "made 5", &["c"]);
         assert!(former(&restored).contains(&"a") && former(&restored).contains(&"made 5"));
-        assert!(restored.has_ended(UNTIL_S) && !restored.has_ended(UNTIL_S - 1));
-        assert!(restored.without_ended(UNTIL_S).former.is_empty());
+        assert!(restored.has_expired_secret(UNTIL_S) && !restored.has_expired_secret(UNTIL_S - 1));
+        assert!(restored.without_expired(UNTIL_S).former.is_empty());
     }
 
     #[test]
-    fn a_setting_without_the_old_secret_ends_its_tokens() {
+    fn omitting_old_secret_revokes_its_tokens() {
         let set = after(&TokenSecrets::default(), "one", "made", &["a"]);
         let replaced = after(&set, "one", "made 2", &["b"]);
         assert!(former(&replaced).is_empty());
-        assert!(replaced.fits("one", &["b".into()]) && !replaced.fits("two", &["b".into()]));
+        assert!(
+            replaced.is_up_to_date("one", &["b".into()]) && !replaced.is_up_to_date("two", &["b".into()])
+        );
     }
 
     #[test]
-    fn restarts_with_and_without_the_setting_keep_few_secrets() {
+    fn toggling_setting_keeps_secret_count_bounded() {
         let mut secrets = TokenSecrets::default();
         for turn in 0..100 {
             let made = format!("made {turn}");
             secrets = after(&secrets, "one", &made, if turn % 2 == 0 { &["a"] } else { &[] });
         }
-        assert_eq!(secrets.former.len(), FORMER_MAX);
+        assert_eq!(secrets.former.len(), FORMER_SECRETS_MAX);
         assert_eq!(former(&secrets).last(), Some(&"made 99"));
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Sha256, Sha384, Sha512};
 
 use super::jwt::{self, Jwt};
-use super::renewal::ConsoleLogin;
+use super::renewal::ConsoleSessionClaims;
 
 /// Minimum length of a secret in bytes.
 const SECRET_BYTES_MIN: usize = 32;
@@ -41,7 +41,7 @@ pub struct Claims {
     pub cluster: Option<Box<str>>,
     /// Set in web console tokens. Other tokens are never renewed.
     #[serde(rename = "con", default, skip_serializing_if = "Option::is_none")]
-    pub console: Option<ConsoleLogin>,
+    pub console: Option<ConsoleSessionClaims>,
 }
 
 /// Reason why a token is rejected.
@@ -80,12 +80,12 @@ pub enum KeyError {
 /// The secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
 pub struct TokenKeys {
     signs: SigningKey,
-    accepted: Vec<Accepted>,
+    accepted: Vec<AcceptedKey>,
     /// The secrets in base64, as they were given.
     secrets: Vec<Box<str>>,
 }
 
-struct Accepted {
+struct AcceptedKey {
     key: SigningKey,
     /// Time from which the key is no longer accepted, as Unix time in seconds.
     until_s: u64,
@@ -101,9 +101,9 @@ impl TokenKeys {
         let accepted = secrets.iter().map(|secret| {
             let key = SigningKey::parse(secret)?;
             let until_s = u64::MAX;
-            Ok(Accepted { key, until_s })
+            Ok(AcceptedKey { key, until_s })
         });
-        let accepted: Vec<Accepted> = accepted.collect::<Result<_, KeyError>>()?;
+        let accepted: Vec<AcceptedKey> = accepted.collect::<Result<_, KeyError>>()?;
         Ok(TokenKeys {
             signs: accepted.first().ok_or(KeyError::Short)?.key.clone(),
             accepted,
@@ -119,7 +119,7 @@ impl TokenKeys {
     /// Accepts an additional secret until `until_s` (Unix time in seconds). An invalid secret is ignored.
     pub fn accept(&mut self, secret: &str, until_s: u64) {
         if let Ok(key) = SigningKey::parse(secret) {
-            self.accepted.push(Accepted { key, until_s });
+            self.accepted.push(AcceptedKey { key, until_s });
         }
     }
 
@@ -134,10 +134,10 @@ impl TokenKeys {
     /// See [`TokenError`].
     pub fn read(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let token = Jwt::parse(token).ok_or(TokenError::Malformed)?;
-        let fits = |one: &&Accepted| now_s < one.until_s && one.key.algorithm() == token.header.alg;
+        let fits = |one: &&AcceptedKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
         let mut why = TokenError::Malformed;
         for accepted in self.accepted.iter().filter(fits) {
-            if accepted.key.has_signed(&token) {
+            if accepted.key.verify_signature(&token) {
                 let claims: Claims = token.claims().ok_or(TokenError::Malformed)?;
                 return (claims.expires_s > now_s)
                     .then_some(claims)
@@ -201,7 +201,7 @@ impl SigningKey {
     }
 
     /// Verifies the signature in constant time.
-    fn has_signed(&self, token: &Jwt<'_>) -> bool {
+    fn verify_signature(&self, token: &Jwt<'_>) -> bool {
         let (text, signature) = (token.signed, &token.signature);
         let verified = match self {
             SigningKey::Sha256(mac) => mac.clone().chain_update(text).verify_slice(signature),
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_comes_back_until_it_ends() {
+    fn token_round_trips_until_expiry() {
         let keys = TokenKeys::parse(ONE).unwrap();
         let token = keys.sign(&claims());
         assert_eq!(keys.read(&token, 999), Ok(claims()));
@@ -256,7 +256,7 @@ mod tests {
 
     /// Tokens must stay compatible with nodes of other versions. The signatures were computed with Python's `hmac`.
     #[test]
-    fn tokens_keep_their_form() {
+    fn token_format_is_stable() {
         for (length, header, signature) in [
             (
                 32,
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_secret_signs_and_all_are_accepted() {
+    fn first_secret_signs_and_all_verify() {
         let (old, new) = (TokenKeys::parse(ONE).unwrap(), TokenKeys::parse(OTHER).unwrap());
         let both = TokenKeys::parse(&format!("{OTHER}, {ONE}")).unwrap();
         assert_eq!(both.read(&old.sign(&claims()), 0), Ok(claims()));
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_former_secret_is_accepted_until_its_time_is_over() {
+    fn former_secret_is_accepted_until_expiry() {
         let mut keys = TokenKeys::parse(OTHER).unwrap();
         keys.accept(ONE, 500);
         let token = TokenKeys::parse(ONE).unwrap().sign(&claims());
@@ -303,7 +303,7 @@ mod tests {
 
     /// Attacks known from other servers.
     #[test]
-    fn forged_tokens_are_refused() {
+    fn forged_tokens_are_rejected() {
         let keys = TokenKeys::parse(ONE).unwrap();
         for forged in [
             "",
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_that_can_be_guessed_are_refused() {
+    fn weak_secrets_are_rejected() {
         let why = |secret: &str| TokenKeys::parse(secret).map(|_keys| ()).unwrap_err();
         assert_eq!(why(""), KeyError::Encoding);
         assert_eq!(why("c2hvcnQ="), KeyError::Short);

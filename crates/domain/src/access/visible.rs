@@ -8,21 +8,21 @@ use crate::model::NamespaceId;
 /// The part of a list that the caller may see. Every function that builds a list takes this filter as an argument, so
 /// that the check cannot be forgotten.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Visible(Option<Vec<Arc<str>>>);
+pub struct VisibilityFilter(Option<Vec<Arc<str>>>);
 
-impl Visible {
+impl VisibilityFilter {
     /// No restriction: logins are not required, or the caller may read everything in the list.
-    pub fn everything() -> Visible {
-        Visible(None)
+    pub fn everything() -> VisibilityFilter {
+        VisibilityFilter(None)
     }
 
     /// A filter that hides every resource.
-    pub fn nothing() -> Visible {
-        Visible(Some(Vec::new()))
+    pub fn nothing() -> VisibilityFilter {
+        VisibilityFilter(Some(Vec::new()))
     }
 
     /// Returns whether the caller may see any resource in this group.
-    pub fn shows_some_of(&self, group: &str) -> bool {
+    pub fn allows_any_in_group(&self, group: &str) -> bool {
         let Some(patterns) = &self.0 else {
             return true;
         };
@@ -42,7 +42,7 @@ impl Visible {
         permissions: impl Iterator<Item = (&'a Arc<str>, Actions)>,
         kind: Kind,
         namespace: Option<&str>,
-    ) -> Option<Visible> {
+    ) -> Option<VisibilityFilter> {
         let all = namespace.map(|namespace| Resource::all(kind, namespace).to_string());
         let mut patterns = Vec::new();
         for (pattern, actions) in permissions {
@@ -50,20 +50,20 @@ impl Visible {
                 continue;
             }
             if all.as_ref().is_some_and(|all| matches(pattern, all)) {
-                return Some(Visible::everything());
+                return Some(VisibilityFilter::everything());
             }
             patterns.push(Arc::clone(pattern));
         }
-        (!patterns.is_empty()).then_some(Visible(Some(patterns)))
+        (!patterns.is_empty()).then_some(VisibilityFilter(Some(patterns)))
     }
 
     /// Restricts a list to the resources that match one pattern.
-    pub fn matching(pattern: &str) -> Visible {
-        Visible(Some(vec![pattern.into()]))
+    pub fn matching(pattern: &str) -> VisibilityFilter {
+        VisibilityFilter(Some(vec![pattern.into()]))
     }
 
     /// Returns whether there is no restriction.
-    pub fn is_everything(&self) -> bool {
+    pub fn is_unrestricted(&self) -> bool {
         self.0.is_none()
     }
 
@@ -98,19 +98,19 @@ fn may_match(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
 mod tests {
     use super::*;
 
-    fn visible(patterns: &[(&str, Actions)], namespace: Option<&str>) -> Option<Visible> {
+    fn visible(patterns: &[(&str, Actions)], namespace: Option<&str>) -> Option<VisibilityFilter> {
         let patterns: Vec<(Arc<str>, Actions)> = patterns
             .iter()
             .map(|(text, actions)| ((*text).into(), *actions))
             .collect();
         let rules = patterns.iter().map(|(text, actions)| (text, *actions));
-        Visible::by(rules, Kind::Config, namespace)
+        VisibilityFilter::by(rules, Kind::Config, namespace)
     }
 
     #[test]
-    fn a_list_shows_what_patterns_match() {
+    fn list_shows_only_matching_resources() {
         let all = visible(&[("dev:*:config/*", Actions::Read)], Some("dev"));
-        assert!(all.is_some_and(|visible| visible.is_everything()));
+        assert!(all.is_some_and(|visible| visible.is_unrestricted()));
         let some = visible(
             &[
                 ("dev:SHOP:*", Actions::Both),
@@ -133,16 +133,23 @@ mod tests {
     }
 
     #[test]
-    fn a_group_without_a_permission_shows_nothing() {
+    fn group_without_permission_is_hidden() {
         let some = visible(&[("dev:SHOP*:config/a", Actions::Read)], Some("dev"));
         let some = some.expect("something may be seen");
-        assert!(some.shows_some_of("SHOP") && some.shows_some_of("SHOP-2") && !some.shows_some_of("BANK"));
-        assert!(Visible::matching("d*").shows_some_of("BANK"));
-        assert!(Visible::everything().shows_some_of("BANK") && !Visible::nothing().shows_some_of("BANK"));
+        assert!(
+            some.allows_any_in_group("SHOP")
+                && some.allows_any_in_group("SHOP-2")
+                && !some.allows_any_in_group("BANK")
+        );
+        assert!(VisibilityFilter::matching("d*").allows_any_in_group("BANK"));
+        assert!(
+            VisibilityFilter::everything().allows_any_in_group("BANK")
+                && !VisibilityFilter::nothing().allows_any_in_group("BANK")
+        );
     }
 
     #[test]
-    fn who_may_read_nothing_there_is_told_so() {
+    fn no_read_permission_yields_none() {
         for pattern in ["prod:*:*", "dev:*:naming/*", "dev"] {
             assert!(
                 visible(&[(pattern, Actions::Both)], Some("dev")).is_none(),

@@ -31,10 +31,10 @@ pub const NAME_MAX: usize = 64;
 const METADATA: &str = "__nacos.agent.endpoint.";
 
 /// Prefix of an encoded name.
-const ENCODED: &str = "____:";
+const ENCODED_NAME_PREFIX: &str = "____:";
 
 /// Fields shared by all versions of an agent.
-const COMMON: [&str; 7] = [
+const SHARED_FIELDS: [&str; 7] = [
     "protocolVersion",
     "name",
     "description",
@@ -58,7 +58,7 @@ fn is_plain(character: char) -> bool {
 
 /// Encodes any name. [`unescape`] is the inverse.
 pub(super) fn escape(name: &str) -> String {
-    let mut encoded = String::from(ENCODED);
+    let mut encoded = String::from(ENCODED_NAME_PREFIX);
     for character in name.chars() {
         if is_plain(character) {
             encoded.push(character);
@@ -71,7 +71,7 @@ pub(super) fn escape(name: &str) -> String {
 
 /// The inverse of [`escape`].
 pub(super) fn unescape(encoded: &str) -> Option<String> {
-    let mut parts = encoded.strip_prefix(ENCODED)?.split('_');
+    let mut parts = encoded.strip_prefix(ENCODED_NAME_PREFIX)?.split('_');
     let mut name = parts.next()?.to_owned();
     for part in parts {
         let rest = part.trim_start_matches(|character: char| character.is_ascii_digit());
@@ -93,7 +93,7 @@ pub fn service_name(name: &str, version: &str) -> String {
 
 /// Reason why a card is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BadCard {
+pub enum InvalidAgentCard {
     /// A field is missing. Nacos clients look for these names: for some of them they resend the card in the old format.
     #[error("Required parameter 'agentCard.{0}' is not present")]
     Missing(&'static str),
@@ -106,10 +106,10 @@ pub enum BadCard {
 ///
 /// # Errors
 /// The name is invalid.
-pub fn check_name(name: &str) -> Result<(), BadCard> {
+pub fn check_name(name: &str) -> Result<(), InvalidAgentCard> {
     let is_printable = name.bytes().all(|byte| matches!(byte, b' '..=b'~'));
     if name.trim().is_empty() || name.len() > NAME_MAX || !is_printable {
-        return Err(BadCard::Name);
+        return Err(InvalidAgentCard::Name);
     }
     Ok(())
 }
@@ -118,11 +118,11 @@ pub fn check_name(name: &str) -> Result<(), BadCard> {
 ///
 /// # Errors
 /// A required field is missing.
-pub fn complete(card: Object) -> Result<Object, BadCard> {
+pub fn complete(card: Object) -> Result<Object, InvalidAgentCard> {
     let mut card = super::without_nulls(card);
-    let name = text(&card, "name").ok_or(BadCard::Missing("name"))?;
+    let name = text(&card, "name").ok_or(InvalidAgentCard::Missing("name"))?;
     check_name(name)?;
-    text(&card, "version").ok_or(BadCard::Missing("version"))?;
+    text(&card, "version").ok_or(InvalidAgentCard::Missing("version"))?;
     let interfaces = interfaces(&card)?;
     set_interfaces(&mut card, &interfaces);
     let empty = [
@@ -140,23 +140,23 @@ pub fn complete(card: Object) -> Result<Object, BadCard> {
 }
 
 /// The interfaces of a card in A2A 1.0 format, the preferred one first.
-fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
+fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
     let supported = list(card, "supportedInterfaces")
         .iter()
         .filter_map(Value::as_object);
-    let supported: Vec<_> = supported.map(mirrored).collect();
+    let supported: Vec<_> = supported.map(with_both_transport_fields).collect();
     if !supported.is_empty() {
-        if !supported.iter().all(is_whole) {
-            return Err(BadCard::Missing("supportedInterfaces"));
+        if !supported.iter().all(has_required_fields) {
+            return Err(InvalidAgentCard::Missing("supportedInterfaces"));
         }
         return Ok(supported.into_iter().map(Value::Object).collect());
     }
     let old = ["url", "preferredTransport", "protocolVersion"];
     let [url, transport, protocol_version] = old.map(|name| text(card, name));
     if [url, transport, protocol_version].iter().all(Option::is_none) {
-        return Err(BadCard::Missing("supportedInterfaces"));
+        return Err(InvalidAgentCard::Missing("supportedInterfaces"));
     }
-    let url = url.ok_or(BadCard::Missing("url"))?;
+    let url = url.ok_or(InvalidAgentCard::Missing("url"))?;
     // The defaults of A2A 0.3. Python clients may also send their own field names.
     let transport = transport
         .or(text(card, "preferred_transport"))
@@ -174,7 +174,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
     let others = list(card, "additionalInterfaces")
         .iter()
         .filter_map(Value::as_object);
-    for mut other in others.map(mirrored) {
+    for mut other in others.map(with_both_transport_fields) {
         // Old cards often repeat the preferred interface in the list of the others.
         if text(&other, "url") == Some(url) && text(&other, "transport") == Some(transport) {
             continue;
@@ -183,7 +183,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
             .entry("protocolVersion")
             .or_insert_with(|| protocol_version.into());
         // Clients cannot call an interface without its address or transport.
-        if is_whole(&other) {
+        if has_required_fields(&other) {
             all.push(Value::Object(other));
         }
     }
@@ -191,13 +191,13 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
 }
 
 /// Whether an interface has all fields that A2A 1.0 requires.
-fn is_whole(interface: &Object) -> bool {
+fn has_required_fields(interface: &Object) -> bool {
     let needed = ["url", "protocolBinding", "protocolVersion"];
     needed.iter().all(|name| text(interface, name).is_some())
 }
 
 /// Returns the interface with its transport under both field names.
-fn mirrored(interface: &Object) -> Object {
+fn with_both_transport_fields(interface: &Object) -> Object {
     let mut interface = super::without_nulls(interface.clone());
     let transport = text(&interface, "protocolBinding").or_else(|| text(&interface, "transport"));
     if let Some(transport) = transport.map(str::to_owned) {
@@ -328,7 +328,7 @@ impl Endpoint {
 /// Replaces the endpoints of a card with the registered ones, if there are any. The first one with the preferred
 /// transport becomes the preferred endpoint: clients compare cards every ten seconds, so the choice must be stable.
 /// `endpoints` must be sorted.
-pub fn serve_from(card: &mut Object, endpoints: &[Endpoint]) {
+pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
     let mut all: Vec<_> = endpoints
         .iter()
         .map(|endpoint| endpoint.interface(card))
@@ -348,7 +348,7 @@ pub fn serve_from(card: &mut Object, endpoints: &[Endpoint]) {
 }
 
 /// Field that marks the latest version.
-const MARK: &str = "latest";
+const LATEST_FIELD: &str = "latest";
 
 /// The fields shared by all versions of an agent, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -396,7 +396,7 @@ impl Summary {
         }
         self.0.insert("versionDetails".to_owned(), all.into());
         if as_latest {
-            let common = COMMON
+            let common = SHARED_FIELDS
                 .iter()
                 .filter_map(|name| Some(((*name).to_owned(), card.get(*name)?.clone())));
             self.0.extend(common);
@@ -411,7 +411,7 @@ impl Summary {
     /// version remains.
     pub fn remove(&mut self, version: &str) -> bool {
         let was_latest = text(&self.0, "latestPublishedVersion") == Some(version);
-        let is_any_left = summary::remove(&mut self.0, version, MARK);
+        let is_any_left = summary::remove(&mut self.0, version, LATEST_FIELD);
         if was_latest && let Some(latest) = self.latest().map(str::to_owned) {
             self.0.insert("version".to_owned(), latest.into());
         }
@@ -419,7 +419,7 @@ impl Summary {
     }
 
     fn mark_latest(&mut self) {
-        let marked = summary::marked(&self.0, MARK);
+        let marked = summary::marked(&self.0, LATEST_FIELD);
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
@@ -441,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_encoded_as_gateways_expect_them() {
+    fn name_encoding_is_gateway_compatible() {
         for (name, encoded) in [
             ("my_agent", "____:my_095agent"),
             ("a b", "____:a_032b"),
@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_of_a_card_become_the_same() {
+    fn both_card_formats_normalise_identically() {
         let old = object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "JSONRPC",
             "protocolVersion": "0.3.0", "skills": null, "supportsAuthenticatedExtendedCard": true,
@@ -479,7 +479,7 @@ mod tests {
     }
 
     #[test]
-    fn a_card_gets_the_defaults_of_its_protocol() {
+    fn card_gets_protocol_defaults() {
         let card =
             complete(object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
         assert_eq!(
@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_card_lacks_is_named() {
+    fn error_names_missing_card_field() {
         let refused = |card: Value| complete(object(card)).expect_err("no card").to_string();
         assert!(refused(json!({"version": "1"})).contains("agentCard.name"));
         assert!(refused(json!({"name": "a"})).contains("agentCard.version"));
@@ -500,14 +500,14 @@ mod tests {
     }
 
     #[test]
-    fn registered_addresses_replace_those_of_the_card() {
+    fn registered_endpoints_replace_card_endpoints() {
         let card = object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "jsonrpc",
             "protocolVersion": "0.3.0"}),
         );
         let mut card = complete(card).expect("a card");
         let before = card.clone();
-        serve_from(&mut card, &[]);
+        apply_registered_endpoints(&mut card, &[]);
         assert_eq!(card, before);
         let at = |address: &str, sent: Value| Endpoint {
             address: address.to_owned(),
@@ -521,7 +521,7 @@ mod tests {
                 json!({"transport": "JSONRPC", "path": "a2a", "query": "q=1", "protocolVersion": "1.0"}),
             ),
         ];
-        serve_from(&mut card, &endpoints);
+        apply_registered_endpoints(&mut card, &endpoints);
         assert_eq!(card["url"], "http://10.0.0.2:80/a2a?q=1");
         assert_eq!(
             (&card["preferredTransport"], &card["protocolVersion"]),
@@ -532,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_follows_its_versions() {
+    fn summary_tracks_versions() {
         let card = |version: &str| object(json!({"name": "a", "version": version, "description": version}));
         let mut summary = Summary::default();
         summary.release(&card("1.0.0"), "SERVICE", false, 0);

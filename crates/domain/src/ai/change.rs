@@ -70,11 +70,11 @@ impl fmt::Display for VersionChange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ai::resource::Stored;
+    use crate::ai::resource::StoredVersion;
     use crate::model::Md5;
 
     fn resource(versions: &[(&str, State)]) -> Resource {
-        let stored = |(version, state): &(&str, State)| Stored {
+        let stored = |(version, state): &(&str, State)| StoredVersion {
             version: (*version).into(),
             state: *state,
             md5: Md5::of(b""),
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_change_of_one_version_is_told() {
+    fn only_single_version_changes_are_reported() {
         use State::{Draft, Offline, Online};
         let before = resource(&[("1.0.0", Online), ("1.0.1", Draft)]);
         let cases: [(&[_], _); 6] = [

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::prompt::{Prompt, TEMPLATE_BYTES_MAX};
-use super::resource::{Contents, Kind, Resource, ResourceRefusal, State, Stored, TEXT_MAX, check_tags};
+use super::resource::{
+    AiResourceError, Contents, Kind, Resource, State, StoredVersion, TEXT_MAX, check_tags,
+};
 use super::skill::Skill;
 use super::version::Version;
 use crate::model::Md5;
@@ -92,7 +94,7 @@ impl VersionCopy {
                 Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
-            Kind::Skill => match Skill::of_packed(&self.content) {
+            Kind::Skill => match Skill::from_packed(&self.content) {
                 Ok(skill) if skill.name == self.name => Ok(()),
                 Ok(skill) => Err(format!("SKILL.md declares a different name: {}", skill.name)),
                 Err(error) => Err(error.to_string()),
@@ -104,12 +106,13 @@ impl VersionCopy {
     pub fn has_content(&self, other: &[u8]) -> bool {
         let skills = || {
             Some((
-                Skill::of_packed(&self.content).ok()?,
-                Skill::of_packed(other).ok()?,
+                Skill::from_packed(&self.content).ok()?,
+                Skill::from_packed(other).ok()?,
             ))
         };
         self.content == other
-            || (self.kind == Kind::Skill && skills().is_some_and(|(own, other)| own.has_contents_of(&other)))
+            || (self.kind == Kind::Skill
+                && skills().is_some_and(|(own, other)| own.has_same_contents(&other)))
     }
 
     /// Lists the properties, other than content, that differ from another version with the same number.
@@ -162,7 +165,7 @@ impl Resource {
     ///
     /// # Errors
     /// The version is a second draft, or exceeds a limit. The resource must not be stored in that case.
-    pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, ResourceRefusal> {
+    pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, AiResourceError> {
         let version: Box<str> = copy.version.as_str().into();
         if self.revision == 0 {
             self.owner = copy.author.as_str().into();
@@ -175,10 +178,10 @@ impl Resource {
         let place = self.versions.iter().position(|stored| stored.version == version);
         self.versions.retain(|stored| stored.version != version);
         if let Some(draft) = self.draft().filter(|_| copy.state == State::Draft) {
-            return Err(ResourceRefusal::HasDraft(draft.version.clone()));
+            return Err(AiResourceError::HasDraft(draft.version.clone()));
         }
-        self.check_room()?;
-        let stored = Stored {
+        self.check_version_limit()?;
+        let stored = StoredVersion {
             version: version.clone(),
             state: copy.state,
             md5: Md5::of(&copy.content),
@@ -223,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_changes_settings_and_labels_only_if_it_may_overwrite() {
+    fn copy_changes_settings_and_labels_only_with_overwrite() {
         let (first, mut second) = (copy("1.0.0", State::Online), copy("2.0.0", State::Offline));
         second.settings.is_disabled = true;
         let mut resource = Resource::default();
@@ -243,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_checked_like_an_upload() {
+    fn copy_is_validated_like_upload() {
         let good = copy("1.0.0", State::Online);
         let sent = serde_json::to_string(&good).expect("JSON");
         assert_eq!(

@@ -9,14 +9,16 @@
 //! | resources of a version | [`RESOURCES`] | `ID-VERSION-mcp-resources.json` |
 
 mod hidden;
-mod moving;
+mod relocation;
 mod specification;
 
 use serde_json::{Value, json};
 
-pub use self::hidden::Turn;
-pub use self::moving::{move_to, moved, set_home};
-pub use self::specification::{BadEndpoint, complete, direct_address, made_service, with_service};
+pub use self::hidden::VersionTransition;
+pub use self::relocation::{move_to, moved, set_own_namespace};
+pub use self::specification::{
+    InvalidEndpointSpec, complete, direct_address, generated_service, with_service,
+};
 use super::{Object, agent, list, name_in_service, summary, text, utc};
 use crate::model::{Md5, NamespaceId, ServiceKey, address, validate};
 
@@ -38,7 +40,7 @@ pub const SERVICE_MARK: &str = "__nacos.ai.mcp.service__";
 pub const INSTANCE_VERSION: &str = "_mcp_server_version";
 
 /// Server fields that are computed for each response, and therefore not stored.
-pub const ONLY_SHOWN: [&str; 6] = [
+pub const COMPUTED_FIELDS: [&str; 6] = [
     "allVersions",
     "backendEndpoints",
     "frontendEndpoints",
@@ -50,10 +52,10 @@ pub const ONLY_SHOWN: [&str; 6] = [
 /// Summary field that an operator uses to disable the server.
 pub const ENABLED: &str = "enabled";
 
-const VERSIONS_END: &str = "-mcp-versions.json";
+const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
 /// Fields that a summary copies from the most recently published version.
-const COMMON: [&str; 10] = [
+const SHARED_FIELDS: [&str; 10] = [
     "name",
     "protocol",
     "frontProtocol",
@@ -68,12 +70,12 @@ const COMMON: [&str; 10] = [
 
 /// Data ID of a server's summary.
 pub fn summary_id(id: &str) -> String {
-    format!("{id}{VERSIONS_END}")
+    format!("{id}{SUMMARY_SUFFIX}")
 }
 
 /// Extracts the server ID from the Data ID of a summary.
 pub fn id_of(data_id: &str) -> Option<&str> {
-    data_id.strip_suffix(VERSIONS_END)
+    data_id.strip_suffix(SUMMARY_SUFFIX)
 }
 
 /// Data ID of a version.
@@ -82,7 +84,7 @@ pub fn server_id(id: &str, version: &str) -> String {
 }
 
 /// Extracts the server ID and the version from the Data ID of a version. Server IDs are UUIDs.
-pub fn version_in(data_id: &str) -> Option<(&str, &str)> {
+pub fn parse_version_data_id(data_id: &str) -> Option<(&str, &str)> {
     let (id, rest) = data_id.strip_suffix("-mcp-server.json")?.split_at_checked(36)?;
     Some((id, rest.strip_prefix('-')?))
 }
@@ -200,12 +202,12 @@ impl ServiceRef {
 
 /// Name of the MCP server, in the service's namespace, for which the registry creates this service.
 pub fn owner_of(service: &ServiceKey) -> Option<String> {
-    server_in(service.name()).filter(|_| service.group() == ENDPOINTS)
+    server_name_from_service(service.name()).filter(|_| service.group() == ENDPOINTS)
 }
 
 /// Encodes a server name for use in its service names. A name that is invalid for a service is encoded like an agent
 /// name. So is a name that already looks encoded, which would otherwise collide with the services of another server.
-fn in_service(name: &str) -> String {
+fn encode_server_name(name: &str) -> String {
     if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
         return name.to_owned();
     }
@@ -213,7 +215,7 @@ fn in_service(name: &str) -> String {
 }
 
 /// Extracts the server name from the name of a service that the registry created.
-fn server_in(service: &str) -> Option<String> {
+fn server_name_from_service(service: &str) -> Option<String> {
     let name = name_in_service(service)?;
     Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
 }
@@ -249,7 +251,7 @@ fn front_services(remote: &Object) -> impl Iterator<Item = Option<ServiceRef>> {
 }
 
 /// Sets the service reference of a specification.
-pub fn refer(server: &mut Object, service: &ServiceRef) {
+pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
     let remote = server.entry("remoteServerConfig").or_insert_with(|| json!({}));
     if !remote.is_object() {
         *remote = json!({});
@@ -335,7 +337,7 @@ fn split(text: &str, default_port: u16) -> Address {
 }
 
 /// Field that marks the latest version.
-const MARK: &str = "is_latest";
+const IS_LATEST_FIELD: &str = "is_latest";
 
 /// The fields shared by all versions of a server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -364,7 +366,7 @@ impl Summary {
 
     /// The versions as clients see them.
     pub fn all_versions(&self) -> Value {
-        summary::marked(&self.0, MARK)
+        summary::marked(&self.0, IS_LATEST_FIELD)
     }
 
     /// One version as clients see it.
@@ -390,7 +392,7 @@ impl Summary {
             None => all.push(detail),
         }
         self.0.insert("versionDetails".to_owned(), all.into());
-        self.forget_hidden(&version);
+        self.remove_hidden(&version);
         if as_latest || is_first {
             self.describe(server);
             self.0.insert("latestPublishedVersion".to_owned(), version.into());
@@ -400,12 +402,12 @@ impl Summary {
 
     /// Copies the shared fields from one version. A disabled server stays disabled.
     pub fn describe(&mut self, server: &Object) {
-        let common = COMMON.iter().filter_map(|name| {
+        let common = SHARED_FIELDS.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
             Some(((*name).to_owned(), value.clone()))
         });
         let common: Vec<_> = common.collect();
-        self.0.retain(|name, _| !COMMON.contains(&name.as_str()));
+        self.0.retain(|name, _| !SHARED_FIELDS.contains(&name.as_str()));
         self.0.extend(common);
         if self.0.get(ENABLED) != Some(&Value::Bool(false)) {
             let is_enabled = server.get(ENABLED) != Some(&Value::Bool(false));
@@ -416,7 +418,7 @@ impl Summary {
     /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
     /// version remains.
     pub fn remove(&mut self, version: &str) -> bool {
-        summary::remove(&mut self.0, version, MARK)
+        summary::remove(&mut self.0, version, IS_LATEST_FIELD)
     }
 
     fn mark_latest(&mut self) {
@@ -425,7 +427,7 @@ impl Summary {
     }
 
     /// Adds the fields that clients receive with a version to its specification.
-    pub fn show_in(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
+    pub fn add_response_fields(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
         let shown = [
             ("id", Some(id.into())),
             ("name", Some(self.name().into())),
@@ -472,7 +474,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_uuids_that_depend_on_the_name() {
+    fn ids_are_name_based_uuids() {
         let id = new_id("", "weather");
         assert!(is_uuid(&id), "{id}");
         assert_eq!(id, new_id("", "weather"));
@@ -490,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_follows_its_versions() {
+    fn summary_tracks_versions() {
         let server = |version: &str| {
             object(
                 json!({"name": "weather", "protocol": "mcp-sse", "versionDetail": {"version": version},
@@ -527,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn no_change_of_its_versions_switches_a_server_on() {
+    fn version_changes_keep_server_disabled() {
         let server = |version: &str| object(json!({"name": "weather", "version": version, "enabled": true}));
         let mut summary = Summary::default();
         summary.release("7", &server("1"), true, 0);
@@ -542,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_those_of_the_services() {
+    fn addresses_come_from_referenced_services() {
         let server = object(json!({"protocol": "http", "remoteServerConfig": {
             "exportPath": "/sse",
             "serviceRef": {"namespaceId": "public", "groupName": "g", "serviceName": "back", "transportProtocol": "http"},
@@ -572,7 +574,7 @@ mod tests {
             group: "g".to_owned(),
             ..ServiceRef::default()
         };
-        refer(&mut local, &service);
+        set_service_ref(&mut local, &service);
         assert_eq!(local["remoteServerConfig"]["serviceRef"]["groupName"], "g");
     }
 }

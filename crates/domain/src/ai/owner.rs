@@ -9,7 +9,7 @@ pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
     let tag = match group {
         agent::AGENTS => agent::AGENT_TAG,
         agent::CARDS => agent::CARD_TAG,
-        group if is_of_mcp(group) => mcp::TAG,
+        group if is_mcp_group(group) => mcp::TAG,
         _ => return None,
     };
     let is_tagged = attributes.tags.iter().any(|one| **one == *tag);
@@ -19,9 +19,9 @@ pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
 /// Whether a config is only internal storage for an MCP server or an agent. Users may have their own group named
 /// `agent`.
 pub fn is_storage(group: &str, attributes: &Attributes) -> bool {
-    is_of_mcp(group) || owner(group, attributes).is_some()
+    is_mcp_group(group) || owner(group, attributes).is_some()
 }
 
-fn is_of_mcp(group: &str) -> bool {
+fn is_mcp_group(group: &str) -> bool {
     [mcp::VERSIONS, mcp::SERVERS, mcp::TOOLS, mcp::RESOURCES].contains(&group)
 }

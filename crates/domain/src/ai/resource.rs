@@ -96,7 +96,7 @@ impl State {
 
 /// A version of a resource, without its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stored {
+pub struct StoredVersion {
     /// The version number, such as `1.0.0`.
     pub version: Box<str>,
     /// State of the version.
@@ -133,7 +133,7 @@ pub struct Resource {
     /// Versions by label, without [`LATEST`].
     pub labels: BTreeMap<Box<str>, Box<str>>,
     /// Versions in creation order.
-    pub versions: Vec<Stored>,
+    pub versions: Vec<StoredVersion>,
 }
 
 /// New content for a version.
@@ -169,7 +169,7 @@ pub type Contents = Vec<(Box<str>, Option<Bytes>)>;
 
 /// Reason why a change is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ResourceRefusal {
+pub enum AiResourceError {
     /// There is no such version.
     #[error("version {0} not found")]
     NoVersion(Box<str>),
@@ -203,45 +203,45 @@ pub enum ResourceRefusal {
     Limit(String),
 }
 
-impl ResourceRefusal {
+impl AiResourceError {
     /// Whether the error is a conflict with the stored state, rather than an invalid request.
     pub fn is_conflict(&self) -> bool {
-        matches!(self, ResourceRefusal::HasDraft(_) | ResourceRefusal::Exists(_))
+        matches!(self, AiResourceError::HasDraft(_) | AiResourceError::Exists(_))
     }
 
     /// Whether this is a "not found" error.
     pub fn is_missing(&self) -> bool {
-        matches!(self, ResourceRefusal::NoVersion(_) | ResourceRefusal::NoDraft)
+        matches!(self, AiResourceError::NoVersion(_) | AiResourceError::NoDraft)
     }
 }
 
 impl Resource {
     /// A version by its number.
-    pub fn version(&self, version: &str) -> Option<&Stored> {
+    pub fn version(&self, version: &str) -> Option<&StoredVersion> {
         self.versions.iter().find(|stored| &*stored.version == version)
     }
 
     /// The draft, if there is one.
-    pub fn draft(&self) -> Option<&Stored> {
+    pub fn draft(&self) -> Option<&StoredVersion> {
         self.versions.iter().find(|stored| stored.state == State::Draft)
     }
 
     /// The versions that are served to clients.
-    pub fn online(&self) -> impl Iterator<Item = &Stored> {
+    pub fn online(&self) -> impl Iterator<Item = &StoredVersion> {
         self.versions
             .iter()
             .filter(|stored| stored.state == State::Online)
     }
 
     /// The highest online version.
-    pub fn latest(&self) -> Option<&Stored> {
+    pub fn latest(&self) -> Option<&StoredVersion> {
         self.online()
             .max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
     /// Selects the version for a client that specifies a version, a label or neither. An unknown label selects the
     /// latest version for prompts, and no version for skills.
-    pub fn select(&self, kind: Kind, version: Option<&str>, label: Option<&str>) -> Option<&Stored> {
+    pub fn select(&self, kind: Kind, version: Option<&str>, label: Option<&str>) -> Option<&StoredVersion> {
         if self.is_disabled {
             return None;
         }
@@ -263,22 +263,22 @@ impl Resource {
     /// existing draft is replaced.
     ///
     /// # Errors
-    /// See [`ResourceRefusal`].
-    pub fn make_draft(
+    /// See [`AiResourceError`].
+    pub fn create_draft(
         &mut self,
         wanted: Option<&str>,
         overwrite: bool,
         content: Content,
-    ) -> Result<(Box<str>, Contents), ResourceRefusal> {
+    ) -> Result<(Box<str>, Contents), AiResourceError> {
         let draft = self
             .versions
             .iter()
             .position(|stored| stored.state == State::Draft);
         if let Some(at) = draft.filter(|_| !overwrite) {
-            return Err(ResourceRefusal::HasDraft(self.versions[at].version.clone()));
+            return Err(AiResourceError::HasDraft(self.versions[at].version.clone()));
         }
         let replaced = draft.map(|at| (at, self.versions.remove(at)));
-        let version = match self.free_version(wanted) {
+        let version = match self.available_version(wanted) {
             Ok(version) => version,
             Err(refusal) => {
                 if let Some((at, draft)) = replaced {
@@ -291,7 +291,7 @@ impl Resource {
             .into_iter()
             .map(|(_, draft)| (draft.version, None))
             .collect();
-        self.versions.push(Stored {
+        self.versions.push(StoredVersion {
             version: version.clone(),
             state: State::Draft,
             md5: content.md5,
@@ -307,40 +307,41 @@ impl Resource {
     }
 
     /// Returns the requested version number, or the next one, if it is available.
-    fn free_version(&self, wanted: Option<&str>) -> Result<Box<str>, ResourceRefusal> {
+    fn available_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
         let version: Box<str> = match wanted {
             Some(text) => {
-                let version = Version::parse(text).ok_or_else(|| ResourceRefusal::Version(cut(text)))?;
+                let version = Version::parse(text)
+                    .ok_or_else(|| AiResourceError::Version(truncate_for_message(text)))?;
                 version.to_string().into()
             }
             None => self.next_version().to_string().into(),
         };
         if self.version(&version).is_some() {
-            return Err(ResourceRefusal::Exists(version));
+            return Err(AiResourceError::Exists(version));
         }
-        self.check_room()?;
+        self.check_version_limit()?;
         Ok(version)
     }
 
     /// Checks that another version can be added.
-    pub(super) fn check_room(&self) -> Result<(), ResourceRefusal> {
+    pub(super) fn check_version_limit(&self) -> Result<(), AiResourceError> {
         if self.versions.len() < VERSIONS_MAX {
             return Ok(());
         }
-        Err(ResourceRefusal::Limit(format!(
+        Err(AiResourceError::Limit(format!(
             "a resource can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
              rm` and --keep"
         )))
     }
 
     /// The highest version that was ever published. It may be offline now.
-    pub fn newest(&self) -> Option<&Stored> {
+    pub fn newest(&self) -> Option<&StoredVersion> {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         published.max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
     /// The version that provides a skill's description: the latest or, if none is online, the most recently created.
-    pub fn described(&self) -> Option<&Stored> {
+    pub fn description_version(&self) -> Option<&StoredVersion> {
         self.latest().or(self.versions.last())
     }
 
@@ -362,11 +363,11 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or a label points to it.
-    pub fn delete_version(&mut self, version: &str) -> Result<Contents, ResourceRefusal> {
+    pub fn delete_version(&mut self, version: &str) -> Result<Contents, AiResourceError> {
         self.version(version)
-            .ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+            .ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
         if let Some((label, _)) = self.labels.iter().find(|(_, labelled)| ***labelled == *version) {
-            return Err(ResourceRefusal::Labelled(version.into(), label.clone()));
+            return Err(AiResourceError::Labelled(version.into(), label.clone()));
         }
         self.versions.retain(|stored| &*stored.version != version);
         Ok(vec![(version.into(), None)])
@@ -397,12 +398,12 @@ impl Resource {
     ///
     /// # Errors
     /// There is no draft.
-    pub fn change_draft(&mut self, content: Content) -> Result<Contents, ResourceRefusal> {
+    pub fn change_draft(&mut self, content: Content) -> Result<Contents, AiResourceError> {
         let draft = self
             .versions
             .iter_mut()
             .find(|stored| stored.state == State::Draft);
-        let draft = draft.ok_or(ResourceRefusal::NoDraft)?;
+        let draft = draft.ok_or(AiResourceError::NoDraft)?;
         draft.md5 = content.md5;
         draft.bytes = content.bytes.len() as u64;
         draft.modified_ms = content.now_ms;
@@ -416,8 +417,8 @@ impl Resource {
     ///
     /// # Errors
     /// There is no draft.
-    pub fn delete_draft(&mut self) -> Result<Contents, ResourceRefusal> {
-        let draft = self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone();
+    pub fn delete_draft(&mut self) -> Result<Contents, AiResourceError> {
+        let draft = self.draft().ok_or(AiResourceError::NoDraft)?.version.clone();
         self.versions.retain(|stored| stored.version != draft);
         Ok(vec![(draft, None)])
     }
@@ -426,12 +427,12 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or it is not a draft.
-    pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, ResourceRefusal> {
+    pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, AiResourceError> {
         let version = match version {
             Some(version) => version.into(),
-            None => self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone(),
+            None => self.draft().ok_or(AiResourceError::NoDraft)?.version.clone(),
         };
-        self.turn(&version, now_ms, State::Online, "a draft", |state| {
+        self.transition(&version, now_ms, State::Online, "a draft", |state| {
             state == State::Draft
         })?;
         Ok(version)
@@ -441,8 +442,8 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or it was not submitted.
-    pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
-        self.turn(version, now_ms, State::Online, "a submitted version", |state| {
+    pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
+        self.transition(version, now_ms, State::Online, "a submitted version", |state| {
             state != State::Draft
         })
     }
@@ -451,35 +452,35 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version.
-    pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
-        self.turn(version, now_ms, State::Online, "", |_| true)
+    pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
+        self.transition(version, now_ms, State::Online, "", |_| true)
     }
 
     /// Takes a published version offline.
     ///
     /// # Errors
     /// There is no such version, or it was not published.
-    pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
-        self.turn(version, now_ms, State::Offline, "a published version", |state| {
+    pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
+        self.transition(version, now_ms, State::Offline, "a published version", |state| {
             state != State::Draft
         })
     }
 
-    fn turn(
+    fn transition(
         &mut self,
         version: &str,
         now_ms: i64,
         into: State,
         wanted: &'static str,
         allows: impl Fn(State) -> bool,
-    ) -> Result<(), ResourceRefusal> {
+    ) -> Result<(), AiResourceError> {
         let stored = self
             .versions
             .iter_mut()
             .find(|stored| &*stored.version == version);
-        let stored = stored.ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+        let stored = stored.ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
         if !allows(stored.state) {
-            return Err(ResourceRefusal::State {
+            return Err(AiResourceError::State {
                 version: stored.version.clone(),
                 state: stored.state,
                 wanted,
@@ -496,7 +497,7 @@ impl Resource {
     ///
     /// # Errors
     /// A label does not point to a published version, or there are too many labels.
-    pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), ResourceRefusal> {
+    pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), AiResourceError> {
         let labels: BTreeMap<_, _> = labels
             .into_iter()
             .filter(|(label, _)| &**label != LATEST)
@@ -506,16 +507,16 @@ impl Resource {
                 .keys()
                 .any(|label| label.is_empty() || label.len() > NAME_BYTES_MAX)
         {
-            return Err(ResourceRefusal::Limit(format!(
+            return Err(AiResourceError::Limit(format!(
                 "a resource can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
             )));
         }
         for version in labels.values() {
             let stored = self
                 .version(version)
-                .ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+                .ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
             if stored.state == State::Draft {
-                return Err(ResourceRefusal::State {
+                return Err(AiResourceError::State {
                     version: version.clone(),
                     state: stored.state,
                     wanted: "a published version",
@@ -547,17 +548,17 @@ pub fn read_tags(text: &str) -> Vec<Box<str>> {
 ///
 /// # Errors
 /// A tag is too long, or there are too many.
-pub fn check_tags(tags: &[Box<str>]) -> Result<(), ResourceRefusal> {
+pub fn check_tags(tags: &[Box<str>]) -> Result<(), AiResourceError> {
     if tags.len() <= LABELS_MAX && tags.iter().all(|tag| tag.len() <= NAME_BYTES_MAX) {
         return Ok(());
     }
-    Err(ResourceRefusal::Limit(format!(
+    Err(AiResourceError::Limit(format!(
         "bizTags can have at most {LABELS_MAX} tags of up to {NAME_BYTES_MAX} bytes"
     )))
 }
 
 /// Truncates client input for an error message.
-fn cut(text: &str) -> Box<str> {
+fn truncate_for_message(text: &str) -> Box<str> {
     text.chars()
         .take(super::version::LENGTH_MAX)
         .collect::<String>()
@@ -579,13 +580,15 @@ mod tests {
     }
 
     fn drafted(resource: &mut Resource, wanted: Option<&str>) -> String {
-        let (version, contents) = resource.make_draft(wanted, false, content("x")).expect("a draft");
+        let (version, contents) = resource
+            .create_draft(wanted, false, content("x"))
+            .expect("a draft");
         assert_eq!(contents, [(version.clone(), Some(Bytes::from_static(b"x")))]);
         version.to_string()
     }
 
     #[test]
-    fn a_version_goes_from_draft_to_online_and_offline() {
+    fn version_moves_from_draft_to_online_to_offline() {
         let mut resource = Resource::default();
         assert_eq!(drafted(&mut resource, None), "0.0.1");
         assert_eq!(
@@ -593,8 +596,8 @@ mod tests {
             None,
             "nobody sees a draft"
         );
-        let second = resource.make_draft(None, false, content("y"));
-        assert_eq!(second, Err(ResourceRefusal::HasDraft("0.0.1".into())));
+        let second = resource.create_draft(None, false, content("y"));
+        assert_eq!(second, Err(AiResourceError::HasDraft("0.0.1".into())));
         assert!(resource.publish("0.0.1", 2).is_err(), "it was not submitted");
         assert_eq!(resource.submit(None, 2), Ok("0.0.1".into()));
         assert!(
@@ -620,36 +623,36 @@ mod tests {
         resource.take_offline("0.0.1", 5).expect("it was published");
         assert!(resource.labels_with_latest().is_empty());
         assert_eq!(
-            resource.make_draft(Some("1.0.0"), false, content("z")),
-            Err(ResourceRefusal::Exists("1.0.0".into()))
+            resource.create_draft(Some("1.0.0"), false, content("z")),
+            Err(AiResourceError::Exists("1.0.0".into()))
         );
         assert!(matches!(
-            resource.make_draft(Some("2"), false, content("z")),
-            Err(ResourceRefusal::Version(_))
+            resource.create_draft(Some("2"), false, content("z")),
+            Err(AiResourceError::Version(_))
         ));
     }
 
     #[test]
-    fn a_draft_can_be_replaced_and_deleted() {
+    fn draft_can_be_replaced_and_deleted() {
         let mut resource = Resource::default();
         drafted(&mut resource, Some("2.0.0"));
         let (version, contents) = resource
-            .make_draft(Some("2.0.1"), true, content("y"))
+            .create_draft(Some("2.0.1"), true, content("y"))
             .expect("replaces it");
         assert_eq!((&*version, contents.len()), ("2.0.1", 2));
         let (version, contents) = resource
-            .make_draft(None, true, content("y"))
+            .create_draft(None, true, content("y"))
             .expect("replaces it");
         assert_eq!((&*version, contents.len()), ("0.0.1", 2));
         let changed = resource.change_draft(content("w")).expect("a draft");
         assert_eq!(changed, [("0.0.1".into(), Some(Bytes::from_static(b"w")))]);
         assert_eq!(resource.delete_draft(), Ok(vec![("0.0.1".into(), None)]));
-        assert_eq!(resource.delete_draft(), Err(ResourceRefusal::NoDraft));
+        assert_eq!(resource.delete_draft(), Err(AiResourceError::NoDraft));
         assert!(resource.versions.is_empty());
     }
 
     #[test]
-    fn old_versions_go_but_none_that_clients_ask_for_by_a_label() {
+    fn pruning_keeps_labelled_versions() {
         let mut resource = Resource::default();
         for version in ["1.10.0", "1.2.0", "1.3.0", "1.4.0", "2.0.0"] {
             drafted(&mut resource, Some(version));
@@ -660,7 +663,7 @@ mod tests {
         resource.labels.insert("stable".into(), "1.2.0".into());
         assert!(matches!(
             resource.delete_version("1.2.0"),
-            Err(ResourceRefusal::Labelled(..))
+            Err(AiResourceError::Labelled(..))
         ));
         assert!(resource.delete_version("9.0.0").is_err());
         assert_eq!(resource.delete_version("1.3.0"), Ok(vec![("1.3.0".into(), None)]));
@@ -670,7 +673,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_names_a_published_version() {
+    fn label_requires_published_version() {
         let mut resource = Resource::default();
         drafted(&mut resource, Some("1.0.0"));
         let labels = |label: &str, version: &str| BTreeMap::from([(Box::from(label), Box::from(version))]);

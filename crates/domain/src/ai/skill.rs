@@ -62,7 +62,7 @@ impl File {
 
 /// Reason why a skill is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BadSkill {
+pub enum InvalidSkill {
     /// The file cannot be read as a zip file.
     #[error("invalid zip file: {0}")]
     NoZip(String),
@@ -104,7 +104,7 @@ pub enum BadSkill {
     Missing(&'static str),
     /// The name in this line is invalid.
     #[error("SKILL.md, line {0}: {1}")]
-    NameAt(usize, Box<BadSkill>),
+    NameAt(usize, Box<InvalidSkill>),
     /// The version in a file is invalid.
     #[error("{place}: version {version:?} is not a semantic version such as 1.2.0")]
     Version {
@@ -126,7 +126,7 @@ pub struct Skill {
     /// Description of the skill.
     pub description: String,
     /// The version in its `SKILL.md`, or in `_meta.json` beside it. An error matters only for a new version.
-    pub version: Result<Option<Version>, BadSkill>,
+    pub version: Result<Option<Version>, InvalidSkill>,
     /// Files of the skill, with [`MAIN`].
     pub files: Files,
 }
@@ -135,7 +135,7 @@ pub struct Skill {
 ///
 /// # Errors
 /// The name is invalid.
-pub fn check_name(name: &str) -> Result<(), BadSkill> {
+pub fn check_name(name: &str) -> Result<(), InvalidSkill> {
     let is_part = |part: &str| {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
         !part.is_empty() && part.bytes().all(is_plain)
@@ -143,52 +143,54 @@ pub fn check_name(name: &str) -> Result<(), BadSkill> {
     if name.len() <= NAME_MAX && name.split('-').all(is_part) {
         return Ok(());
     }
-    Err(BadSkill::Name(name.chars().take(NAME_MAX).collect()))
+    Err(InvalidSkill::Name(name.chars().take(NAME_MAX).collect()))
 }
 
 /// Unpacks a zip file within the limits. Metadata files added by macOS are skipped.
 ///
 /// # Errors
-/// See [`BadSkill`].
-pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
+/// See [`InvalidSkill`].
+pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
     if packed.len() > PACKED_MAX {
-        return Err(BadSkill::TooLarge);
+        return Err(InvalidSkill::TooLarge);
     }
     // The index is built before anything can be checked, so the number of entries is limited first.
     let signatures = packed.windows(4).filter(|bytes| *bytes == b"PK\x01\x02");
     if signatures.take(SIGNATURES_MAX + 1).count() > SIGNATURES_MAX {
-        return Err(BadSkill::TooLarge);
+        return Err(InvalidSkill::TooLarge);
     }
-    let no_zip = |error: &dyn std::fmt::Display| BadSkill::NoZip(error.to_string());
+    let no_zip = |error: &dyn std::fmt::Display| InvalidSkill::NoZip(error.to_string());
     let mut zip = ZipArchive::new(Cursor::new(packed)).map_err(|error| no_zip(&error))?;
     let (mut files, mut rest) = (Files::new(), UNPACKED_MAX as u64);
     for place in 0..zip.len() {
         let entry = zip.by_index(place).map_err(|error| no_zip(&error))?;
         let name = entry.name().map_err(|error| no_zip(&error))?;
-        let unknown = || BadSkill::PathEncoding(name.chars().take(PATH_MAX).collect());
+        let unknown = || InvalidSkill::PathEncoding(name.chars().take(PATH_MAX).collect());
         let path = paths::normal(&paths::decoded(entry.name_raw(), &name).ok_or_else(unknown)?);
         // The entry `./` is the root directory.
         if path.is_empty() && entry.is_dir() {
             continue;
         }
-        if entry.is_symlink() || !is_inside(&path) {
-            return Err(BadSkill::Path(path.chars().take(PATH_MAX).collect()));
+        if entry.is_symlink() || !is_safe_path(&path) {
+            return Err(InvalidSkill::Path(path.chars().take(PATH_MAX).collect()));
         }
-        if path.ends_with('/') || is_of_macos(&path) {
+        if path.ends_with('/') || is_macos_metadata(&path) {
             continue;
         }
         if files.len() == FILES_MAX {
-            return Err(BadSkill::TooLarge);
+            return Err(InvalidSkill::TooLarge);
         }
         // Check the declared size first. Extraction stops at the limit even if that size is false.
         if entry.size() > rest {
-            return Err(BadSkill::TooLarge);
+            return Err(InvalidSkill::TooLarge);
         }
         let is_executable = entry.unix_mode().is_some_and(|mode| mode & 0o100 != 0);
         let mut content = Vec::new();
         let read = entry.take(rest + 1).read_to_end(&mut content);
         read.map_err(|error| no_zip(&error))?;
-        rest = rest.checked_sub(content.len() as u64).ok_or(BadSkill::TooLarge)?;
+        rest = rest
+            .checked_sub(content.len() as u64)
+            .ok_or(InvalidSkill::TooLarge)?;
         files.insert(
             path,
             File {
@@ -201,20 +203,20 @@ pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
 }
 
 /// Whether a path stays within its directory on every operating system.
-pub fn is_inside(path: &str) -> bool {
+pub fn is_safe_path(path: &str) -> bool {
     let is_name = |part: &str| !matches!(part, "" | "." | "..");
     let whole = path.strip_suffix('/').unwrap_or(path);
     let is_plain = |character: char| !character.is_control() && !matches!(character, '\\' | ':');
     path.len() <= PATH_MAX && whole.chars().all(is_plain) && whole.split('/').all(is_name)
 }
 
-fn is_of_macos(path: &str) -> bool {
+fn is_macos_metadata(path: &str) -> bool {
     path.split('/')
         .any(|part| part == "__MACOSX" || part == ".DS_Store" || part.starts_with("._"))
 }
 
 /// The outermost directories that contain a `SKILL.md`. Each path ends with `/`, unless it is empty.
-fn folders_of_skills(files: &Files) -> Vec<String> {
+fn skill_directories(files: &Files) -> Vec<String> {
     let mains = files.keys().filter_map(|path| path.strip_suffix(MAIN));
     let all: Vec<_> = mains
         .filter(|folder| folder.is_empty() || folder.ends_with('/'))
@@ -228,8 +230,8 @@ fn folders_of_skills(files: &Files) -> Vec<String> {
 }
 
 /// The files and directories of an upload that belong to no skill. A directory represents all its contents.
-pub fn outside(files: &Files) -> BTreeSet<String> {
-    let folders = folders_of_skills(files);
+pub fn paths_outside_skills(files: &Files) -> BTreeSet<String> {
+    let folders = skill_directories(files);
     let mut found = BTreeSet::new();
     for path in files.keys() {
         if folders.iter().any(|folder| path.starts_with(folder)) {
@@ -243,7 +245,7 @@ pub fn outside(files: &Files) -> BTreeSet<String> {
 }
 
 /// Formats paths for a message.
-pub fn listed(paths: impl IntoIterator<Item = String>) -> String {
+pub fn format_paths(paths: impl IntoIterator<Item = String>) -> String {
     let mut paths = paths.into_iter();
     let first: Vec<_> = paths.by_ref().take(LISTED_MAX).collect();
     match paths.count() {
@@ -253,14 +255,14 @@ pub fn listed(paths: impl IntoIterator<Item = String>) -> String {
 }
 
 /// Removes the files of a directory from `files` and returns them.
-fn take_folder(files: &mut Files, folder: &str) -> Files {
+fn take_directory(files: &mut Files, folder: &str) -> Files {
     let inside = files.extract_if(.., |path, _| path.starts_with(folder));
     let inside = inside.filter_map(|(path, file)| Some((path.strip_prefix(folder)?.to_owned(), file)));
     inside.collect()
 }
 
 /// The version declared in the files.
-fn version_in(fields: &front_matter::Fields, files: &Files) -> Result<Option<Version>, BadSkill> {
+fn declared_version(fields: &front_matter::Fields, files: &Files) -> Result<Option<Version>, InvalidSkill> {
     let in_main = fields.get("version").or(fields.get("metadata.version"));
     let in_main = in_main.map(|field| (format!("{MAIN}, line {}", field.line), field.text.clone()));
     let beside = || {
@@ -274,46 +276,46 @@ fn version_in(fields: &front_matter::Fields, files: &Files) -> Result<Option<Ver
     };
     Version::parse_short(&version)
         .map(Some)
-        .ok_or_else(|| BadSkill::Version {
+        .ok_or_else(|| InvalidSkill::Version {
             place,
             version: version.chars().take(NAME_MAX).collect(),
         })
 }
 
 impl Skill {
-    /// Reads the skill in these files. It may be in a subdirectory; [`outside`] lists the files outside it.
+    /// Reads the skill in these files. It may be in a subdirectory; [`paths_outside_skills`] lists the files outside it.
     ///
     /// # Errors
-    /// See [`BadSkill`].
-    pub fn of_files(mut files: Files) -> Result<Skill, BadSkill> {
-        let folders = folders_of_skills(&files);
+    /// See [`InvalidSkill`].
+    pub fn from_files(mut files: Files) -> Result<Skill, InvalidSkill> {
+        let folders = skill_directories(&files);
         let files = match folders.as_slice() {
-            [] => return Err(BadSkill::NoMain),
-            [folder] => take_folder(&mut files, folder),
-            _ => return Err(BadSkill::Several(listed(folders))),
+            [] => return Err(InvalidSkill::NoMain),
+            [folder] => take_directory(&mut files, folder),
+            _ => return Err(InvalidSkill::Several(format_paths(folders))),
         };
-        let fields = front_matter::read(&files.get(MAIN).ok_or(BadSkill::NoMain)?.content)?;
-        let field = |name| fields.get(name).ok_or(BadSkill::Missing(name));
+        let fields = front_matter::read(&files.get(MAIN).ok_or(InvalidSkill::NoMain)?.content)?;
+        let field = |name| fields.get(name).ok_or(InvalidSkill::Missing(name));
         let name = field("name")?;
-        check_name(&name.text).map_err(|bad| BadSkill::NameAt(name.line, Box::new(bad)))?;
+        check_name(&name.text).map_err(|bad| InvalidSkill::NameAt(name.line, Box::new(bad)))?;
         Ok(Skill {
             name: name.text.clone(),
             description: field("description")?.text.clone(),
-            version: version_in(&fields, &files),
+            version: declared_version(&fields, &files),
             files,
         })
     }
 
     /// Reads all skills in an upload, at any depth. Also returns the reason why each remaining path was skipped.
-    pub fn each_of(mut files: Files) -> (Vec<Skill>, Vec<(String, BadSkill)>) {
-        let others = outside(&files).into_iter();
-        let mut failed: Vec<_> = others.map(|path| (path, BadSkill::NoMain)).collect();
+    pub fn all_from_files(mut files: Files) -> (Vec<Skill>, Vec<(String, InvalidSkill)>) {
+        let others = paths_outside_skills(&files).into_iter();
+        let mut failed: Vec<_> = others.map(|path| (path, InvalidSkill::NoMain)).collect();
         let mut skills: Vec<Skill> = Vec::new();
-        for folder in folders_of_skills(&files) {
+        for folder in skill_directories(&files) {
             let shown = folder.trim_end_matches('/').to_owned();
-            match Skill::of_files(take_folder(&mut files, &folder)) {
+            match Skill::from_files(take_directory(&mut files, &folder)) {
                 Ok(skill) if skills.iter().any(|other| other.name == skill.name) => {
-                    failed.push((shown, BadSkill::Twice(skill.name)));
+                    failed.push((shown, InvalidSkill::Twice(skill.name)));
                 }
                 Ok(skill) => skills.push(skill),
                 Err(reason) => failed.push((shown, reason)),
@@ -325,13 +327,13 @@ impl Skill {
     /// Reads a skill from its stored zip file.
     ///
     /// # Errors
-    /// See [`BadSkill`].
-    pub fn of_packed(packed: &[u8]) -> Result<Skill, BadSkill> {
-        Skill::of_files(unpack(packed)?)
+    /// See [`InvalidSkill`].
+    pub fn from_packed(packed: &[u8]) -> Result<Skill, InvalidSkill> {
+        Skill::from_files(unpack(packed)?)
     }
 
     /// Whether both skills have the same file contents, ignoring the declared version.
-    pub fn has_contents_of(&self, other: &Skill) -> bool {
+    pub fn has_same_contents(&self, other: &Skill) -> bool {
         let [own, others] = [self, other].map(|skill| skill.files.iter().filter(|(path, _)| *path != META));
         own.clone().count() == others.clone().count()
             && own.zip(others).all(|((path, own), (other_path, other))| {
@@ -342,22 +344,22 @@ impl Skill {
             })
     }
 
-    /// Like [`Skill::has_contents_of`], and also compares the executable flags.
-    pub fn is_like(&self, other: &Skill) -> bool {
+    /// Like [`Skill::has_same_contents`], and also compares the executable flags.
+    pub fn has_same_contents_and_modes(&self, other: &Skill) -> bool {
         let [own, others] = [self, other].map(|skill| {
             let programs = skill.files.iter().filter(|(_, file)| file.is_executable);
             programs.map(|(path, _)| path)
         });
-        own.eq(others) && self.has_contents_of(other)
+        own.eq(others) && self.has_same_contents(other)
     }
 
     /// Reads a skill as web consoles send it: `{name, description, skillMd, resource: {"TYPE::NAME": {name, type,
     /// content}}}`.
     ///
     /// # Errors
-    /// See [`BadSkill`].
-    pub fn of_card(card: &Object) -> Result<Skill, BadSkill> {
-        let main = text(card, "skillMd").ok_or(BadSkill::NoMain)?;
+    /// See [`InvalidSkill`].
+    pub fn from_card(card: &Object) -> Result<Skill, InvalidSkill> {
+        let main = text(card, "skillMd").ok_or(InvalidSkill::NoMain)?;
         let mut files = Files::from([(MAIN.to_owned(), File::plain(main))]);
         let mut bytes = main.len();
         for one in card
@@ -373,24 +375,24 @@ impl Skill {
                 .unwrap_or(one.0);
             let folder = text(file, "type").or(by_key.map(|(folder, _)| folder));
             let path = folder.map_or_else(|| name.to_owned(), |folder| format!("{folder}/{name}"));
-            if !is_inside(&path) {
-                return Err(BadSkill::Path(path));
+            if !is_safe_path(&path) {
+                return Err(InvalidSkill::Path(path));
             }
             let content = file.get("content").and_then(Value::as_str).unwrap_or_default();
             bytes += content.len();
             files.insert(path, File::plain(content));
         }
         if files.len() > FILES_MAX || bytes > UNPACKED_MAX {
-            return Err(BadSkill::TooLarge);
+            return Err(InvalidSkill::TooLarge);
         }
-        let mut skill = Skill::of_files(files)?;
+        let mut skill = Skill::from_files(files)?;
         if let Some(description) = text(card, "description") {
             description.clone_into(&mut skill.description);
         }
         Ok(skill)
     }
 
-    /// Serializes the skill in the format that [`Skill::of_card`] reads. The content of binary files is omitted.
+    /// Serializes the skill in the format that [`Skill::from_card`] reads. The content of binary files is omitted.
     pub fn card(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != MAIN);
         let resource = others.map(|(path, file)| {
@@ -419,7 +421,7 @@ impl Skill {
     ///
     /// # Errors
     /// The zip file is too large.
-    pub fn pack(&self) -> Result<Vec<u8>, BadSkill> {
+    pub fn pack(&self) -> Result<Vec<u8>, InvalidSkill> {
         pack_files(&self.files, &format!("{}/", self.name))
     }
 }
@@ -428,10 +430,10 @@ impl Skill {
 ///
 /// # Errors
 /// The zip file is too large.
-pub fn pack_files(files: &Files, folder: &str) -> Result<Vec<u8>, BadSkill> {
+pub fn pack_files(files: &Files, folder: &str) -> Result<Vec<u8>, InvalidSkill> {
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    let failed = |error: &dyn std::fmt::Display| BadSkill::NoZip(error.to_string());
+    let failed = |error: &dyn std::fmt::Display| InvalidSkill::NoZip(error.to_string());
     for (path, file) in files {
         let options = if file.is_executable {
             options.unix_permissions(0o755)
@@ -444,7 +446,7 @@ pub fn pack_files(files: &Files, folder: &str) -> Result<Vec<u8>, BadSkill> {
     }
     let packed = zip.finish().map_err(|error| failed(&error))?.into_inner();
     if packed.len() > PACKED_MAX {
-        return Err(BadSkill::TooLarge);
+        return Err(InvalidSkill::TooLarge);
     }
     Ok(packed)
 }

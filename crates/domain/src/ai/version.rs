@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_ordered_as_semver_says() {
+    fn ordering_follows_semver() {
         let ordered = [
             "0.0.1",
             "1.0.0-alpha",
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_version_is_none() {
+    fn invalid_versions_are_rejected() {
         let long = format!("1.0.{}", "1".repeat(LENGTH_MAX));
         for wrong in [
             "",
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_version_is_a_patch() {
+    fn next_version_increments_patch() {
         let next = |text: &str| Version::parse(text).expect("a version").next().to_string();
         assert_eq!(next("0.0.1"), "0.0.2");
         assert_eq!(next("1.2.3-beta"), "1.2.3");

@@ -11,13 +11,13 @@ use base64::Engine as _;
 use encoding_rs::UTF_8;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use super::old_yaml::{self, Original};
-use super::{About, paths};
+use super::yaml_1_1::{self, ReplacedCharacters};
+use super::{ConfigDescriptor, paths};
 use crate::model::{Attributes, ConfigType};
 
 /// Format of an archive's manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum ManifestFormat {
     /// `.meta.yml`: one line `group.dataId.app=name` for each config with an application.
     V1,
     /// `.metadata.yml`: all attributes.
@@ -33,40 +33,42 @@ pub(super) enum Manifest {
     /// Application names, keyed by the text before `.app=`.
     V1(HashMap<String, String>),
     /// Configs by the path of their entry.
-    V2(BTreeMap<String, About>),
+    V2(BTreeMap<String, ConfigDescriptor>),
 }
 
-impl Form {
+impl ManifestFormat {
     /// The format whose manifest has this file name.
-    pub(super) fn of(name: &str) -> Option<Form> {
-        [Form::V1, Form::V2].into_iter().find(|form| form.name() == name)
+    pub(super) fn of(name: &str) -> Option<ManifestFormat> {
+        [ManifestFormat::V1, ManifestFormat::V2]
+            .into_iter()
+            .find(|form| form.name() == name)
     }
 
     /// File name of the manifest.
     pub(super) fn name(self) -> &'static str {
         match self {
-            Form::V1 => ".meta.yml",
-            Form::V2 => LIST,
+            ManifestFormat::V1 => ".meta.yml",
+            ManifestFormat::V2 => MANIFEST_FILE_NAME,
         }
     }
 
-    pub(super) fn beginning(self) -> &'static str {
+    pub(super) fn header(self) -> &'static str {
         match self {
-            Form::V1 => "",
-            Form::V2 => "metadata:\n",
+            ManifestFormat::V1 => "",
+            ManifestFormat::V2 => "metadata:\n",
         }
     }
 
     /// Finishes the manifest and returns its complete text.
-    pub(super) fn whole(self, text: String) -> String {
+    pub(super) fn finish(self, text: String) -> String {
         match self {
-            Form::V2 if text == self.beginning() => "metadata: []\n".to_owned(),
-            Form::V1 | Form::V2 => text,
+            ManifestFormat::V2 if text == self.header() => "metadata: []\n".to_owned(),
+            ManifestFormat::V1 | ManifestFormat::V2 => text,
         }
     }
 
     /// Adds a config to the manifest. Fields are sorted by name, as in Nacos.
-    pub(super) fn add(self, about: &About, path: &str, text: &mut String) {
+    pub(super) fn add(self, about: &ConfigDescriptor, path: &str, text: &mut String) {
         let Attributes {
             kind,
             app_name,
@@ -80,12 +82,12 @@ impl Form {
         let given = |text: &'_ str| !text.is_empty();
         let tags = tags.join(",");
         match self {
-            Form::V1 if app_name.is_empty() => {}
-            Form::V1 => {
+            ManifestFormat::V1 if app_name.is_empty() => {}
+            ManifestFormat::V1 => {
                 let key = v1_key(&about.group, &about.data_id);
                 text.push_str(&format!("{key}.app={app_name}\r\n"));
             }
-            Form::V2 => {
+            ManifestFormat::V2 => {
                 let fields = [
                     ("appName", Some(&**app_name).filter(|text| given(text))),
                     ("configTags", Some(&*tags).filter(|text| given(text))),
@@ -98,7 +100,7 @@ impl Form {
                     ),
                     (
                         "file",
-                        Some(path).filter(|path| *path != paths::usual(&about.group, &about.data_id)),
+                        Some(path).filter(|path| *path != paths::standard_path(&about.group, &about.data_id)),
                     ),
                     ("group", Some(&*about.group)),
                     ("schema", schema.as_deref()),
@@ -125,8 +127,8 @@ impl Form {
     /// The reason why the manifest is invalid.
     pub(super) fn read(self, text: &[u8], files: usize) -> Result<Manifest, String> {
         match self {
-            Form::V1 => {
-                let text = decode(text).map_err(|reason| self.wrong(reason))?;
+            ManifestFormat::V1 => {
+                let text = decode(text).map_err(|reason| self.error_message(reason))?;
                 let lines = text.lines().filter(|line| !line.trim().is_empty());
                 let pair = |line: &str| {
                     let (key, name) = line.split_once(".app=")?;
@@ -135,44 +137,44 @@ impl Form {
                 // Other lines are ignored. Nacos would reject the entire archive because of them.
                 Ok(Manifest::V1(lines.filter_map(pair).collect()))
             }
-            Form::V2 => {
-                let rows = read_list(text)?;
+            ManifestFormat::V2 => {
+                let rows = read_manifest(text)?;
                 match files {
                     _ if !rows.is_empty() => {}
-                    0 => return Err(self.wrong("it lists no configs")),
-                    _ => return Err(self.wrong("none of the files in the archive are listed")),
+                    0 => return Err(self.error_message("it lists no configs")),
+                    _ => return Err(self.error_message("none of the files in the archive are listed")),
                 }
                 Ok(Manifest::V2(rows))
             }
         }
     }
 
-    fn wrong(self, reason: impl Display) -> String {
+    fn error_message(self, reason: impl Display) -> String {
         format!("{}: {reason}", self.name())
     }
 }
 
 /// File name of the V2 manifest, which has all attributes.
-pub const LIST: &str = ".metadata.yml";
+pub const MANIFEST_FILE_NAME: &str = ".metadata.yml";
 
 /// Parses a V2 manifest into configs by path.
 ///
 /// # Errors
 /// The reason why the manifest is invalid.
-pub fn read_list(text: &[u8]) -> Result<BTreeMap<String, About>, String> {
+pub fn read_manifest(text: &[u8]) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
     let read = decode(text)
         .map_err(str::to_owned)
-        .and_then(|text| rows_of_any_version(&text));
-    read.map_err(|reason| Form::V2.wrong(reason))
+        .and_then(|text| parse_rows_any_yaml_version(&text));
+    read.map_err(|reason| ManifestFormat::V2.error_message(reason))
 }
 
 /// Serializes configs by path as a V2 manifest.
-pub fn write_list(configs: &BTreeMap<String, About>) -> String {
-    let mut text = Form::V2.beginning().to_owned();
+pub fn write_manifest(configs: &BTreeMap<String, ConfigDescriptor>) -> String {
+    let mut text = ManifestFormat::V2.header().to_owned();
     for (path, about) in configs {
-        Form::V2.add(about, path, &mut text);
+        ManifestFormat::V2.add(about, path, &mut text);
     }
-    Form::V2.whole(text)
+    ManifestFormat::V2.finish(text)
 }
 
 /// Decodes a manifest. Windows editors write a byte order mark, and some use UTF-16.
@@ -196,23 +198,23 @@ fn v1_key(group: &str, data_id: &str) -> String {
 impl Manifest {
     /// Removes and returns the config of an entry. `None` if the entry is not in the manifest, was already taken, or is
     /// not a config.
-    pub(super) fn take(&mut self, path: &str) -> Option<About> {
+    pub(super) fn take(&mut self, path: &str) -> Option<ConfigDescriptor> {
         if let Manifest::V2(rows) = self {
             return rows.remove(path);
         }
         let (group, data_id) = path.split_once('/')?;
-        if data_id.contains('/') || Form::of(data_id).is_some() || paths::is_of_system(path) {
+        if data_id.contains('/') || ManifestFormat::of(data_id).is_some() || paths::is_os_metadata(path) {
             return None;
         }
         let app_name = match self {
             Manifest::V1(applications) => applications.get(&v1_key(group, data_id)),
             Manifest::Missing | Manifest::V2(_) => None,
         };
-        Some(About {
+        Some(ConfigDescriptor {
             group: group.to_owned(),
             data_id: data_id.to_owned(),
             attributes: Attributes {
-                kind: ConfigType::of_file(data_id),
+                kind: ConfigType::from_file_name(data_id),
                 app_name: app_name.cloned().unwrap_or_default().into(),
                 ..Attributes::default()
             },
@@ -220,7 +222,7 @@ impl Manifest {
     }
 
     /// Paths of configs that were not taken, which means that the archive has no content for them.
-    pub(super) fn left(&self) -> impl Iterator<Item = String> {
+    pub(super) fn remaining_paths(&self) -> impl Iterator<Item = String> {
         let rows = match self {
             Manifest::V2(rows) => Some(rows),
             Manifest::Missing | Manifest::V1(_) => None,
@@ -230,9 +232,9 @@ impl Manifest {
 }
 
 /// Parses the manifest as YAML 1.1, which Nacos writes, and falls back to YAML 1.2.
-fn rows_of_any_version(text: &str) -> Result<BTreeMap<String, About>, String> {
-    let as_it_is = || rows(text, &Original::default());
-    match old_yaml::rewritten(text) {
+fn parse_rows_any_yaml_version(text: &str) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
+    let as_it_is = || rows(text, &ReplacedCharacters::default());
+    match yaml_1_1::to_yaml_1_2(text) {
         Some((text, original)) => rows(&text, &original).or_else(|_| as_it_is()),
         None => as_it_is(),
     }
@@ -240,7 +242,7 @@ fn rows_of_any_version(text: &str) -> Result<BTreeMap<String, About>, String> {
 
 /// Parses `metadata`, a list of objects whose values are all strings. Scalars are read as strings even if YAML would
 /// give them another type, so that a name such as `0o17` is preserved.
-fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, String> {
+fn rows(text: &str, original: &ReplacedCharacters) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
     let (mut rows, mut depth) = (BTreeMap::new(), 0);
     let (mut row, mut name) = (BTreeMap::new(), None::<String>);
     // Line of the most recent key, starting at 1. A block scalar starts on the next line.
@@ -257,8 +259,8 @@ fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, Stri
             }
             Event::MappingEnd | Event::SequenceEnd => {
                 if depth == 3 {
-                    let (path, about) =
-                        about(std::mem::take(&mut row)).ok_or("a config is missing its dataId or group")?;
+                    let (path, about) = parse_row(std::mem::take(&mut row))
+                        .ok_or("a config is missing its dataId or group")?;
                     let other = rows.insert(path.clone(), about.clone());
                     if other.is_some_and(|other| other != about) {
                         return Err(format!("{path} is listed twice, with different fields"));
@@ -296,22 +298,22 @@ fn binary(value: &str) -> Option<String> {
 }
 
 /// Converts a manifest row into a config and the path of its entry.
-fn about(mut row: BTreeMap<String, String>) -> Option<(String, About)> {
+fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescriptor)> {
     let mut text = |name: &str| row.remove(name).map(String::into_boxed_str);
     let named = |text: Option<Box<str>>| text.filter(|text| !text.trim().is_empty()).map(String::from);
     let (group, data_id) = (named(text("group"))?, named(text("dataId"))?);
-    let path = text("file").map_or_else(|| paths::usual(&group, &data_id), String::from);
+    let path = text("file").map_or_else(|| paths::standard_path(&group, &data_id), String::from);
     let attributes = Attributes {
         kind: kind(&text("type").unwrap_or_default(), &data_id),
         app_name: text("appName").unwrap_or_default(),
-        tags: Attributes::tags_of(&text("configTags").unwrap_or_default()),
+        tags: Attributes::parse_tags(&text("configTags").unwrap_or_default()),
         description: text("desc"),
         purpose: text("use"),
         effect: text("effect"),
         schema: text("schema"),
         encrypted_data_key: text("encryptedDataKey").unwrap_or_default(),
     };
-    let about = About {
+    let about = ConfigDescriptor {
         group,
         data_id,
         attributes,
@@ -326,8 +328,8 @@ fn kind(name: &str, data_id: &str) -> ConfigType {
     if let Some(known) = ConfigType::ALL.into_iter().find(|kind| kind.as_str() == name) {
         return known;
     }
-    match ConfigType::of_file(&format!(".{name}")) {
-        ConfigType::Text if name != "txt" => ConfigType::of_file(data_id),
+    match ConfigType::from_file_name(&format!(".{name}")) {
+        ConfigType::Text if name != "txt" => ConfigType::from_file_name(data_id),
         kind => kind,
     }
 }

@@ -6,8 +6,8 @@
 //! Users unpack archives, edit the files and repack them. `paths` locates the configs in such archives.
 
 mod manifest;
-mod old_yaml;
 pub(crate) mod paths;
+mod yaml_1_1;
 
 use std::fmt;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -21,7 +21,7 @@ use zip::write::{SimpleFileOptions, StreamWriter};
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
 use manifest::Manifest;
-pub use manifest::{Form, LIST, read_list, write_list};
+pub use manifest::{MANIFEST_FILE_NAME, ManifestFormat, read_manifest, write_manifest};
 
 use crate::model::{Attributes, ConfigType};
 
@@ -29,11 +29,11 @@ use crate::model::{Attributes, ConfigType};
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
 /// Entry that lists the configs which the format cannot represent.
-const LEFT_OUT: &str = "not-exported.txt";
+const SKIPPED_CONFIGS_ENTRY: &str = "not-exported.txt";
 
 /// Name and attributes of a config, without its content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct About {
+pub struct ConfigDescriptor {
     /// Group of the config.
     pub group: String,
     /// Data ID of the config.
@@ -45,7 +45,7 @@ pub struct About {
 /// Writes an archive to a destination that need not be seekable.
 pub struct Writer<W: Write> {
     zip: ZipWriter<StreamWriter<W>>,
-    form: Form,
+    form: ManifestFormat,
     manifest: String,
     /// Configs that cannot be written, one per line.
     left_out: String,
@@ -53,11 +53,11 @@ pub struct Writer<W: Write> {
 
 impl<W: Write> Writer<W> {
     /// Starts a new archive.
-    pub fn new(inner: W, form: Form) -> Writer<W> {
+    pub fn new(inner: W, form: ManifestFormat) -> Writer<W> {
         Writer {
             zip: ZipWriter::new_stream(inner),
             form,
-            manifest: form.beginning().to_owned(),
+            manifest: form.header().to_owned(),
             left_out: String::new(),
         }
     }
@@ -67,12 +67,12 @@ impl<W: Write> Writer<W> {
     ///
     /// # Errors
     /// Writing to the destination fails.
-    pub fn add(&mut self, about: &About, content: &[u8]) -> io::Result<()> {
+    pub fn add(&mut self, about: &ConfigDescriptor, content: &[u8]) -> io::Result<()> {
         let path = paths::of(&about.group, &about.data_id);
-        let is_usual =
-            path == paths::usual(&about.group, &about.data_id) && Form::of(&about.data_id).is_none();
+        let is_usual = path == paths::standard_path(&about.group, &about.data_id)
+            && ManifestFormat::of(&about.data_id).is_none();
         let is_encrypted = !about.attributes.encrypted_data_key.is_empty();
-        if self.form == Form::V1 && (is_encrypted || !is_usual) {
+        if self.form == ManifestFormat::V1 && (is_encrypted || !is_usual) {
             self.left_out
                 .push_str(&format!("{}/{}\r\n", about.group, about.data_id));
             return Ok(());
@@ -90,12 +90,12 @@ impl<W: Write> Writer<W> {
         if !left_out.is_empty() {
             let why = "These configs are not in this file. Its format (export=true) has no place for the key of encrypted \
                        configs, nor for some names. Export them with exportV2=true.\r\n\r\n";
-            self.entry(LEFT_OUT, format!("{why}{left_out}").as_bytes())?;
+            self.entry(SKIPPED_CONFIGS_ENTRY, format!("{why}{left_out}").as_bytes())?;
         }
         let manifest = std::mem::take(&mut self.manifest);
         // Nacos adds the V1 manifest only if it is not empty.
         if !manifest.is_empty() {
-            self.entry(self.form.name(), self.form.whole(manifest).as_bytes())?;
+            self.entry(self.form.name(), self.form.finish(manifest).as_bytes())?;
         }
         self.zip.finish()?.flush()
     }
@@ -109,7 +109,7 @@ impl<W: Write> Writer<W> {
 
 /// Reason why a file cannot be read as an archive of configs.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum ArchiveError {
     /// The file is corrupt or not a zip file.
     #[error("invalid zip file: {0}")]
     NoZip(String),
@@ -168,7 +168,7 @@ impl EntryLocation {
 pub struct Archive {
     source: Box<dyn Source>,
     /// The configs with the locations of their contents. Shared, because there may be hundreds of thousands.
-    configs: Arc<[(EntryLocation, About)]>,
+    configs: Arc<[(EntryLocation, ConfigDescriptor)]>,
     unrecognized: Vec<String>,
     /// Number of files in the archive among `unrecognized`. The names of missing files follow them.
     unlisted_count: usize,
@@ -186,9 +186,9 @@ impl Archive {
     /// Opens an archive.
     ///
     /// # Errors
-    /// See [`Unreadable`].
-    pub fn open(source: Box<dyn Source>) -> Result<Archive, Unreadable> {
-        let unreadable = |error: ZipError| Unreadable::NoZip(error.to_string());
+    /// See [`ArchiveError`].
+    pub fn open(source: Box<dyn Source>) -> Result<Archive, ArchiveError> {
+        let unreadable = |error: ZipError| ArchiveError::NoZip(error.to_string());
         let mut zip = ZipArchive::new(source).map_err(unreadable)?;
         let mut names = Vec::with_capacity(zip.len());
         for place in 0..zip.len() {
@@ -197,7 +197,7 @@ impl Archive {
                 let name = entry.name().map_err(unreadable)?;
                 let name = paths::normal(&paths::decoded(entry.name_raw(), &name).unwrap_or((*name).into()));
                 let place = EntryLocation::of(&entry)
-                    .ok_or_else(|| Unreadable::NoZip(format!("{name} has no content")))?;
+                    .ok_or_else(|| ArchiveError::NoZip(format!("{name} has no content")))?;
                 names.push((place, name));
             }
         }
@@ -207,11 +207,12 @@ impl Archive {
         // If an archive has both manifests, the first one is used, as in Nacos.
         let listed = names
             .iter()
-            .find_map(|(place, name)| Some((*place, Form::of(&of_root(name)?)?)));
+            .find_map(|(place, name)| Some((*place, ManifestFormat::of(&of_root(name)?)?)));
         let mut manifest = match listed {
             Some((place, form)) => {
-                let text = read(&mut source, place, MANIFEST_BYTES_MAX).map_err(Unreadable::NoZip)?;
-                form.read(&text, names.len() - 1).map_err(Unreadable::Manifest)?
+                let text = read(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::NoZip)?;
+                form.read(&text, names.len() - 1)
+                    .map_err(ArchiveError::Manifest)?
             }
             None => Manifest::default(),
         };
@@ -220,7 +221,7 @@ impl Archive {
             let path = of_root(&name);
             if path
                 .as_deref()
-                .is_some_and(|path| Form::of(path).is_some() || path == ".ignore")
+                .is_some_and(|path| ManifestFormat::of(path).is_some() || path == ".ignore")
             {
                 continue;
             }
@@ -230,9 +231,9 @@ impl Archive {
             }
         }
         let unlisted_count = unrecognized.len();
-        unrecognized.extend(manifest.left());
+        unrecognized.extend(manifest.remaining_paths());
         if configs.is_empty() {
-            return Err(Unreadable::Empty { unrecognized });
+            return Err(ArchiveError::Empty { unrecognized });
         }
         Ok(Archive {
             source,
@@ -243,7 +244,7 @@ impl Archive {
     }
 
     /// The configs in archive order, with the locations of their contents.
-    pub fn configs(&self) -> Arc<[(EntryLocation, About)]> {
+    pub fn configs(&self) -> Arc<[(EntryLocation, ConfigDescriptor)]> {
         Arc::clone(&self.configs)
     }
 
@@ -263,7 +264,11 @@ impl Archive {
     ///
     /// # Errors
     /// The content is corrupt, larger than `bytes_max`, or not UTF-8.
-    pub fn config(&mut self, position: usize, bytes_max: usize) -> Result<(About, String), String> {
+    pub fn config(
+        &mut self,
+        position: usize,
+        bytes_max: usize,
+    ) -> Result<(ConfigDescriptor, String), String> {
         let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
         let content = read(&mut self.source, *place, bytes_max as u64)?;
         let content = String::from_utf8(content).map_err(|_| "the content is not valid UTF-8")?;
@@ -302,7 +307,7 @@ fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> R
 
 /// Infers the name of a config's type from its Data ID.
 pub fn kind_of(data_id: &str) -> &'static str {
-    ConfigType::of_file(data_id).as_str()
+    ConfigType::from_file_name(data_id).as_str()
 }
 
 #[cfg(test)]

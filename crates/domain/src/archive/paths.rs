@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 /// Standard path of a config's entry, as used by all servers.
-pub(super) fn usual(group: &str, data_id: &str) -> String {
+pub(super) fn standard_path(group: &str, data_id: &str) -> String {
     format!("{group}/{data_id}")
 }
 
 /// Path of a config's entry. It differs from the standard path for names that have a special meaning in a path.
 pub(super) fn of(group: &str, data_id: &str) -> String {
-    usual(&escaped(group), &escaped(data_id))
+    standard_path(&escaped(group), &escaped(data_id))
 }
 
 /// Escapes path separators in a name, and the special names `.` and `..`.
@@ -51,7 +51,7 @@ pub(crate) fn normal(path: &str) -> String {
 }
 
 /// Whether Windows or macOS added this file to the directory or archive.
-pub(super) fn is_of_system(path: &str) -> bool {
+pub(super) fn is_os_metadata(path: &str) -> bool {
     let mut parts = path.split('/');
     parts.any(|part| matches!(part, "__MACOSX" | ".DS_Store" | "Thumbs.db"))
 }
@@ -61,9 +61,9 @@ pub(super) fn is_of_system(path: &str) -> bool {
 /// This is the directory of the manifest. Without a manifest, it is the common parent directory, if all files are
 /// nested too deeply to be configs.
 pub(super) fn root<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> String {
-    let paths = paths.filter(|path| !is_of_system(path) && !path.ends_with(super::LEFT_OUT));
+    let paths = paths.filter(|path| !is_os_metadata(path) && !path.ends_with(super::SKIPPED_CONFIGS_ENTRY));
     let folder = |path: &str| path.rfind('/').map_or(0, |end| end + 1);
-    let is_list = |path: &&str| super::Form::of(&path[folder(path)..]).is_some();
+    let is_list = |path: &&str| super::ManifestFormat::of(&path[folder(path)..]).is_some();
     let lists = paths.clone().filter(is_list);
     if let Some(list) = lists.min_by_key(|path| path.matches('/').count()) {
         return list[..folder(list)].to_owned();

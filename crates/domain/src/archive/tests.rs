@@ -8,22 +8,22 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
 
-fn open(file: Bytes) -> Result<Archive, Unreadable> {
+fn open(file: Bytes) -> Result<Archive, ArchiveError> {
     Archive::open(Box::new(Cursor::new(file)))
 }
 
-fn about(group: &str, data_id: &str) -> About {
-    About {
+fn about(group: &str, data_id: &str) -> ConfigDescriptor {
+    ConfigDescriptor {
         group: group.to_owned(),
         data_id: data_id.to_owned(),
         attributes: Attributes {
-            kind: ConfigType::of_file(data_id),
+            kind: ConfigType::from_file_name(data_id),
             ..Attributes::default()
         },
     }
 }
 
-fn written(form: Form, configs: &[(About, &str)]) -> Bytes {
+fn written(form: ManifestFormat, configs: &[(ConfigDescriptor, &str)]) -> Bytes {
     let mut file = Vec::new();
     let mut writer = Writer::new(&mut file, form);
     for (about, content) in configs {
@@ -33,7 +33,7 @@ fn written(form: Form, configs: &[(About, &str)]) -> Bytes {
     file.into()
 }
 
-fn read_back(file: Bytes) -> Vec<(About, String)> {
+fn read_back(file: Bytes) -> Vec<(ConfigDescriptor, String)> {
     let mut archive = open(file).expect("an archive");
     assert_eq!(archive.unrecognized(), [] as [&str; 0]);
     let count = archive.configs().len();
@@ -106,14 +106,14 @@ const NAMES: [&str; 12] = [
 
 /// Property: an export and its import give the same configs, whatever their names and attributes are.
 #[test]
-fn every_config_comes_back_with_all_attributes() {
+fn configs_round_trip_with_all_attributes() {
     for seed in 0..400 {
         let mut random = StdRng::seed_from_u64(seed);
         let mut text = || TEXTS[random.random_range(0..TEXTS.len())];
         let mut attributes = || Attributes {
-            kind: ConfigType::of_file(text()),
+            kind: ConfigType::from_file_name(text()),
             app_name: text().into(),
-            tags: Attributes::tags_of(text()),
+            tags: Attributes::parse_tags(text()),
             description: Some(text()).filter(|text| *text != "~").map(Into::into),
             purpose: Some(text().into()),
             effect: Some(text().into()),
@@ -125,7 +125,7 @@ fn every_config_comes_back_with_all_attributes() {
             for data_id in NAMES {
                 let attributes = attributes();
                 configs.push((
-                    About {
+                    ConfigDescriptor {
                         attributes,
                         ..about(group, data_id)
                     },
@@ -135,7 +135,7 @@ fn every_config_comes_back_with_all_attributes() {
         }
         let count = seed as usize % configs.len() + 1;
         let configs = &configs[configs.len() - count..];
-        let read = read_back(written(Form::V2, configs));
+        let read = read_back(written(ManifestFormat::V2, configs));
         for ((about, content), (read, read_content)) in configs.iter().zip(&read) {
             assert_eq!((about, *content), (read, read_content.as_str()), "seed {seed}");
         }
@@ -144,8 +144,8 @@ fn every_config_comes_back_with_all_attributes() {
 }
 
 #[test]
-fn the_older_list_knows_applications_and_names_what_it_cannot_hold() {
-    let with = |attributes: Attributes, about: About| About { attributes, ..about };
+fn v1_manifest_keeps_applications_and_lists_skipped_configs() {
+    let with = |attributes: Attributes, about: ConfigDescriptor| ConfigDescriptor { attributes, ..about };
     let app = Attributes {
         app_name: "a=b: c".into(),
         kind: ConfigType::Yaml,
@@ -161,10 +161,10 @@ fn the_older_list_knows_applications_and_names_what_it_cannot_hold() {
         (with(encrypted, about("g", "cipher-aes-db")), "AAAA"),
         (about("..", ".."), "3"),
     ];
-    let file = written(Form::V1, &configs);
+    let file = written(ManifestFormat::V1, &configs);
     let archive = open(file.clone()).expect("an archive");
-    assert_eq!(archive.unrecognized(), [LEFT_OUT]);
-    let told = content_of(file, LEFT_OUT);
+    assert_eq!(archive.unrecognized(), [SKIPPED_CONFIGS_ENTRY]);
+    let told = content_of(file, SKIPPED_CONFIGS_ENTRY);
     assert!(told.ends_with("\r\n\r\ng/cipher-aes-db\r\n../..\r\n"), "{told}");
     let found: Vec<_> = archive.configs().iter().map(|(_, about)| about.clone()).collect();
     assert_eq!(
@@ -186,9 +186,9 @@ fn content_of(file: Bytes, name: &str) -> String {
 
 /// An export that was unpacked, edited and packed again.
 #[test]
-fn archives_packed_by_people_are_read() {
+fn repacked_archives_are_read() {
     let list = "metadata:\n- dataId: a.yaml\n  desc: about\n  group: G\n  type: yml\n";
-    let wanted = About {
+    let wanted = ConfigDescriptor {
         attributes: Attributes {
             kind: ConfigType::Yaml,
             description: Some("about".into()),
@@ -235,7 +235,7 @@ fn archives_packed_by_people_are_read() {
 }
 
 #[test]
-fn an_archive_in_which_nothing_is_recognized_is_refused() {
+fn archive_without_configs_is_rejected() {
     let list = "metadata:\n- dataId: a\n  group: G\n";
     let loose = [
         foreign(&[("a.yaml", "1"), ("b.yaml", "2")]),
@@ -245,14 +245,14 @@ fn an_archive_in_which_nothing_is_recognized_is_refused() {
     for file in loose {
         let refused = open(file);
         assert!(
-            matches!(&refused, Err(Unreadable::Empty { unrecognized }) if !unrecognized.is_empty()),
+            matches!(&refused, Err(ArchiveError::Empty { unrecognized }) if !unrecognized.is_empty()),
             "{refused:?}"
         );
     }
 }
 
 #[test]
-fn files_of_others() {
+fn archives_of_other_servers_are_read() {
     // Archives of r-nacos have entries for directories, and no list.
     let read = read_back(foreign(&[("g/", ""), ("g/a.json", "{}"), ("g/b", "")]));
     assert_eq!(
@@ -263,7 +263,7 @@ fn files_of_others() {
         ]
     );
     let empty = open(foreign(&[(".ignore", "empty config")]));
-    assert_eq!(empty.unwrap_err(), Unreadable::Empty { unrecognized: vec![] });
+    assert_eq!(empty.unwrap_err(), ArchiveError::Empty { unrecognized: vec![] });
     // Archives of the Java server may have folded or binary descriptions, and configs without a type.
     let list = "metadata:\n- appName: ''\n  dataId: a\n  desc: one two\n    three\n  group: g\n- dataId: b\n  desc: !!binary |-\n    YQE=\n  group: g\n  type: text\n";
     let read = read_back(foreign(&[("g/a", "1"), ("g/b", "2"), (".metadata.yml", list)]));
@@ -275,7 +275,7 @@ fn files_of_others() {
 }
 
 #[test]
-fn what_does_not_fit_is_named() {
+fn unrecognized_entries_are_reported() {
     let list = "metadata:\n- {dataId: a, group: g}\n- {dataId: gone, group: g}\n";
     let file = foreign(&[
         ("g/a", "1"),
@@ -298,14 +298,14 @@ fn what_does_not_fit_is_named() {
     ] {
         let opened = open(foreign(&[("g/a", "1"), (".metadata.yml", wrong)]));
         assert!(
-            matches!(opened, Err(Unreadable::Manifest(_))),
+            matches!(opened, Err(ArchiveError::Manifest(_))),
             "{wrong}: {opened:?}"
         );
     }
 }
 
 #[test]
-fn an_export_without_a_hit_differs_from_a_lost_list() {
+fn empty_export_differs_from_lost_manifest() {
     let told = |entries: &[(&str, &str)]| open(foreign(entries)).unwrap_err().to_string();
     let list = (".metadata.yml", "metadata: []\n");
     assert_eq!(told(&[list]), ".metadata.yml: it lists no configs");
@@ -314,12 +314,12 @@ fn an_export_without_a_hit_differs_from_a_lost_list() {
 }
 
 #[test]
-fn damage_and_bombs_are_told() {
+fn corruption_and_zip_bombs_are_reported() {
     for file in [&b""[..], b"hello", b"PK\x05\x06"] {
         let opened = open(Bytes::from_static(file));
-        assert!(matches!(opened, Err(Unreadable::NoZip(_))), "{opened:?}");
+        assert!(matches!(opened, Err(ArchiveError::NoZip(_))), "{opened:?}");
     }
-    let file = written(Form::V2, &[(about("g", "a"), &"x".repeat(10_000))]);
+    let file = written(ManifestFormat::V2, &[(about("g", "a"), &"x".repeat(10_000))]);
     let mut archive = open(file.clone()).expect("an archive");
     let told = archive.config(0, 9_999).unwrap_err();
     assert!(told.contains("exceeds 9999 bytes"), "{told}");
@@ -340,7 +340,7 @@ fn damage_and_bombs_are_told() {
 }
 
 #[test]
-fn a_list_in_another_encoding_is_refused() {
+fn manifest_in_unsupported_encoding_is_rejected() {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let entries: [(&str, &[u8]); 2] = [
         ("g/a", b"1"),
@@ -357,24 +357,24 @@ fn a_list_in_another_encoding_is_refused() {
     let opened = open(zip.finish().expect("a file").into_inner().into());
     assert_eq!(
         opened.unwrap_err(),
-        Unreadable::Manifest(".metadata.yml: the file is not valid UTF-8".to_owned())
+        ArchiveError::Manifest(".metadata.yml: the file is not valid UTF-8".to_owned())
     );
 }
 
 #[test]
-fn a_list_that_an_editor_saved_as_utf_16_is_read() {
+fn utf_16_manifest_is_read() {
     let list = "metadata:\r\n- dataId: a\r\n  group: g\r\n  desc: 订单\r\n";
     let marked: Vec<_> = std::iter::once(0xfeff).chain(list.encode_utf16()).collect();
     let little: Vec<_> = marked.iter().flat_map(|unit| unit.to_le_bytes()).collect();
     let big: Vec<_> = marked.iter().flat_map(|unit| unit.to_be_bytes()).collect();
     for bytes in [little, big] {
-        let read = read_list(&bytes).expect("a list");
+        let read = read_manifest(&bytes).expect("a list");
         assert_eq!(read["g/a"].attributes.description.as_deref(), Some("订单"));
     }
 }
 
 #[test]
-fn types_are_read_as_people_write_them() {
+fn type_parsing_is_lenient() {
     let kinds = ["yml", "YAML", "'yml '", "htm", "nosuch", "''"];
     let list: String = kinds
         .iter()
@@ -396,7 +396,7 @@ fn types_are_read_as_people_write_them() {
 }
 
 #[test]
-fn line_breaks_and_marks_of_yaml_1_1_stay_in_a_description() {
+fn description_keeps_yaml_1_1_line_breaks_and_bom() {
     let description = |written: &str| {
         let list = format!("metadata:\n- dataId: a\n  desc: {written}  group: g\n  type: text\n");
         let mut configs = read_back(foreign(&[("g/a", "1"), (".metadata.yml", &list)]));

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::change::{self, After, Before, Numbers, PublishRefusal};
-use super::{Authorship, Edit, Entry, GrayError, GrayVersions, Publish, Removal, Variant};
+use super::change::{self, ChangeIds, PublishRejection, VersionsAfter, VersionsBefore};
+use super::{Authorship, Edit, Entry, GrayError, GrayVersions, Publish, Removal, VersionSelector};
 use crate::model::{ConfigKey, Md5};
 
 /// One change of a batch.
@@ -40,7 +40,7 @@ pub enum Expected {
 
 /// Reason why a step, and with it the entire batch, is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum StepRefusal {
+pub enum BatchStepError {
     /// The precondition of the step is not met.
     #[error("somebody has changed it meanwhile")]
     Unexpected,
@@ -51,7 +51,7 @@ pub enum StepRefusal {
 
 /// The versions of a config.
 #[derive(Clone, Debug)]
-pub struct Stored {
+pub struct StoredConfigVersions {
     /// The stable version, if there is one.
     pub formal: Option<Arc<Entry>>,
     /// The gray versions.
@@ -60,9 +60,9 @@ pub struct Stored {
 
 /// A validated step with its result.
 #[derive(Debug)]
-pub struct Decided<'a> {
+pub struct DecidedStep<'a> {
     /// The versions before the step.
-    pub before: Stored,
+    pub before: StoredConfigVersions,
     /// Result of the step.
     pub edit: Edit,
     /// Author, time, address and reason.
@@ -71,7 +71,7 @@ pub struct Decided<'a> {
 
 impl Step {
     /// Whether the step removes a gray version.
-    pub fn removes_variant(&self) -> bool {
+    pub fn removes_gray_version(&self) -> bool {
         matches!(&self.change, StepChange::Remove(removal) if removal.variant.is_some())
     }
 
@@ -118,23 +118,23 @@ impl Step {
     pub fn variant(&self) -> Option<&str> {
         match &self.change {
             StepChange::Publish(publish) => match &publish.variant {
-                Variant::Formal => None,
-                Variant::Gray { name, .. } => Some(name),
+                VersionSelector::Formal => None,
+                VersionSelector::Gray { name, .. } => Some(name),
             },
             StepChange::Remove(removal) => removal.variant.as_deref(),
         }
     }
 
     /// MD5 of the version that the step changes.
-    fn found(&self, Stored { formal, grays }: &Stored) -> Option<Md5> {
+    fn current_md5(&self, StoredConfigVersions { formal, grays }: &StoredConfigVersions) -> Option<Md5> {
         match self.variant() {
             None => formal.as_ref().map(|entry| entry.md5),
             Some(name) => grays.by_name(name).map(|gray| gray.md5),
         }
     }
 
-    fn is_expected(&self, stored: &Stored) -> bool {
-        let found = self.found(stored);
+    fn is_expected(&self, stored: &StoredConfigVersions) -> bool {
+        let found = self.current_md5(stored);
         match self.expected {
             Expected::Anything => true,
             Expected::Nothing => found.is_none(),
@@ -143,8 +143,12 @@ impl Step {
     }
 
     /// The result of this step; `None` if there is nothing to remove.
-    fn edit(&self, Stored { formal, grays }: &Stored, numbers: Numbers) -> Result<Option<Edit>, StepRefusal> {
-        let before = Before {
+    fn edit(
+        &self,
+        StoredConfigVersions { formal, grays }: &StoredConfigVersions,
+        numbers: ChangeIds,
+    ) -> Result<Option<Edit>, BatchStepError> {
+        let before = VersionsBefore {
             formal: formal.as_deref(),
             grays,
             keeps_all: true,
@@ -153,8 +157,8 @@ impl Step {
             StepChange::Remove(removal) => Ok(change::remove(before, removal, numbers)),
             StepChange::Publish(publish) => match change::publish(before, publish, numbers) {
                 Ok(edit) => Ok(Some(edit)),
-                Err(PublishRefusal::CasMismatch) => Err(StepRefusal::Unexpected),
-                Err(PublishRefusal::Gray(error)) => Err(StepRefusal::Gray(error)),
+                Err(PublishRejection::CasMismatch) => Err(BatchStepError::Unexpected),
+                Err(PublishRejection::Gray(error)) => Err(BatchStepError::Gray(error)),
             },
         }
     }
@@ -167,15 +171,15 @@ impl Step {
 /// The position of the rejected step, and the reason. No change may be applied in that case.
 pub fn decide(
     steps: &[Step],
-    stored: impl Fn(&ConfigKey) -> Stored,
-    numbers: impl Fn(usize) -> Numbers,
-) -> Result<Vec<Decided<'_>>, (usize, StepRefusal)> {
-    let mut seen: HashMap<&ConfigKey, Stored> = HashMap::new();
+    stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
+    numbers: impl Fn(usize) -> ChangeIds,
+) -> Result<Vec<DecidedStep<'_>>, (usize, BatchStepError)> {
+    let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
     for (position, step) in steps.iter().enumerate() {
         let now = seen.entry(step.key()).or_insert_with(|| stored(step.key()));
         if !step.is_expected(now) {
-            return Err((position, StepRefusal::Unexpected));
+            return Err((position, BatchStepError::Unexpected));
         }
         let edit = step
             .edit(now, numbers(position))
@@ -183,11 +187,11 @@ pub fn decide(
         let Some(edit) = edit else { continue };
         let before = now.clone();
         match &edit.after {
-            After::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
-            After::NoFormal => now.formal = None,
-            After::Gray(_, all) | After::NoGray(_, all) => now.grays = all.clone(),
+            VersionsAfter::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
+            VersionsAfter::NoFormal => now.formal = None,
+            VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => now.grays = all.clone(),
         }
-        decided.push(Decided {
+        decided.push(DecidedStep {
             before,
             edit,
             authorship: step.authorship(),

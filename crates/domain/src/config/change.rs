@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::gray::{NAME_MAX, VARIANTS_MAX};
+use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
 use super::{
-    ConfigId, Detail, Entry, Gray, GrayError, GrayRule, GrayVersions, History, HistoryId, HistoryMark,
-    Operation,
+    ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, History, HistoryId,
+    HistoryPosition, Operation,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 
 /// Selects a version of a config: the stable version or a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Variant {
+pub enum VersionSelector {
     /// The stable version, for all clients that match no gray version.
     #[default]
     Formal,
@@ -29,19 +29,19 @@ pub enum Variant {
     },
 }
 
-impl Variant {
+impl VersionSelector {
     /// The beta version, for clients with one of these comma-separated addresses.
-    pub fn beta(ips: &str) -> Variant {
-        Variant::Gray {
+    pub fn beta(ips: &str) -> VersionSelector {
+        VersionSelector::Gray {
             name: super::gray::BETA.into(),
             rule: GrayRule::beta(ips),
         }
     }
 
     /// The gray version for clients with this tag.
-    pub fn tag(tag: &str) -> Variant {
+    pub fn tag(tag: &str) -> VersionSelector {
         let name = format!("{}{tag}", super::gray::TAG_PREFIX).into();
-        Variant::Gray {
+        VersionSelector::Gray {
             name,
             rule: GrayRule::tag(tag),
         }
@@ -50,8 +50,8 @@ impl Variant {
     /// Name of the gray version; empty for the stable version, as in history rows.
     pub fn gray_name(&self) -> &str {
         match self {
-            Variant::Formal => "",
-            Variant::Gray { name, .. } => name,
+            VersionSelector::Formal => "",
+            VersionSelector::Gray { name, .. } => name,
         }
     }
 }
@@ -111,17 +111,17 @@ pub struct Publish {
     /// Condition for the publish (compare and set).
     pub expectation: Expectation,
     /// The version to publish.
-    pub variant: Variant,
+    pub variant: VersionSelector,
     /// History imported from another registry, oldest first. It becomes the start of the config's history if that is
     /// empty. Requires feature level 3.
-    pub earlier: Vec<EarlierChange>,
+    pub earlier: Vec<ImportedChange>,
     /// Author, time, address and reason.
     pub authorship: Authorship,
 }
 
 /// A config change recorded by another registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EarlierChange {
+pub struct ImportedChange {
     /// Kind of the change.
     pub operation: Operation,
     /// The content, see [`Operation`].
@@ -136,15 +136,15 @@ pub struct EarlierChange {
     pub ip: Box<str>,
 }
 
-impl EarlierChange {
+impl ImportedChange {
     /// Converts the change into a local history row.
-    pub fn row(&self, key: &ConfigKey, numbers: Numbers) -> History {
+    pub fn row(&self, key: &ConfigKey, numbers: ChangeIds) -> History {
         History {
             id: numbers.history,
             key: key.clone(),
             config_id: numbers.config,
             operation: self.operation,
-            variant: Variant::Formal,
+            variant: VersionSelector::Formal,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
             attributes: self.attributes.clone().shared(),
@@ -176,7 +176,7 @@ impl Publish {
             schema: None,
             encrypted_data_key: String::new(),
             expectation: Expectation::None,
-            variant: Variant::Formal,
+            variant: VersionSelector::Formal,
             earlier: Vec::new(),
             authorship,
         }
@@ -184,7 +184,7 @@ impl Publish {
 
     /// Whether any attribute was given as an empty string. Feature levels below 3 do not distinguish empty from
     /// missing.
-    pub fn has_empty_text(&self) -> bool {
+    pub fn has_empty_attribute(&self) -> bool {
         let texts = [&self.description, &self.purpose, &self.effect, &self.schema];
         texts.into_iter().flatten().any(String::is_empty)
     }
@@ -237,7 +237,7 @@ pub struct Removal {
 
 /// IDs available to a change. They are derived from its log index and its position within the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Numbers {
+pub struct ChangeIds {
     /// ID for a newly created config or gray version.
     pub config: ConfigId,
     /// ID for the history row.
@@ -246,7 +246,7 @@ pub struct Numbers {
 
 /// The versions of a config before a change.
 #[derive(Clone, Copy, Debug)]
-pub struct Before<'a> {
+pub struct VersionsBefore<'a> {
     /// The stable version.
     pub formal: Option<&'a Entry>,
     /// The gray versions.
@@ -259,7 +259,7 @@ pub struct Before<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edit {
     /// The versions to be stored.
-    pub after: After,
+    pub after: VersionsAfter,
     /// The history row of the change.
     pub history: History,
     /// Whether the change is visible to clients, because the content or a rule differs.
@@ -268,9 +268,9 @@ pub struct Edit {
 
 /// The versions to be stored after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum After {
+pub enum VersionsAfter {
     /// The new stable version.
-    Formal(Box<Detail>),
+    Formal(Box<EntryWithAuthor>),
     /// The stable version is removed.
     NoFormal,
     /// The new gray version, and all gray versions including it.
@@ -281,7 +281,7 @@ pub enum After {
 
 /// Reason why a publish is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PublishRefusal {
+pub enum PublishRejection {
     /// The MD5 of the existing version differs from the expected one.
     #[error("the stored MD5 does not match the expected MD5")]
     CasMismatch,
@@ -294,26 +294,30 @@ pub enum PublishRefusal {
 ///
 /// # Errors
 /// The publish is rejected and nothing changes.
-pub fn publish(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Result<Edit, PublishRefusal> {
+pub fn publish(
+    before: VersionsBefore<'_>,
+    publish: &Publish,
+    numbers: ChangeIds,
+) -> Result<Edit, PublishRejection> {
     let mut edit = match &publish.variant {
-        Variant::Formal => publish_formal(before, publish, numbers),
-        Variant::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
+        VersionSelector::Formal => publish_formal(before, publish, numbers),
+        VersionSelector::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
     edit.history.is_whole = before.keeps_all;
     Ok(edit)
 }
 
 /// Computes the result of a removal; `None` if there is nothing to remove.
-pub fn remove(before: Before<'_>, removal: &Removal, numbers: Numbers) -> Option<Edit> {
+pub fn remove(before: VersionsBefore<'_>, removal: &Removal, numbers: ChangeIds) -> Option<Edit> {
     let (mut history, after) = match &removal.variant {
         None => {
             let history = history_of_formal(before.formal?, Operation::Delete, &removal.authorship, numbers);
-            (history, After::NoFormal)
+            (history, VersionsAfter::NoFormal)
         }
         Some(name) => {
             let gray = before.grays.by_name(name)?;
             let history = history_of_gray(gray, Operation::Delete, &removal.authorship, numbers);
-            let after = After::NoGray(name.as_str().into(), before.grays.with(name, None));
+            let after = VersionsAfter::NoGray(name.as_str().into(), before.grays.with(name, None));
             (history, after)
         }
     };
@@ -325,53 +329,57 @@ pub fn remove(before: Before<'_>, removal: &Removal, numbers: Numbers) -> Option
     })
 }
 
-fn publish_formal(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Result<Edit, PublishRefusal> {
+fn publish_formal(
+    before: VersionsBefore<'_>,
+    publish: &Publish,
+    numbers: ChangeIds,
+) -> Result<Edit, PublishRejection> {
     let old = before.formal;
     check_expectation(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
     let entry = Entry {
         key: old.map_or_else(|| publish.key.clone(), |entry| entry.key.clone()),
         id: old.map_or(numbers.config, |entry| entry.id),
-        content: own(&publish.content),
+        content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
         attributes: publish.attributes(old.map(|entry| &*entry.attributes)).shared(),
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
-        history: HistoryMark::default(),
+        history: HistoryPosition::default(),
     };
     let history = match old {
         Some(old) => history_of_formal(old, Operation::Update, &publish.authorship, numbers),
         None => history_of_formal(&entry, Operation::Insert, &publish.authorship, numbers),
     };
     let noticeable = old.is_none_or(|old| old.md5 != entry.md5);
-    let detail = Detail {
+    let detail = EntryWithAuthor {
         entry,
         user: publish.authorship.user.clone(),
         ip: publish.authorship.ip.clone(),
     };
     Ok(Edit {
-        after: After::Formal(Box::new(detail)),
+        after: VersionsAfter::Formal(Box::new(detail)),
         history,
         noticeable,
     })
 }
 
 fn publish_gray(
-    before: Before<'_>,
+    before: VersionsBefore<'_>,
     publish: &Publish,
     name: &str,
     rule: &GrayRule,
-    numbers: Numbers,
-) -> Result<Edit, PublishRefusal> {
+    numbers: ChangeIds,
+) -> Result<Edit, PublishRejection> {
     rule.check()?;
     if name.is_empty() || name.len() > NAME_MAX || name.contains(ConfigKey::SEPARATOR) {
         return Err(GrayError::RuleFormat.into());
     }
     let old = before.grays.by_name(name);
     check_expectation(publish, old.map(|gray| gray.md5))?;
-    if old.is_none() && before.grays.as_slice().len() >= VARIANTS_MAX {
+    if old.is_none() && before.grays.as_slice().len() >= GRAY_VERSIONS_MAX {
         return Err(GrayError::TooMany.into());
     }
     let now_ms = publish.authorship.now_ms;
@@ -389,7 +397,7 @@ fn publish_gray(
         name: name.into(),
         rule: rule.clone(),
         id: old.map_or(numbers.config, |gray| gray.id),
-        content: own(&publish.content),
+        content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
         attributes: attributes.shared(),
@@ -406,15 +414,17 @@ fn publish_gray(
     let noticeable = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
     let all = before.grays.with(name, Some(gray.clone()));
     Ok(Edit {
-        after: After::Gray(gray, all),
+        after: VersionsAfter::Gray(gray, all),
         history,
         noticeable,
     })
 }
 
-fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRefusal> {
+fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
     match (publish.expectation, stored) {
-        (Expectation::Md5(expected), Some(stored)) if expected != stored => Err(PublishRefusal::CasMismatch),
+        (Expectation::Md5(expected), Some(stored)) if expected != stored => {
+            Err(PublishRejection::CasMismatch)
+        }
         _ => Ok(()),
     }
 }
@@ -423,14 +433,14 @@ fn history_of_formal(
     entry: &Entry,
     operation: Operation,
     authorship: &Authorship,
-    numbers: Numbers,
+    numbers: ChangeIds,
 ) -> History {
     History {
         id: numbers.history,
         key: entry.key.clone(),
         config_id: entry.id,
         operation,
-        variant: Variant::Formal,
+        variant: VersionSelector::Formal,
         content: entry.content.clone(),
         md5: entry.md5,
         attributes: Arc::clone(&entry.attributes),
@@ -443,13 +453,18 @@ fn history_of_formal(
     }
 }
 
-fn history_of_gray(gray: &Gray, operation: Operation, authorship: &Authorship, numbers: Numbers) -> History {
+fn history_of_gray(
+    gray: &Gray,
+    operation: Operation,
+    authorship: &Authorship,
+    numbers: ChangeIds,
+) -> History {
     History {
         id: numbers.history,
         key: gray.key.clone(),
         config_id: gray.id,
         operation,
-        variant: Variant::Gray {
+        variant: VersionSelector::Gray {
             name: gray.name.clone(),
             rule: gray.rule.clone(),
         },
@@ -467,7 +482,7 @@ fn history_of_gray(gray: &Gray, operation: Operation, authorship: &Authorship, n
 
 /// Copies the content into its own allocation. The received bytes are often a slice of a large log entry or network
 /// frame, which would otherwise stay in memory as long as the config.
-fn own(content: &Bytes) -> Bytes {
+fn copy_content(content: &Bytes) -> Bytes {
     Bytes::copy_from_slice(content)
 }
 

@@ -35,25 +35,25 @@ pub struct Entry {
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
     /// Position of the history rows. Used only by the next write.
-    pub history: HistoryMark,
+    pub history: HistoryPosition,
 }
 
 /// Position of a config's history rows, as packed by the state machine (`state/heads.rs`); 0 if it is not known. It is
 /// ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct HistoryMark(pub u64);
+pub struct HistoryPosition(pub u64);
 
-impl PartialEq for HistoryMark {
-    fn eq(&self, _: &HistoryMark) -> bool {
+impl PartialEq for HistoryPosition {
+    fn eq(&self, _: &HistoryPosition) -> bool {
         true
     }
 }
 
-impl Eq for HistoryMark {}
+impl Eq for HistoryPosition {}
 
 /// The stable version of a config with the author of its latest publish, which is read from the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Detail {
+pub struct EntryWithAuthor {
     /// The part that is kept in memory.
     pub entry: Entry,
     /// Author of the latest publish (`createUser` in Nacos, which also overwrites it on every publish).

@@ -14,7 +14,7 @@ use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 // new feature level (`state/tests/limits.rs`).
 
 /// Maximum number of gray versions of a config.
-pub const VARIANTS_MAX: usize = 10;
+pub const GRAY_VERSIONS_MAX: usize = 10;
 /// Name of the beta version.
 pub const BETA: &str = "beta";
 /// Name prefix of tag-based gray versions.
@@ -31,7 +31,7 @@ const TAG_PRIORITY: i32 = i32::MAX - 1;
 /// Default priority of a gray version.
 pub const LABEL_PRIORITY: i32 = i32::MAX - 2;
 /// Prefix of application-defined labels.
-const OWN_LABEL: &str = "app_";
+const APP_LABEL_PREFIX: &str = "app_";
 
 /// A gray version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,7 +121,7 @@ impl RuleKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum GrayError {
     /// Nacos code 20010.
-    #[error("a config can have at most {VARIANTS_MAX} gray versions")]
+    #[error("a config can have at most {GRAY_VERSIONS_MAX} gray versions")]
     TooMany,
     /// Nacos code 20011.
     #[error("the gray rule has an invalid format")]
@@ -193,7 +193,7 @@ impl GrayRule {
     }
 
     /// The first invalid address of a `beta` rule: one that is neither an IP address nor a host name.
-    pub fn impossible_address(&self) -> Option<&str> {
+    pub fn first_invalid_address(&self) -> Option<&str> {
         let parts = self.expression.split(',').map(str::trim);
         let mut given = parts.filter(|part| !part.is_empty());
         given.find(|part| self.kind == RuleKind::Beta && !is_address(part))
@@ -204,7 +204,7 @@ impl GrayRule {
         let is_known = &*self.version == RULE_VERSION;
         match self.kind {
             RuleKind::LabelTerms => {
-                label_terms::holds(&self.version, &self.expression, |name| client.label(name))
+                label_terms::evaluate(&self.version, &self.expression, |name| client.label(name))
             }
             _ if !is_known => false,
             RuleKind::Beta => self
@@ -223,9 +223,9 @@ impl GrayRule {
 
 /// Also accepts host names, because SDKs can be configured to send one instead of an IP address.
 fn is_address(text: &str) -> bool {
-    let (address, _zone) = address::bare(text)
+    let (address, _zone) = address::strip_brackets(text)
         .split_once('%')
-        .unwrap_or((address::bare(text), ""));
+        .unwrap_or((address::strip_brackets(text), ""));
     let is_in_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let is_name = || text.bytes().all(is_in_name) && text.bytes().any(|byte| byte.is_ascii_alphabetic());
     address.parse::<IpAddr>().is_ok() || is_name()
@@ -252,7 +252,7 @@ impl Client<'_> {
         let value = labels.get(name).or_else(|| {
             let own = labels
                 .iter()
-                .find(|(own, _)| own.strip_prefix(OWN_LABEL) == Some(name));
+                .find(|(own, _)| own.strip_prefix(APP_LABEL_PREFIX) == Some(name));
             own.map(|(_, value)| value)
         });
         value.map(|value| &**value)
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn beta_matches_addresses_and_tag_matches_the_tag() {
+    fn beta_matches_addresses_and_tag_matches_tag() {
         let beta = GrayRule::beta("10.0.0.1, 10.0.0.2");
         assert!(beta.matches(&client("10.0.0.2", None)));
         assert!(!beta.matches(&client("10.0.0.3", Some("10.0.0.1"))));
@@ -325,9 +325,9 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_no_client_can_have_is_found() {
+    fn invalid_beta_address_is_detected() {
         let fine = "10.0.0.1, ::1,fe80::1%eth0, pod-7.shop , host_1,";
-        assert_eq!(GrayRule::beta(fine).impossible_address(), None);
+        assert_eq!(GrayRule::beta(fine).first_invalid_address(), None);
         for wrong in [
             "10.0.0.256",
             "10.0.0",
@@ -337,13 +337,13 @@ mod tests {
             "1::2::3",
         ] {
             let rule = GrayRule::beta(&format!("10.0.0.1, {wrong}"));
-            assert_eq!(rule.impossible_address(), Some(wrong));
+            assert_eq!(rule.first_invalid_address(), Some(wrong));
         }
-        assert_eq!(GrayRule::tag("10.0.0.256").impossible_address(), None);
+        assert_eq!(GrayRule::tag("10.0.0.256").first_invalid_address(), None);
     }
 
     #[test]
-    fn labels_of_the_connection_must_all_match() {
+    fn label_rule_requires_all_labels() {
         let labels: ClientLabels = [("app_env", "blue"), ("zone", "a")]
             .map(|(name, value)| (name.into(), value.into()))
             .into();
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_kinds_and_versions_match_nobody_and_are_refused() {
+    fn unknown_rule_kinds_and_versions_never_match_and_are_rejected() {
         let mut rule = GrayRule::beta("10.0.0.1");
         rule.kind = RuleKind::from_name("percent");
         assert!(!rule.matches(&client("10.0.0.1", None)));

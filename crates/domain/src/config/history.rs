@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{ConfigId, Variant};
+use super::{ConfigId, VersionSelector};
 use crate::model::{Attributes, ConfigKey, Md5};
 
 /// ID of a history row (`nid` in Nacos), unique in the cluster. It is derived from the log index, so later rows have
@@ -70,7 +70,7 @@ pub struct History {
     /// Kind of the change.
     pub operation: Operation,
     /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
-    pub variant: Variant,
+    pub variant: VersionSelector,
     /// The content, see [`Operation`].
     pub content: Bytes,
     /// MD5 of `content`.
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_is_found_between_what_the_server_adds() {
+    fn reason_is_found_among_server_annotations() {
         for message in [
             "r7",
             "r7; no valid YAML, line 1, column 4",

@@ -10,12 +10,12 @@ use std::hash::BuildHasher;
 use storage::SecretHash;
 
 use super::{ConfigId, Pattern, Query};
-use crate::access::{Resource, Visible};
+use crate::access::{Resource, VisibilityFilter};
 use crate::model::ConfigKey;
 
 /// Maximum number of names in a chunk. A removal moves half of them on average (10 KiB). Finding a page skips the
 /// earlier chunks by their lengths.
-const PIECE_MAX: usize = 512;
+const CHUNK_LEN_MAX: usize = 512;
 
 /// The config names of a namespace.
 #[derive(Debug, Default)]
@@ -44,20 +44,24 @@ struct Hashes {
 
 /// The conditions of a query on names, prepared for checking a large number of them.
 #[derive(Debug)]
-pub(super) struct Names<'a> {
+pub(super) struct NameMatcher<'a> {
     query: &'a Query,
-    visible: &'a Visible,
+    visible: &'a VisibilityFilter,
     group: Option<u32>,
     data_id: Option<u32>,
 }
 
-impl<'a> Names<'a> {
-    pub(super) fn new(query: &'a Query, visible: &'a Visible, hasher: &SecretHash) -> Names<'a> {
+impl<'a> NameMatcher<'a> {
+    pub(super) fn new(
+        query: &'a Query,
+        visible: &'a VisibilityFilter,
+        hasher: &SecretHash,
+    ) -> NameMatcher<'a> {
         let exact = |pattern: &Pattern| match pattern {
             Pattern::Exact(text) => Some(hash(hasher, text)),
             _ => None,
         };
-        Names {
+        NameMatcher {
             query,
             visible,
             group: exact(&query.group),
@@ -66,7 +70,7 @@ impl<'a> Names<'a> {
     }
 
     /// Returns whether group and Data ID match the conditions, and the config is visible.
-    pub(super) fn meet(&self, name: &Name) -> bool {
+    pub(super) fn matches(&self, name: &Name) -> bool {
         self.data_id.is_none_or(|wanted| wanted == name.hashes.data_id)
             && self.group.is_none_or(|wanted| wanted == name.hashes.group)
             && self.query.matches_name(&name.key)
@@ -107,9 +111,9 @@ impl Index {
         if self
             .pieces
             .get(number)
-            .is_none_or(|piece| piece.len() == PIECE_MAX)
+            .is_none_or(|piece| piece.len() == CHUNK_LEN_MAX)
         {
-            (number, place) = self.make_room(number, place);
+            (number, place) = self.reserve_slot(number, place);
         }
         self.pieces[number].insert(place, Name { id, key, hashes });
         self.len += 1;
@@ -132,7 +136,7 @@ impl Index {
                 self.groups.remove(name.key.group());
             }
         }
-        self.tidy(number);
+        self.compact_chunk(number);
     }
 
     /// The config at this zero-based position.
@@ -167,17 +171,17 @@ impl Index {
     }
 
     /// Adds or splits a chunk if the target is missing or full, and returns the insert position.
-    fn make_room(&mut self, number: usize, place: usize) -> (usize, usize) {
+    fn reserve_slot(&mut self, number: usize, place: usize) -> (usize, usize) {
         if self.pieces.is_empty() {
             self.pieces.push(Vec::new());
             return (0, 0);
         }
-        if place == PIECE_MAX {
+        if place == CHUNK_LEN_MAX {
             // Appending at the end is the most frequent case. The full chunk is not split, so that it stays full.
             self.pieces.insert(number + 1, Vec::new());
             return (number + 1, 0);
         }
-        let half = PIECE_MAX / 2;
+        let half = CHUNK_LEN_MAX / 2;
         let upper = self.pieces[number].split_off(half);
         self.pieces.insert(number + 1, upper);
         if place > half {
@@ -188,12 +192,12 @@ impl Index {
     }
 
     /// Called after a removal: merges the chunk with the next one if both are small, and releases memory.
-    fn tidy(&mut self, number: usize) {
-        let next_len = self.pieces.get(number + 1).map_or(PIECE_MAX, Vec::len);
+    fn compact_chunk(&mut self, number: usize) {
+        let next_len = self.pieces.get(number + 1).map_or(CHUNK_LEN_MAX, Vec::len);
         let piece = &mut self.pieces[number];
         if piece.is_empty() {
             self.pieces.remove(number);
-        } else if piece.len() + next_len <= PIECE_MAX / 2 {
+        } else if piece.len() + next_len <= CHUNK_LEN_MAX / 2 {
             let next = self.pieces.remove(number + 1);
             self.pieces[number].extend(next);
         } else if piece.len() <= piece.capacity() / 4 {
@@ -230,7 +234,7 @@ mod tests {
 
     /// Property: after any sequence of changes, the index equals an ordered map.
     #[test]
-    fn random_changes_look_like_a_map() {
+    fn random_changes_match_ordered_map() {
         for seed in 1..6u64 {
             let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
             let mut next = |below: u64| {
@@ -276,13 +280,13 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_in_order_fills_its_pieces() {
+    fn sequential_inserts_fill_chunks() {
         let (mut index, hasher) = (Index::default(), SecretHash::default());
-        for id in 0..10 * PIECE_MAX as u64 {
+        for id in 0..10 * CHUNK_LEN_MAX as u64 {
             index.insert(ConfigId(id), key(id), &hasher);
         }
         assert_eq!(index.pieces.len(), 10);
-        for id in 0..9 * PIECE_MAX as u64 {
+        for id in 0..9 * CHUNK_LEN_MAX as u64 {
             index.remove(ConfigId(id));
         }
         assert_eq!(index.pieces.len(), 1);

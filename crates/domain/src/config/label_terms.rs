@@ -27,7 +27,7 @@ pub fn version_of(expression: &str) -> &'static str {
 pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
     let is_right = match version {
         ONE_TERM => term(expression).is_some(),
-        MANY_TERMS => expression.split("||").all(is_group),
+        MANY_TERMS => expression.split("||").all(is_valid_conjunction),
         _ => return Err(GrayError::RuleVersion),
     };
     if is_right {
@@ -38,7 +38,7 @@ pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
 }
 
 /// Validates a conjunction of terms. A label may only occur once, since two terms would contradict each other.
-fn is_group(group: &str) -> bool {
+fn is_valid_conjunction(group: &str) -> bool {
     let mut seen = BTreeSet::new();
     group
         .split("&&")
@@ -46,7 +46,7 @@ fn is_group(group: &str) -> bool {
 }
 
 /// Returns whether an expression is true. A missing label makes its term false. `label` returns the value of a label.
-pub fn holds<'a>(version: &str, expression: &str, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+pub fn evaluate<'a>(version: &str, expression: &str, label: impl Fn(&str) -> Option<&'a str>) -> bool {
     let holds = |text: &str| {
         term(text).is_some_and(|(name, values)| {
             let value = label(name);
@@ -77,16 +77,16 @@ fn term(text: &str) -> Option<(&str, &str)> {
 mod tests {
     use super::*;
 
-    fn holds_for(expression: &str, labels: &[(&str, &'static str)]) -> bool {
+    fn evaluate_for(expression: &str, labels: &[(&str, &'static str)]) -> bool {
         let label = |name: &str| {
             let found = labels.iter().find(|(own, _)| *own == name);
             found.map(|(_, value)| *value)
         };
-        holds(version_of(expression), expression, label)
+        evaluate(version_of(expression), expression, label)
     }
 
     #[test]
-    fn terms_are_joined_by_and_before_or() {
+    fn and_binds_tighter_than_or() {
         let expression = "region=hz && env=prod,pre || tenant = vip";
         assert_eq!(check(MANY_TERMS, expression), Ok(()));
         for labels in [
@@ -95,7 +95,7 @@ mod tests {
             &[("tenant", "vip")],
             &[("region", "sh"), ("tenant", "vip")],
         ] {
-            assert!(holds_for(expression, labels), "{labels:?}");
+            assert!(evaluate_for(expression, labels), "{labels:?}");
         }
         for labels in [
             &[][..],
@@ -104,17 +104,17 @@ mod tests {
             &[("region", "hz"), ("env", "test")],
             &[("region", "hz,sh"), ("env", "prod")],
         ] {
-            assert!(!holds_for(expression, labels), "{labels:?}");
+            assert!(!evaluate_for(expression, labels), "{labels:?}");
         }
     }
 
     #[test]
-    fn each_version_has_its_format() {
+    fn syntax_depends_on_format_version() {
         assert_eq!(check(ONE_TERM, "region=hz, sh"), Ok(()));
         assert_eq!(check(MANY_TERMS, "region=hz"), Ok(()));
         assert_eq!(check(ONE_TERM, "region=hz&&env=prod"), Err(GrayError::RuleFormat));
         assert_eq!(check("2.0.0", "region=hz"), Err(GrayError::RuleVersion));
-        assert!(!holds("2.0.0", "region=hz", |_| Some("hz")));
+        assert!(!evaluate("2.0.0", "region=hz", |_| Some("hz")));
         for wrong in [
             "",
             "region",
@@ -137,7 +137,7 @@ mod tests {
     /// Property: any combination of the parts is accepted or rejected without a panic, and an accepted expression is
     /// true for the labels of its first alternative.
     #[test]
-    fn accepted_expressions_can_be_true() {
+    fn accepted_expressions_are_satisfiable() {
         let pieces = [
             "a", "b", "=", ",", "&&", "||", "1", "2", " ", "&", "|", "(", "\u{e9}",
         ];
@@ -161,7 +161,7 @@ mod tests {
                 let (_, values) = terms.iter().find(|(own, _)| *own == name)?;
                 values.split(',').next().map(str::trim)
             };
-            assert!(holds(MANY_TERMS, &text, value), "{text:?}");
+            assert!(evaluate(MANY_TERMS, &text, value), "{text:?}");
         }
         assert!(accepted > 100, "{accepted}");
     }

@@ -7,16 +7,16 @@
 //!   same log get the same configs. [`batch`] applies several changes atomically.
 //! - [`Store`] holds the applied configs in memory, shared by all readers.
 //! - [`Query`] selects configs from the store.
-//! - [`HeldVersion`] is the version of a config that a client reports to have.
+//! - [`ClientConfigVersion`] is the version of a config that a client reports to have.
 //!
 //! This module is independent of the log, the tables, HTTP and gRPC. `crate::state` calls [`change`] to apply a
 //! command, writes the result to the tables and then makes it visible to readers in the store.
 
 pub mod batch;
 pub mod change;
+mod client_version;
 mod entry;
 pub mod gray;
-mod held_version;
 mod history;
 mod index;
 pub mod label_terms;
@@ -24,14 +24,14 @@ mod search;
 mod store;
 mod versions;
 
-pub use change::{Authorship, EarlierChange, Edit, Expectation, Publish, Removal, Variant};
-pub use entry::{ConfigId, Detail, Entry, HistoryMark};
+pub use change::{Authorship, Edit, Expectation, ImportedChange, Publish, Removal, VersionSelector};
+pub use client_version::ClientConfigVersion;
+pub use entry::{ConfigId, Entry, EntryWithAuthor, HistoryPosition};
 pub use gray::{
     Client, ClientLabels, Gray, GrayError, GrayRule, GrayVersions, LABEL_PRIORITY, RULE_VERSION, RuleKind,
 };
-pub use held_version::HeldVersion;
 pub(crate) use history::POSITION_BITS;
 pub use history::{History, HistoryId, Operation, has_reason};
 pub use search::{Pattern, Query, has_searchable_content};
-pub use store::{Selected, Store};
+pub use store::{SelectedVersion, Store};
 pub use versions::Versions;

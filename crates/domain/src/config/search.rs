@@ -95,7 +95,7 @@ impl Query {
     }
 
     /// Returns whether all conditions are about the name, so that the config itself need not be read.
-    pub fn is_of_names(&self) -> bool {
+    pub fn has_only_name_conditions(&self) -> bool {
         self.app_name == Pattern::Any
             && self.tags.is_empty()
             && self.kinds.is_empty()
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_anything() {
+    fn wildcard_matches_any_characters() {
         let cases = [
             ("a*c", "abc", true),
             ("a*c", "ac", true),
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_type_is_no_text() {
+    fn unknown_type_does_not_match_text() {
         let query = |names: &[&str]| Query {
             kinds: names.iter().map(|name| (*name).to_owned()).collect(),
             ..Query::default()
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_follow_the_kind_of_search() {
+    fn patterns_depend_on_search_mode() {
         assert_eq!(Pattern::accurate(" "), Pattern::Any);
         assert_eq!(Pattern::accurate("a*"), Pattern::Exact("a*".into()));
         assert_eq!(Pattern::blur("*"), Pattern::Any);
@@ -237,7 +237,7 @@ mod tests {
 
     /// Compares with a direct implementation of the definition, for all short patterns and texts over a small alphabet.
     #[test]
-    fn glob_agrees_with_its_definition() {
+    fn glob_agrees_with_naive_implementation() {
         fn naive(pattern: &[u8], text: &[u8]) -> bool {
             match pattern.split_first() {
                 None => text.is_empty(),

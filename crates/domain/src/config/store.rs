@@ -10,9 +10,9 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use storage::SecretHash;
 
-use super::index::{Index, Name, Names};
+use super::index::{Index, Name, NameMatcher};
 use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
-use crate::access::{Resource, Visible};
+use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 
 /// Number of shards of the map, a power of two. With one writer (the applier) and many readers, this many shards hardly
@@ -21,7 +21,7 @@ const SHARDS: usize = 64;
 
 /// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
 /// are scanned.
-const GROUPS_TRIED_MAX: usize = 1_024;
+const GROUPS_PROBED_MAX: usize = 1_024;
 
 /// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
 /// (docs/benchmarks.md).
@@ -73,7 +73,7 @@ impl Eq for ByKey {}
 
 /// The version of a config that a client sees.
 #[derive(Clone, Debug)]
-pub enum Selected {
+pub enum SelectedVersion {
     /// The stable version.
     Formal(Arc<Entry>),
     /// A gray version.
@@ -113,11 +113,11 @@ impl Store {
     }
 
     /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
+    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
         if let Some(gray) = self.grays(key).select(client) {
-            return Some(Selected::Gray(gray.clone()));
+            return Some(SelectedVersion::Gray(gray.clone()));
         }
-        self.get(key).map(Selected::Formal)
+        self.get(key).map(SelectedVersion::Formal)
     }
 
     /// The config with this ID, in any namespace.
@@ -164,14 +164,19 @@ impl Store {
     /// to the page size. An exact Data ID needs a lookup in each group. Wildcards are compared with every name of the
     /// namespace, and other conditions with every config whose name matches. If `visible` is restricted, it is applied
     /// to every name that matches.
-    pub fn search(&self, query: &Query, visible: &Visible, request: PageRequest) -> Page<Arc<Entry>> {
+    pub fn search(
+        &self,
+        query: &Query,
+        visible: &VisibilityFilter,
+        request: PageRequest,
+    ) -> Page<Arc<Entry>> {
         let wanted = request.offset()..request.offset().saturating_add(request.size);
-        if let Some(found) = self.named(query, visible) {
+        if let Some(found) = self.find_by_data_id(query, visible) {
             let total = found.len();
             let items = found.into_iter().skip(wanted.start).take(request.size).collect();
             return Page::new(request, total, items);
         }
-        if query.is_of_names() {
+        if query.has_only_name_conditions() {
             let (total, items) = self.page_of_names(query, visible, wanted);
             return Page::new(request, total, items);
         }
@@ -190,18 +195,18 @@ impl Store {
     pub fn try_for_each<E>(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         mut found: impl FnMut(Arc<Entry>) -> Result<(), E>,
     ) -> Result<(), E> {
-        if let Some(entries) = self.named(query, visible) {
+        if let Some(entries) = self.find_by_data_id(query, visible) {
             return entries.into_iter().try_for_each(found);
         }
-        let names = Names::new(query, visible, &self.hasher);
+        let names = NameMatcher::new(query, visible, &self.hasher);
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
             let mut keys = Vec::new();
-            from = self.visit_piece(&query.namespace, id, |piece| {
-                let wanted = piece.iter().filter(|name| names.meet(name));
+            from = self.visit_chunk(&query.namespace, id, |piece| {
+                let wanted = piece.iter().filter(|name| names.matches(name));
                 keys.extend(wanted.map(|name| name.key.clone()));
             });
             let entries = keys.iter().filter_map(|key| self.get(key));
@@ -212,7 +217,7 @@ impl Store {
     }
 
     /// Infallible version of [`Store::try_for_each`].
-    pub fn for_each(&self, query: &Query, visible: &Visible, mut found: impl FnMut(Arc<Entry>)) {
+    pub fn for_each(&self, query: &Query, visible: &VisibilityFilter, mut found: impl FnMut(Arc<Entry>)) {
         let found = |entry| {
             found(entry);
             Ok::<_, Infallible>(())
@@ -226,7 +231,7 @@ impl Store {
     pub fn for_each_key(&self, namespace: &NamespaceId, mut found: impl FnMut(&ConfigKey)) {
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
-            from = self.visit_piece(namespace, id, |piece| {
+            from = self.visit_chunk(namespace, id, |piece| {
                 piece.iter().for_each(|name| found(&name.key))
             });
         }
@@ -234,7 +239,7 @@ impl Store {
 
     /// All visible configs that match a query for one Data ID, in ID order. `None` if all names must be scanned
     /// instead.
-    fn named(&self, query: &Query, visible: &Visible) -> Option<Vec<Arc<Entry>>> {
+    fn find_by_data_id(&self, query: &Query, visible: &VisibilityFilter) -> Option<Vec<Arc<Entry>>> {
         let Pattern::Exact(data_id) = &query.data_id else {
             return None;
         };
@@ -245,8 +250,8 @@ impl Store {
                 let groups = index.get(&query.namespace).map(Index::groups);
                 let groups = groups.into_iter().flat_map(HashMap::keys);
                 let groups = groups.filter(|group| pattern.matches(group)).cloned();
-                let groups: Vec<_> = groups.take(GROUPS_TRIED_MAX + 1).collect();
-                (groups.len() <= GROUPS_TRIED_MAX).then_some(groups)?
+                let groups: Vec<_> = groups.take(GROUPS_PROBED_MAX + 1).collect();
+                (groups.len() <= GROUPS_PROBED_MAX).then_some(groups)?
             }
         };
         let keys = groups
@@ -264,11 +269,11 @@ impl Store {
     fn page_of_names(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         wanted: Range<usize>,
     ) -> (usize, Vec<Arc<Entry>>) {
-        let names = Names::new(query, visible, &self.hasher);
-        let all_are_visible = visible.is_everything();
+        let names = NameMatcher::new(query, visible, &self.hasher);
+        let all_are_visible = visible.is_unrestricted();
         let known = all_are_visible.then(|| self.known_count(query)).flatten();
         if let Some(total) = known.filter(|total| wanted.start >= *total) {
             return (total, Vec::new());
@@ -284,8 +289,8 @@ impl Store {
                 break;
             }
             let mut keys = Vec::new();
-            from = self.visit_piece(&query.namespace, id, |piece| {
-                for name in piece.iter().filter(|name| names.meet(name)) {
+            from = self.visit_chunk(&query.namespace, id, |piece| {
+                for name in piece.iter().filter(|name| names.matches(name)) {
                     if count >= wanted.start && items.len() + keys.len() < wanted.len() {
                         keys.push(name.key.clone());
                     }
@@ -319,7 +324,7 @@ impl Store {
 
     /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next chunk. The
     /// lock is released between chunks, so that the applier can continue.
-    fn visit_piece(
+    fn visit_chunk(
         &self,
         namespace: &NamespaceId,
         from: ConfigId,
@@ -406,18 +411,18 @@ fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::change::{After, Before, Numbers};
+    use crate::config::change::{ChangeIds, VersionsAfter, VersionsBefore};
     use crate::config::{Authorship, HistoryId, Publish, change};
 
     fn entry(namespace: &str, data_id: &str, content: &str, id: u64) -> Arc<Entry> {
         let key = ConfigKey::new(&NamespaceId::new(namespace), "g", data_id);
         let publish = Publish::new(key, content.to_owned(), Authorship::default());
-        let before = Before {
+        let before = VersionsBefore {
             formal: None,
             grays: &GrayVersions::default(),
             keeps_all: true,
         };
-        let numbers = Numbers {
+        let numbers = ChangeIds {
             config: ConfigId(id),
             history: HistoryId(id),
         };
@@ -425,7 +430,7 @@ mod tests {
             .expect("publishes")
             .after
         {
-            After::Formal(detail) => Arc::new(detail.entry),
+            VersionsAfter::Formal(detail) => Arc::new(detail.entry),
             other => panic!("{other:?}"),
         }
     }
@@ -435,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_of_configs_is_counted() {
+    fn memory_usage_is_tracked() {
         let store = Store::default();
         let (long, short) = (entry("dev", "a", "a long text", 1), entry("dev", "a", "short", 1));
         let key = long.key.clone();
@@ -450,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn search_goes_by_id_within_the_namespace() {
+    fn search_orders_by_id_within_namespace() {
         let store = Store::default();
         for id in 0..3_000 {
             let entry = entry("dev", &format!("d{id}"), &format!("content {id}"), 10_000 - id);
@@ -459,7 +464,7 @@ mod tests {
         let other = entry("", "d1", "other", 1);
         store.publish(&other.key.clone(), Some(other.clone()));
         let query = Query::all(NamespaceId::new("dev"));
-        let found = store.search(&query, &Visible::everything(), page(2, 1_000));
+        let found = store.search(&query, &VisibilityFilter::everything(), page(2, 1_000));
         assert_eq!(
             (found.total, found.available, found.items.len()),
             (3_000, 3, 1_000)
@@ -471,7 +476,7 @@ mod tests {
         };
         assert_eq!(
             store
-                .search(&by_content, &Visible::everything(), page(1, 10))
+                .search(&by_content, &VisibilityFilter::everything(), page(1, 10))
                 .total,
             111
         );
@@ -480,12 +485,17 @@ mod tests {
             group: Pattern::accurate("g"),
             ..query
         };
-        assert_eq!(store.search(&exact, &Visible::everything(), page(1, 10)).total, 1);
+        assert_eq!(
+            store
+                .search(&exact, &VisibilityFilter::everything(), page(1, 10))
+                .total,
+            1
+        );
         assert_eq!(
             store
                 .search(
                     &Query::all(NamespaceId::default()),
-                    &Visible::everything(),
+                    &VisibilityFilter::everything(),
                     page(1, 10)
                 )
                 .items,
@@ -495,7 +505,7 @@ mod tests {
 
     /// Property: every page is the corresponding part of the list made by a plain search over all configs.
     #[test]
-    fn pages_are_parts_of_the_whole_list() {
+    fn pages_are_slices_of_full_result() {
         let store = Store::default();
         let mut all = Vec::new();
         for id in 0..2_500u64 {
@@ -524,9 +534,9 @@ mod tests {
             .iter()
             .flat_map(|id| groups.iter().map(move |group| (id, group)))
         {
-            let some = Visible::matching("dev:*e*:config/*1*");
+            let some = VisibilityFilter::matching("dev:*e*:config/*1*");
             let contents = [Pattern::Any, Pattern::contains("t 1")].into_iter();
-            let everything = Visible::everything();
+            let everything = VisibilityFilter::everything();
             for (content, visible) in
                 contents.flat_map(|content| [(content.clone(), &some), (content, &everything)])
             {
@@ -564,7 +574,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_removed_is_in_no_index() {
+    fn removed_config_leaves_all_indexes() {
         let store = Store::default();
         let entry = entry("dev", "d", "x", 5);
         store.publish(&entry.key, Some(entry.clone()));

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use crate::model::ServiceKey;
-use crate::naming::{BUCKETS, Batch, Bucket, Origin, RecordKey, Revision, Stamp, Times};
+use crate::naming::{BUCKETS, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
 
 /// Summary of a node's copy of an origin's records.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Heard {
+pub struct OriginDigest {
     /// The origin.
     pub origin: Origin,
     /// All changes up to this revision are known.
@@ -27,7 +27,7 @@ pub struct Heard {
 /// State of a node with incomplete instance data: it is still loading from peers, or no peer had more data and it is
 /// waiting for clients to register again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Lacks {
+pub struct IncompleteData {
     /// Remaining time in which clients are expected to re-register the previously known instances, in milliseconds. 0
     /// if the node had none.
     pub awaits_ms: u64,
@@ -43,7 +43,7 @@ pub enum Message {
         /// The sender's state of the peer's records: the peer's run and the last known revision.
         knows: Option<(Origin, Revision)>,
         /// Set if the sender has no complete data to offer.
-        lacks: Option<Lacks>,
+        lacks: Option<IncompleteData>,
     },
     /// Changes made by the sender. Peers that have acknowledged the same revision share one batch.
     Changes(Arc<Batch>),
@@ -60,11 +60,11 @@ pub enum Message {
     /// Digests of all records that the sender has, its own first. Also serves as a heartbeat.
     Verify {
         /// One item for each origin.
-        heard: Vec<Heard>,
+        heard: Vec<OriginDigest>,
         /// The sender's logical time.
-        times: Times,
+        times: LogicalTimes,
         /// As in [`Message::Hello`].
-        lacks: Option<Lacks>,
+        lacks: Option<IncompleteData>,
         /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
         /// differing buckets of the sender's own records, and acknowledge the revision that it has reached.
         begin_again: bool,
@@ -72,7 +72,7 @@ pub enum Message {
     /// A heartbeat.
     Alive {
         /// The sender's logical time.
-        times: Times,
+        times: LogicalTimes,
     },
     /// Requests an immediate [`Message::Verify`]. Sent by a node that lost a peer while it was loading.
     AskVerify,
@@ -86,7 +86,7 @@ pub enum Message {
         after: Option<RecordKey>,
     },
     /// Response to [`Message::Ask`]: one page of a bucket. The next page must be requested separately.
-    Bucket(Bucket),
+    Bucket(BucketPage),
     /// New stamps of the services whose visible content has changed on the sender.
     Stamps(Vec<(ServiceKey, Stamp)>),
 }

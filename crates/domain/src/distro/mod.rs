@@ -24,8 +24,8 @@ mod message;
 mod protocol;
 mod responsible;
 
-pub use message::{Heard, Lacks, Message};
-pub use protocol::{BEGINNING_MS, Distro, GRACE_MS, Out, REDO_MS, Sizes};
+pub use message::{IncompleteData, Message, OriginDigest};
+pub use protocol::{CLOCK_START_MS, Distro, DistroStats, GRACE_MS, OutgoingMessage, REDO_MS};
 pub use responsible::responsible;
 
 #[cfg(test)]

@@ -6,10 +6,12 @@ mod stamps;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::naming::bugs::{Bug, has};
-use crate::naming::{BUCKETS, Batch, BatchRefused, Digest, Dropped, Origin, RecordKey, Registry, Revision};
+use crate::naming::bugs::{Bug, is_bug_enabled};
+use crate::naming::{
+    BUCKETS, Batch, BatchRejected, Digest, DropProgress, Origin, RecordKey, Registry, Revision,
+};
 
-use super::message::{Heard, Lacks, Message};
+use super::message::{IncompleteData, Message, OriginDigest};
 use fetch::Pull;
 use stamps::Stamps;
 
@@ -21,16 +23,16 @@ const BATCHES_IN_FLIGHT: usize = 4;
 /// still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
 /// Maximum number of pending bucket requests per peer. Beyond it, all are sent immediately.
-const ASKED_MAX: usize = 16 * BUCKETS;
+const PENDING_BUCKET_REQUESTS_MAX: usize = 16 * BUCKETS;
 /// Interval at which digests are sent, in milliseconds.
 const VERIFY_MS: u64 = 5_000;
 /// Heartbeat interval of an idle stream, in milliseconds.
-const ALIVE_MS: u64 = 1_000;
+const HEARTBEAT_INTERVAL_MS: u64 = 1_000;
 /// A stream without a message for this many milliseconds is considered dead.
-const SILENT_MS: u64 = 5_000;
+const PEER_TIMEOUT_MS: u64 = 5_000;
 /// If a peer is still sending its records when this node's wait for clients would end, the wait is extended repeatedly
 /// by this many milliseconds.
-const HEARS_OUT_MS: u64 = 1_000;
+const LOAD_EXTENSION_MS: u64 = 1_000;
 /// Time for which the records of a node that no other node can reach are kept, in milliseconds.
 ///
 /// Clients need up to 14 s to notice that their connection is dead, then back off and register again. The Python SDK
@@ -40,10 +42,10 @@ const HEARS_OUT_MS: u64 = 1_000;
 pub const GRACE_MS: u64 = 45_000;
 /// Time after which nodes adopt the records of reconnecting clients from a lost node, in milliseconds. This is shortly
 /// before the grace period ends.
-const TAKE_OVER_MS: u64 = GRACE_MS - 15_000;
+const ADOPT_AFTER_MS: u64 = GRACE_MS - 15_000;
 /// The monotonic time at which a node starts, in milliseconds. It is not 0, because other nodes report how long an
 /// origin has been unreachable, and that may have begun before this node started.
-pub const BEGINNING_MS: u64 = 24 * 3_600 * 1_000;
+pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
 /// Time after which a starting node stops waiting for a peer with data, in milliseconds.
 const LOAD_MS: u64 = 5_000;
 /// Time for which readers must wait after a start if no other node has sent its records, in milliseconds. By then the
@@ -53,7 +55,7 @@ pub const REDO_MS: u64 = 15_000;
 
 /// A message to send.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Out {
+pub struct OutgoingMessage {
     /// ID of the receiving node.
     pub to: u64,
     /// The message.
@@ -62,7 +64,7 @@ pub struct Out {
 
 /// Gauges for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Sizes {
+pub struct DistroStats {
     /// Number of connected peers.
     pub peers: usize,
     /// Number of changes that the slowest peer has not acknowledged.
@@ -89,7 +91,7 @@ struct Peer {
     heard_ms: u64,
     said_ms: u64,
     /// Set if the peer's own instance data is incomplete.
-    lacks: Option<Lacks>,
+    lacks: Option<IncompleteData>,
     /// Other origins whose records the peer has, and whether it is connected to them.
     hears: BTreeMap<Origin, bool>,
     pulls: BTreeMap<Origin, Pull>,
@@ -99,9 +101,9 @@ struct Peer {
 
 impl Peer {
     /// True if there are unsent changes for the peer and it can accept them.
-    fn takes_changes(&self, registry: &Registry) -> bool {
+    fn can_send_changes(&self, registry: &Registry) -> bool {
         let takes = self.origin.is_some() && !self.waits && self.in_flight < BATCHES_IN_FLIGHT;
-        takes && self.sent < registry.newest()
+        takes && self.sent < registry.newest_revision()
     }
 }
 
@@ -136,7 +138,7 @@ pub struct Distro {
     /// Deadline for clients to re-register the instances that this node had before it started, in monotonic
     /// milliseconds.
     awaits_until_ms: u64,
-    out: Vec<Out>,
+    out: Vec<OutgoingMessage>,
 }
 
 impl Distro {
@@ -144,7 +146,7 @@ impl Distro {
     /// are set.
     pub fn new(me: Origin, members: impl IntoIterator<Item = u64>, now_ms: u64) -> Distro {
         assert!(
-            now_ms >= BEGINNING_MS,
+            now_ms >= CLOCK_START_MS,
             "the node clock must start above any age that peers report"
         );
         let mut distro = Distro {
@@ -193,7 +195,7 @@ impl Distro {
 
     /// Sets the revision up to which this node's changes are persisted. Later removals are retained, as they are for a
     /// peer that has not acknowledged them.
-    pub fn set_kept(&mut self, kept: Option<Revision>) {
+    pub fn set_persisted(&mut self, kept: Option<Revision>) {
         self.kept = kept;
     }
 
@@ -203,37 +205,37 @@ impl Distro {
     }
 
     /// True if this node is connected to the origin.
-    pub fn hears(&self, origin: Origin) -> bool {
+    pub fn is_connected_to(&self, origin: Origin) -> bool {
         self.peers.values().any(|peer| peer.origin == Some(origin))
     }
 
     /// Set while this node's data is incomplete, so that starting peers prefer to load from others.
-    fn lacks(&self, now_ms: u64) -> Option<Lacks> {
+    fn incomplete_data(&self, now_ms: u64) -> Option<IncompleteData> {
         let lacks = self.is_loading() || self.awaits_clients(now_ms);
-        lacks.then(|| Lacks {
+        lacks.then(|| IncompleteData {
             awaits_ms: self.awaits_until_ms.saturating_sub(now_ms),
         })
     }
 
     /// Connected members and this node. They share the responsibility for services.
-    pub fn living(&self) -> impl Iterator<Item = u64> {
+    pub fn live_members(&self) -> impl Iterator<Item = u64> {
         let heard = self.peers.iter().filter(|(_, peer)| peer.origin.is_some());
         heard.map(|(id, _)| *id).chain([self.me.node])
     }
 
     /// True if this node is connected to a majority of the members, counting itself.
     pub fn sees_majority(&self) -> bool {
-        self.living().count() * 2 > self.members.len()
+        self.live_members().count() * 2 > self.members.len()
     }
 
     /// Gauges for metrics.
-    pub fn sizes(&self, registry: &Registry) -> Sizes {
-        let newest = registry.newest().0;
+    pub fn sizes(&self, registry: &Registry) -> DistroStats {
+        let newest = registry.newest_revision().0;
         let behind = self
             .peers
             .values()
             .map(|peer| newest - peer.confirmed.0.min(newest));
-        Sizes {
+        DistroStats {
             peers: self.peers.len(),
             behind: behind.max().unwrap_or_default(),
             absent: self.absent.len(),
@@ -241,7 +243,7 @@ impl Distro {
     }
 
     /// Takes the outgoing messages. Their order must be preserved for each peer.
-    pub fn take_out(&mut self) -> Vec<Out> {
+    pub fn take_outgoing(&mut self) -> Vec<OutgoingMessage> {
         std::mem::take(&mut self.out)
     }
 
@@ -271,13 +273,13 @@ impl Distro {
             .filter(|(origin, _, _)| origin.node == peer)
             .map(|(origin, known, _)| (origin, known))
             .max();
-        self.say(
+        self.enqueue(
             now_ms,
             peer,
             Message::Hello {
                 origin: self.me,
                 knows: newest_boot,
-                lacks: self.lacks(now_ms),
+                lacks: self.incomplete_data(now_ms),
             },
         );
         true
@@ -293,7 +295,7 @@ impl Distro {
                 *heard_ms = peer.heard_ms.max(*heard_ms);
             }
             self.lost = true;
-            self.stamps.may_be_lost();
+            self.stamps.requeue_recent();
         }
     }
 
@@ -337,11 +339,11 @@ impl Distro {
                     peer.load_to = None;
                 }
                 peer.lacks = lacks;
-                registry.hear(now_ms, times);
+                registry.observe_times(now_ms, times);
                 self.on_verify(now_ms, registry, from, heard, begin_again);
             }
             Message::AskVerify => self.verify(now_ms, registry, from, false),
-            Message::Alive { times } => registry.hear(now_ms, times),
+            Message::Alive { times } => registry.observe_times(now_ms, times),
             Message::Ask {
                 origin,
                 buckets,
@@ -350,14 +352,14 @@ impl Distro {
                 let asked = buckets.into_iter().filter(|bucket| *bucket < BUCKETS);
                 peer.asks
                     .extend(asked.map(|bucket| ((origin, bucket), after.clone())));
-                if peer.asks.len() > ASKED_MAX {
+                if peer.asks.len() > PENDING_BUCKET_REQUESTS_MAX {
                     self.send_buckets(now_ms, registry, from, usize::MAX);
                 }
             }
             Message::Bucket(bucket) => self.on_bucket(now_ms, registry, from, bucket),
             Message::Stamps(stamps) => {
                 for (service, stamp) in stamps {
-                    registry.raise_to(now_ms, &service, stamp);
+                    registry.raise_stamp_to(now_ms, &service, stamp);
                 }
             }
             // The sender is not the origin that the message names, or the message is about another run of this node.
@@ -368,7 +370,7 @@ impl Distro {
     /// Sends the messages that are due because of a timer or a registry change. Must be called at least every 100 ms.
     /// Returns the peers that have timed out; the caller must close their streams.
     pub fn poll(&mut self, now_ms: u64, registry: &mut Registry) -> Vec<u64> {
-        let silent = |peer: &Peer| now_ms >= peer.heard_ms + SILENT_MS;
+        let silent = |peer: &Peer| now_ms >= peer.heard_ms + PEER_TIMEOUT_MS;
         let dead: Vec<u64> = self
             .peers
             .iter()
@@ -378,8 +380,8 @@ impl Distro {
         for peer in &dead {
             self.on_disconnected(*peer);
         }
-        self.hear_out_again(now_ms);
-        registry.set_alone(self.members_known && self.members.len() == 1);
+        self.request_digests_again(now_ms);
+        registry.set_single_node(self.members_known && self.members.len() == 1);
         // Without other members, no acknowledgements are needed.
         self.on_confirmed(registry);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
@@ -392,34 +394,34 @@ impl Distro {
         let (mut room, mut made) = (RECORDS_PER_POLL, Vec::new());
         for peer in peers {
             self.send_changes(now_ms, registry, peer, &mut made);
-            self.ask(now_ms, registry, peer);
+            self.request_buckets(now_ms, registry, peer);
             room = self.send_buckets(now_ms, registry, peer, room);
             if self
                 .peers
                 .get(&peer)
-                .is_some_and(|peer| now_ms >= peer.said_ms + ALIVE_MS)
+                .is_some_and(|peer| now_ms >= peer.said_ms + HEARTBEAT_INTERVAL_MS)
             {
-                let times = registry.times(now_ms);
-                self.say(now_ms, peer, Message::Alive { times });
+                let times = registry.logical_times(now_ms);
+                self.enqueue(now_ms, peer, Message::Alive { times });
             }
         }
-        self.watch_living(now_ms, registry);
-        self.watch_absent(now_ms, registry);
+        self.check_live_members(now_ms, registry);
+        self.check_unreachable_origins(now_ms, registry);
         self.send_stamps(now_ms, registry);
-        self.watch_load(now_ms, registry);
+        self.check_loading(now_ms, registry);
         dead
     }
 
-    fn say(&mut self, now_ms: u64, to: u64, message: Message) {
+    fn enqueue(&mut self, now_ms: u64, to: u64, message: Message) {
         if let Some(peer) = self.peers.get_mut(&to) {
             peer.said_ms = now_ms;
-            self.out.push(Out { to, message });
+            self.out.push(OutgoingMessage { to, message });
         }
     }
 
     /// True if [`Distro::poll`] should be called immediately.
     pub fn is_due(&self, registry: &Registry) -> bool {
-        let to_say = |peer: &Peer| !peer.asks.is_empty() || peer.takes_changes(registry);
+        let to_say = |peer: &Peer| !peer.asks.is_empty() || peer.can_send_changes(registry);
         self.is_loading() || self.peers.values().any(to_say)
     }
 
@@ -431,7 +433,7 @@ impl Distro {
         {
             let bucket = registry.bucket(origin, bucket, after.as_ref());
             room = room.saturating_sub(bucket.deltas.len().max(1));
-            self.say(now_ms, to, Message::Bucket(bucket));
+            self.enqueue(now_ms, to, Message::Bucket(bucket));
         }
         room
     }
@@ -443,7 +445,7 @@ impl Distro {
             let Some(peer) = self.peers.get_mut(&to) else {
                 return;
             };
-            if !peer.takes_changes(registry) {
+            if !peer.can_send_changes(registry) {
                 return;
             }
             let batch = match made.iter().find(|batch| batch.from == peer.sent) {
@@ -460,7 +462,7 @@ impl Distro {
             };
             peer.sent = batch.through;
             peer.in_flight += 1;
-            self.say(now_ms, to, Message::Changes(batch));
+            self.enqueue(now_ms, to, Message::Changes(batch));
         }
     }
 
@@ -469,10 +471,10 @@ impl Distro {
         // A received batch has no other owner, so this does not copy it.
         let (known, go_on) = match registry.apply(now_ms, Arc::unwrap_or_clone(batch)) {
             Ok(known) => (known, false),
-            Err(BatchRefused::Gap { floor }) => (floor, true),
-            Err(BatchRefused::Own) => return,
+            Err(BatchRejected::Gap { floor }) => (floor, true),
+            Err(BatchRejected::Own) => return,
         };
-        self.say(now_ms, from, Message::Known { origin, known, go_on });
+        self.enqueue(now_ms, from, Message::Known { origin, known, go_on });
     }
 
     /// Lets the registry discard removals and tombstones that are persisted and acknowledged by every member.
@@ -480,20 +482,20 @@ impl Distro {
         if !self.members_known {
             return;
         }
-        let mut confirmed = self.kept.unwrap_or(registry.newest());
+        let mut confirmed = self.kept.unwrap_or(registry.newest_revision());
         for member in self.members.iter().filter(|member| **member != self.me.node) {
             let peer = self.peers.get(member);
             confirmed = confirmed.min(peer.map(|peer| peer.confirmed).unwrap_or_default());
         }
-        registry.confirmed(confirmed);
+        registry.set_acknowledged_revision(confirmed);
     }
 
     fn verify(&mut self, now_ms: u64, registry: &Registry, to: u64, begin_again: bool) {
         let sums = |digest: &Digest| Box::new(*digest.sums());
-        let own = Heard {
+        let own = OriginDigest {
             origin: self.me,
-            known: registry.newest(),
-            newest: registry.newest(),
+            known: registry.newest_revision(),
+            newest: registry.newest_revision(),
             sums: sums(registry.own_digest()),
             silent_ms: 0,
             absent_ms: None,
@@ -506,7 +508,7 @@ impl Distro {
         let copies = registry.origins().filter_map(|(origin, known, _)| {
             let heard_ms = living.get(&origin);
             let last_ms = || self.absent.get(&origin).max(self.heard_ms.get(&origin));
-            Some(Heard {
+            Some(OriginDigest {
                 origin,
                 known,
                 newest: registry.newest_of(origin),
@@ -516,9 +518,9 @@ impl Distro {
             })
         });
         let heard = std::iter::once(own).chain(copies).collect();
-        let times = registry.times(now_ms);
-        let lacks = self.lacks(now_ms);
-        self.say(
+        let times = registry.logical_times(now_ms);
+        let lacks = self.incomplete_data(now_ms);
+        self.enqueue(
             now_ms,
             to,
             Message::Verify {
@@ -532,18 +534,18 @@ impl Distro {
 
     /// Extends the deadlines of all instances when members connect or disconnect: heartbeats may now go to another
     /// node, and clients need time to reach it.
-    fn watch_living(&mut self, now_ms: u64, registry: &mut Registry) {
-        let living: BTreeSet<u64> = self.living().collect();
+    fn check_live_members(&mut self, now_ms: u64, registry: &mut Registry) {
+        let living: BTreeSet<u64> = self.live_members().collect();
         if living != self.lived {
             self.lived = living;
-            if !has(Bug::NoFreshDeadline) {
+            if !is_bug_enabled(Bug::NoFreshDeadline) {
                 registry.renew_deadlines(now_ms);
             }
         }
     }
 
     /// Drops the records of an unreachable origin once the grace period since its last message has ended.
-    fn watch_absent(&mut self, now_ms: u64, registry: &mut Registry) {
+    fn check_unreachable_origins(&mut self, now_ms: u64, registry: &mut Registry) {
         // A peer that has just connected may be able to reach an origin that this node cannot.
         let may_drop = self.sees_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
         let origins: Vec<Origin> = registry.origins().map(|(origin, _, _)| origin).collect();
@@ -560,24 +562,24 @@ impl Distro {
                 .any(|peer| peer.origin == Some(origin) || peer.hears.get(&origin) == Some(&true));
             if heard {
                 self.absent.remove(&origin);
-                registry.is_back(now_ms, origin);
+                registry.on_node_recovered(now_ms, origin);
                 continue;
             }
             let heard_ms = self.heard_ms.get(&origin).copied();
             let since = *self.absent.entry(origin).or_insert(heard_ms.unwrap_or(now_ms));
             let since = since.max(heard_ms.unwrap_or_default());
-            if now_ms >= since + TAKE_OVER_MS && may_drop {
-                registry.take_over(now_ms, origin, heard_ms.unwrap_or_default());
+            if now_ms >= since + ADOPT_AFTER_MS && may_drop {
+                registry.adopt_records(now_ms, origin, heard_ms.unwrap_or_default());
             }
-            let grace_ms = if has(Bug::NoGrace) { 0 } else { GRACE_MS };
-            if now_ms >= since + grace_ms && may_drop && !has(Bug::GraceNeverEnds) {
+            let grace_ms = if is_bug_enabled(Bug::NoGrace) { 0 } else { GRACE_MS };
+            if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(Bug::GraceNeverEnds) {
                 self.given_up.insert(origin.node, origin.boot);
                 match registry.drop_origin(now_ms, origin) {
-                    Dropped::All => drop(self.absent.remove(&origin)),
+                    DropProgress::All => drop(self.absent.remove(&origin)),
                     // The next poll continues.
-                    Dropped::More => {}
+                    DropProgress::More => {}
                     // The remaining records are checked again after [`VERIFY_MS`].
-                    Dropped::Covering => {
+                    DropProgress::Covering => {
                         let again = (now_ms + VERIFY_MS).saturating_sub(GRACE_MS);
                         self.absent.insert(origin, again);
                     }
@@ -588,7 +590,7 @@ impl Distro {
 
     /// Requests the digests of all peers again if a peer was lost while this node was loading from it. The others did
     /// not offer their copies of its records while it was connected.
-    fn hear_out_again(&mut self, now_ms: u64) {
+    fn request_digests_again(&mut self, now_ms: u64) {
         if !std::mem::take(&mut self.lost) || !self.is_loading() {
             return;
         }
@@ -597,7 +599,7 @@ impl Distro {
             if let Some(peer) = self.peers.get_mut(&id) {
                 peer.load_to = None;
             }
-            self.say(now_ms, id, Message::AskVerify);
+            self.enqueue(now_ms, id, Message::AskVerify);
         }
     }
 
@@ -608,9 +610,9 @@ impl Distro {
     /// already set. Otherwise it waits as long as its peers do, since they only have what a few clients have registered
     /// so far. It also waits if it could not reach all members, because a missing one may have more data. After the
     /// wait its data counts as complete.
-    fn watch_load(&mut self, now_ms: u64, registry: &Registry) {
+    fn check_loading(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
-            (Some(origin), Some(to)) => registry.known(origin) >= to && peer.pulls.is_empty(),
+            (Some(origin), Some(to)) => registry.floor_of(origin) >= to && peer.pulls.is_empty(),
             _ => false,
         };
         let Some(since) = self.loading_since else {
@@ -619,12 +621,12 @@ impl Distro {
                 self.fed = self.peers.values().filter(knows).any(has_sent_all);
                 // A peer that has started sending its data is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
-                    self.awaits_until_ms = self.awaits_until_ms.max(now_ms + HEARS_OUT_MS);
+                    self.awaits_until_ms = self.awaits_until_ms.max(now_ms + LOAD_EXTENSION_MS);
                 }
             }
             return;
         };
-        if has(Bug::NoLoad) {
+        if is_bug_enabled(Bug::NoLoad) {
             self.loading_since = None;
         }
         let heard_out = |peer: &Peer| peer.lacks.is_some() || has_sent_all(peer);
@@ -633,7 +635,7 @@ impl Distro {
         if (all || late) && self.peers.values().all(heard_out) {
             self.loading_since = None;
             self.fed = self.peers.values().any(|peer| peer.lacks.is_none());
-            if self.awaits_until_ms == 0 && !has(Bug::NoCommonWait) {
+            if self.awaits_until_ms == 0 && !is_bug_enabled(Bug::NoCommonWait) {
                 let awaited = self.peers.values().filter_map(|peer| peer.lacks);
                 let longest_ms = awaited.map(|lacks| lacks.awaits_ms).max().unwrap_or_default();
                 let alone_until_ms = if all { 0 } else { since + REDO_MS };

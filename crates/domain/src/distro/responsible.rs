@@ -24,7 +24,7 @@ mod tests {
     }
 
     #[test]
-    fn services_are_spread_and_few_move() {
+    fn services_are_balanced_and_move_minimally() {
         let mut of: BTreeMap<u64, usize> = BTreeMap::new();
         let mut moved = 0;
         for service in services() {
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn the_choice_is_the_same_for_ever() {
+    fn assignment_is_stable_across_versions() {
         // Nodes of different versions must choose the same member.
         let chosen: Vec<_> = services()
             .take(8)

@@ -2,26 +2,26 @@
 
 use std::borrow::Cow;
 
-use crate::model::without_login;
+use crate::model::without_credentials;
 
 /// Prefix of the history reason for a copied config. The address is appended.
-pub const COPIED_FROM: &str = "copied from ";
+pub const COPIED_REASON_PREFIX: &str = "copied from ";
 /// Prefix of the history reason for remote content that lost a conflict. The address is appended.
-pub const LOST_FROM: &str = "lost against the config here; from ";
+pub const CONFLICT_REASON_PREFIX: &str = "lost against the config here; from ";
 
 /// An address whose credentials cannot be separated from its host unambiguously.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the URL contains an @ after the host: specify the username and password separately")]
-pub struct UnclearAddress;
+pub struct AmbiguousAddress;
 
 /// Normalizes an address entered by an operator for storage. Credentials in it are never used, so they are dropped.
 ///
 /// # Errors
 /// The text after the last `@` might not be the intended host.
-pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
+pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
     let one = |typed: &str| match after_authority(typed).contains('@') {
-        true => Err(UnclearAddress),
-        false => Ok(without_login(typed.trim())),
+        true => Err(AmbiguousAddress),
+        false => Ok(without_credentials(typed.trim())),
     };
     // A password may contain a comma.
     if typed.contains('@') {
@@ -32,8 +32,8 @@ pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
 }
 
 /// Strips the credentials of the remote registry from a change reason. Version 0.3 stored the address verbatim.
-pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
-    let begin = [COPIED_FROM, LOST_FROM]
+pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
+    let begin = [COPIED_REASON_PREFIX, CONFLICT_REASON_PREFIX]
         .iter()
         .find_map(|words| Some(reason.find(words)? + words.len()));
     let Some((before, rest)) = begin.map(|begin| reason.split_at(begin)) else {
@@ -43,7 +43,7 @@ pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
     // The colon distinguishes credentials from an email address.
     let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
     match has_login && !after_authority(url).contains('@') {
-        true => format!("{before}{}{after}", without_login(url)).into(),
+        true => format!("{before}{}{after}", without_credentials(url)).into(),
         false => reason.into(),
     }
 }
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_is_not_stored() {
+    fn credentials_are_not_stored() {
         assert_eq!(
             address_to_store("http://ann:secret@host:1/n"),
             Ok("http://host:1/n".to_owned())
@@ -70,11 +70,11 @@ mod tests {
             Ok("a:1,http://b:2".to_owned())
         );
         assert_eq!(address_to_store("host:1"), Ok("host:1".to_owned()));
-        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(UnclearAddress));
+        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(AmbiguousAddress));
     }
 
     #[test]
-    fn stored_reasons_lose_the_login_and_nothing_else() {
+    fn only_credentials_are_stripped_from_reasons() {
         for (stored, expected) in [
             (
                 "copied from http://ann:secret@host:1",
@@ -93,7 +93,7 @@ mod tests {
                 "lost against the config here; from https://host/nacos",
             ),
         ] {
-            assert_eq!(reason_without_login(stored), expected);
+            assert_eq!(reason_without_credentials(stored), expected);
         }
         for kept in [
             "",
@@ -101,7 +101,7 @@ mod tests {
             "copied from https://example.com/@ann",
             "ask a:b@c",
         ] {
-            assert_eq!(reason_without_login(kept), kept);
+            assert_eq!(reason_without_credentials(kept), kept);
         }
     }
 }

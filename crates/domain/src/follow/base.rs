@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Agreed, Followed};
-use crate::model::{ConfigKey, Md5, without_login};
+use super::{BaseMd5s, SyncKey};
+use crate::model::{ConfigKey, Md5, without_credentials};
 
 /// Identifies the registry of a sync record by a hash of its address. The hash is persisted, so it must be stable
 /// across versions.
@@ -18,7 +18,7 @@ impl RegistryId {
 
     /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
     pub fn of(address: &str) -> RegistryId {
-        let address = without_login(address.trim()).to_lowercase();
+        let address = without_credentials(address.trim()).to_lowercase();
         let place = address.split_once("://").map_or(&*address, |(_, place)| place);
         let place = place.trim_end_matches('/');
         let place = place.strip_suffix("/nacos").unwrap_or(place);
@@ -51,27 +51,27 @@ impl std::fmt::Display for RegistryId {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BaseEntry {
     /// The config, instance or namespace.
-    pub about: Followed,
+    pub about: SyncKey,
     /// The MD5s of both sides.
-    pub agreed: Agreed,
+    pub agreed: BaseMd5s,
     /// The remote registry.
     pub registry: RegistryId,
 }
 
-impl Agreed {
+impl BaseMd5s {
     /// The sync base of a namespace, which records only that it existed on both sides.
-    pub const EXISTS: Agreed = Agreed::on(Md5([0; 16]));
+    pub const EXISTS: BaseMd5s = BaseMd5s::on(Md5([0; 16]));
 
     /// Creates a sync base with the same MD5 on both sides.
-    pub const fn on(md5: Md5) -> Agreed {
-        Agreed {
+    pub const fn on(md5: Md5) -> BaseMd5s {
+        BaseMd5s {
             theirs: md5,
             ours: md5,
         }
     }
 }
 
-/// Selects the IDs in a sync base that refer to the registry at `addresses`. `md5_there` returns the MD5s of that
+/// Selects the IDs in a sync base that refer to the registry at `addresses`. `remote_md5` returns the MD5s of that
 /// registry's configs.
 ///
 /// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So
@@ -85,7 +85,7 @@ pub fn matching_registries(
     let mut majorities = BTreeMap::<RegistryId, i64>::new();
     for entry in base {
         let majority = majorities.entry(entry.registry).or_default();
-        if let Followed::Config(key) = &entry.about {
+        if let SyncKey::Config(key) = &entry.about {
             *majority += if md5_there(key) == Some(entry.agreed.theirs) {
                 1
             } else {
@@ -103,7 +103,7 @@ mod tests {
     use crate::model::NamespaceId;
 
     #[test]
-    fn spellings_of_an_address_have_one_id() {
+    fn equivalent_addresses_have_same_id() {
         let id = RegistryId::of("http://nacos.example:8848");
         for same in ["Nacos.example", "http://ann:secret@nacos.example:8848/nacos/"] {
             assert_eq!(RegistryId::of(same), id, "{same}");
@@ -117,8 +117,8 @@ mod tests {
         let (database, node) = (RegistryId::of("db:3306/nacos"), RegistryId::of("node"));
         let md5 = Md5::of(b"content");
         let base = ["a", "b", "c"].map(|data_id| BaseEntry {
-            about: Followed::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
-            agreed: Agreed::on(md5),
+            about: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
+            agreed: BaseMd5s::on(md5),
             registry: database,
         });
         let matching = |address, present: &[&str]| {

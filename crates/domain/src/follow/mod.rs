@@ -3,16 +3,16 @@
 //!
 //! | Module | Responsibility |
 //! |---|---|
-//! | `sides` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
+//! | `three_way` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
 //! | `base` | matching a stored sync base to a registry; also used by import and export |
-//! | `mapping` | merging the lists in Dubbo's `mapping` group |
+//! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
 //! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
-//! | `copies_there` | creating and removing remote copies of local instances |
-//! | `copies_here` | creating and removing local copies of remote instances |
+//! | `remote_copies` | creating and removing remote copies of local instances |
+//! | `local_copies` | creating and removing local copies of remote instances |
 //! | `persistent` | copying and removing persistent instances |
-//! | `link` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
-//! | `check` | verifying that consumers get the same instances on both sides |
+//! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
+//! | `consistency` | verifying that consumers get the same instances on both sides |
 //! | `new_names` | finding new names in a long list with few reads |
 //! | `pauses` | the delay between two comparisons |
 //! | `task` | the sync task and its records in the replicated state |
@@ -26,33 +26,39 @@
 
 mod address;
 mod base;
-mod check;
-mod copies_here;
-mod copies_there;
-mod link;
-mod mapping;
+mod consistency;
+mod dubbo_mapping;
+mod instance_merge;
+mod local_copies;
 mod new_names;
 mod pauses;
 mod persistent;
 mod plan;
+mod remote_copies;
 mod removals;
 mod service;
-mod sides;
 mod task;
+mod three_way;
 
-pub use crate::naming::Persistent as Registered;
-pub use address::{COPIED_FROM, LOST_FROM, UnclearAddress, address_to_store, reason_without_login};
+pub use crate::naming::StoredInstance as Registered;
+pub use address::{
+    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
+    reason_without_credentials,
+};
 pub use base::{BaseEntry, RegistryId, matching_registries};
-pub use check::{Differences, difference};
-pub use copies_there::{BEAT_TIMES, without_beat_times};
-pub use mapping::{GROUP as MAPPING_GROUP, merged};
-pub use new_names::NewNames;
+pub use consistency::{DifferenceTracker, difference};
+pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merged};
+pub use new_names::NewNameSearch;
 pub use pauses::pause;
-pub use plan::{Comparison, Listed, Made, Plan, Rules, Target, There, Verb, Write, instance_md5};
-pub use removals::{Judged, RemovalEffect, Removals};
-pub use service::ServiceMemory;
-pub use sides::{Agreed, ONLY_HERE, Side, Step, compare, is_conflict, mirror};
-pub use task::{Edit, FollowRefusal, Followed, Note, Phase, Report, TEXT_BYTES_MAX, Task};
+pub use plan::{
+    Comparison, InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, SyncPlan, SyncRules,
+    WriteOperation, WriteTarget, instance_md5,
+};
+pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
+pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
+pub use service::ServiceSyncState;
+pub use task::{FollowRejection, Report, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, TEXT_BYTES_MAX};
+pub use three_way::{BaseMd5s, LOCAL_ONLY_REASON, Side, SyncStep, compare, is_conflict, mirror};
 
 #[cfg(test)]
 mod tests;

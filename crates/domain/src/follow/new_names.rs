@@ -8,11 +8,11 @@ const ROWS_MAX: usize = 40;
 
 /// A search for new names. The caller fetches the rows that the search requests.
 #[derive(Debug)]
-pub struct NewNames<'a, K> {
+pub struct NewNameSearch<'a, K> {
     /// The names that are already known, sorted.
     known: &'a [&'a K],
     /// Ranges of the list that contain new names.
-    parts: Vec<Part>,
+    parts: Vec<RowRange>,
     /// Number of rows that may still be read.
     rows_left: usize,
     /// The end of the list is read first, because servers that do not sort their lists append new names.
@@ -22,7 +22,7 @@ pub struct NewNames<'a, K> {
 
 /// A range of rows in the list.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct RowRange {
     from: usize,
     /// Position after the last row.
     to: usize,
@@ -32,17 +32,17 @@ struct Part {
     new_until: usize,
 }
 
-impl<'a, K: Ord> NewNames<'a, K> {
+impl<'a, K: Ord> NewNameSearch<'a, K> {
     /// Starts a search in a list of `total` rows that contains all `known` names and some new ones.
-    pub fn new(known: &'a [&'a K], total: usize) -> NewNames<'a, K> {
+    pub fn new(known: &'a [&'a K], total: usize) -> NewNameSearch<'a, K> {
         let new = total.saturating_sub(known.len());
-        let part = Part {
+        let part = RowRange {
             from: 0,
             to: total,
             new_before: 0,
             new_until: new,
         };
-        NewNames {
+        NewNameSearch {
             known,
             parts: if new > 0 { vec![part] } else { Vec::new() },
             rows_left: ROWS_MAX * new,
@@ -61,7 +61,7 @@ impl<'a, K: Ord> NewNames<'a, K> {
         })
     }
 
-    /// Processes the row at [`NewNames::position`]. Returns false if the search failed because the list is unsorted or
+    /// Processes the row at [`NewNameSearch::position`]. Returns false if the search failed because the list is unsorted or
     /// changed concurrently.
     pub fn read(&mut self, name: K) -> bool {
         let (Some(at), Some(part)) = (self.position(), self.parts.pop()) else {
@@ -76,7 +76,7 @@ impl<'a, K: Ord> NewNames<'a, K> {
         if self.is_at_end && is_new {
             self.found.push(name);
             let new_until = part.new_until - 1;
-            self.add(Part {
+            self.add(RowRange {
                 to: at,
                 new_until,
                 ..part
@@ -91,12 +91,12 @@ impl<'a, K: Ord> NewNames<'a, K> {
         if new_before < part.new_before || new_after > part.new_until {
             return false;
         }
-        self.add(Part {
+        self.add(RowRange {
             from: at + 1,
             new_before: new_after,
             ..part
         });
-        self.add(Part {
+        self.add(RowRange {
             to: at,
             new_until: new_before,
             ..part
@@ -112,7 +112,7 @@ impl<'a, K: Ord> NewNames<'a, K> {
         self.found
     }
 
-    fn add(&mut self, part: Part) {
+    fn add(&mut self, part: RowRange) {
         if part.new_until > part.new_before && part.to > part.from {
             self.parts.push(part);
         }
@@ -126,7 +126,7 @@ mod tests {
     /// Returns the new names found and the number of rows read; `None` if the search failed.
     fn search(known: &[u32], list: &[u32]) -> Option<(Vec<u32>, usize)> {
         let known: Vec<&u32> = known.iter().collect();
-        let mut search = NewNames::new(&known, list.len());
+        let mut search = NewNameSearch::new(&known, list.len());
         let mut rows = 0;
         while let Some(position) = search.position() {
             rows += 1;
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn new_names_at_the_end_of_any_list_are_found() {
+    fn appended_names_are_found_in_any_list() {
         assert_eq!(
             search(&[1, 2, 3, 4, 5], &[5, 3, 1, 4, 2, 0, 9]),
             Some((vec![0, 9], 2))

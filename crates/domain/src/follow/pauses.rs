@@ -19,7 +19,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_copy_is_followed_by_a_comparison() {
+    fn copy_time_counts_towards_pause() {
         let of = |listing, copying| {
             let (listing, copying) = (Duration::from_secs(listing), Duration::from_secs(copying));
             pause(listing, copying, 9, Duration::from_secs(60)).as_millis()

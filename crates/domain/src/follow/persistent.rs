@@ -4,20 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::link::{Attempt, Link};
-use super::plan::{Comparison, Plan, Target, Verb, base_of, md5};
-use super::{Agreed, Note, ONLY_HERE, Registered, RemovalEffect, Side, Step, compare, is_conflict, mirror};
+use super::instance_merge::{InstanceMerge, WriteAttempt};
+use super::plan::{Comparison, SyncPlan, WriteOperation, WriteTarget, md5, merge_base_from_record};
+use super::{
+    BaseMd5s, LOCAL_ONLY_REASON, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare, is_conflict,
+    mirror,
+};
 use crate::model::Endpoint;
 use crate::naming::Instance;
 
 /// How long a remotely deregistered instance may still be listed, in milliseconds.
-const LISTED_MS: u64 = 5_000;
+const STALE_LISTING_MS: u64 = 5_000;
 
 #[derive(Clone, Debug, Default)]
-struct Pair {
-    link: Link,
+struct PersistentPair {
+    link: InstanceMerge,
     /// The sync record in the replicated state. It is stored only after both sides were *observed* to be equal.
-    note: Option<Note>,
+    note: Option<SyncRecord>,
     /// The health status that the remote registry last listed.
     healthy: Option<bool>,
     /// Time of the remote deregistration, in milliseconds.
@@ -28,25 +31,25 @@ struct Pair {
 
 /// Sync state of the persistent instances of one service.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PersistentPairs(BTreeMap<Endpoint, Pair>);
+pub(super) struct PersistentPairs(BTreeMap<Endpoint, PersistentPair>);
 
 impl PersistentPairs {
-    pub(super) fn compare(&mut self, sides: Comparison<'_>, plan: &mut Plan) {
+    pub(super) fn compare(&mut self, sides: Comparison<'_>, plan: &mut SyncPlan) {
         let (theirs, ours) = (&sides.there.persistent, &sides.here.persistent);
         let all = theirs.keys().chain(ours.keys()).chain(self.0.keys());
         for endpoint in all.cloned().collect::<BTreeSet<_>>() {
             let pair = self.0.entry(endpoint.clone()).or_default();
-            let is_over = |ms: &mut u64| sides.now_ms >= *ms + LISTED_MS;
+            let is_over = |ms: &mut u64| sides.now_ms >= *ms + STALE_LISTING_MS;
             pair.deregistered_ms.take_if(is_over);
             match (theirs.get(&endpoint), ours.get(&endpoint)) {
                 (Some(_), _) if pair.deregistered_ms.is_some() => {}
                 (Some(there), Some(here)) => pair.merge(sides, &endpoint, there, here, plan),
-                (Some(there), None) => pair.only_there(sides, &endpoint, there, plan),
-                (None, Some(here)) => pair.only_here(sides, &endpoint, here, plan),
+                (Some(there), None) => pair.sync_remote_only(sides, &endpoint, there, plan),
+                (None, Some(here)) => pair.sync_local_only(sides, &endpoint, here, plan),
                 (None, None) if pair.note.is_some() => {
-                    plan.notes.push((Target::Persistent, endpoint.clone(), None))
+                    plan.notes.push((WriteTarget::Persistent, endpoint.clone(), None))
                 }
-                (None, None) if pair.link.expects_news(sides.now_ms) => {}
+                (None, None) if pair.link.awaits_confirmation(sides.now_ms) => {}
                 (None, None) => drop(self.0.remove(&endpoint)),
             }
             if self.0.get(&endpoint).is_some_and(|pair| pair.has_conflict) {
@@ -55,7 +58,7 @@ impl PersistentPairs {
         }
     }
 
-    pub(super) fn noted(&mut self, endpoint: &Endpoint, note: Option<Note>) {
+    pub(super) fn set_sync_record(&mut self, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match note {
             Some(_) => {
                 let pair = self.0.entry(endpoint.clone()).or_default();
@@ -65,23 +68,23 @@ impl PersistentPairs {
         }
     }
 
-    pub(super) fn deregistered(&mut self, now_ms: u64, endpoint: &Endpoint) {
+    pub(super) fn record_deregistration(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.0.entry(endpoint.clone()).or_default().deregistered_ms = Some(now_ms);
     }
 
-    pub(super) fn is_unfinished(&self) -> bool {
+    pub(super) fn has_pending_work(&self) -> bool {
         let mut pairs = self.0.values();
         pairs.any(|pair| {
             pair.note.is_none()
                 || pair.has_conflict
                 || pair.deregistered_ms.is_some()
-                || !pair.link.sent().is_empty()
+                || !pair.link.unconfirmed_writes().is_empty()
         })
     }
 
-    pub(super) fn expects_news(&self, now_ms: u64) -> bool {
+    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
         let mut pairs = self.0.values();
-        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.link.expects_news(now_ms))
+        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.link.awaits_confirmation(now_ms))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -89,10 +92,10 @@ impl PersistentPairs {
     }
 }
 
-impl Pair {
+impl PersistentPair {
     /// Decides what to do if the instance is missing on one side.
-    fn step(&self, sides: Comparison<'_>, there: Option<&Registered>, here: Option<&Registered>) -> Step {
-        let known = self.note.and_then(Note::agreed);
+    fn step(&self, sides: Comparison<'_>, there: Option<&Registered>, here: Option<&Registered>) -> SyncStep {
+        let known = self.note.and_then(SyncRecord::base_md5s);
         let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
         match sides.rules.is_read_only {
             true => mirror(theirs, ours, known),
@@ -102,38 +105,48 @@ impl Pair {
 
     /// Records a conflict if both sides differ from the sync record and from each other.
     fn detect_conflict(&mut self, sides: Comparison<'_>, there: Option<&Instance>, here: Option<&Instance>) {
-        let (theirs, ours, known) = (there.map(md5), here.map(md5), self.note.and_then(Note::agreed));
+        let (theirs, ours, known) = (
+            there.map(md5),
+            here.map(md5),
+            self.note.and_then(SyncRecord::base_md5s),
+        );
         let step = compare(theirs, ours, known, sides.rules.decides);
         self.has_conflict |= !sides.rules.is_read_only && is_conflict(step, theirs, ours, known);
     }
 
-    fn only_there(
+    fn sync_remote_only(
         &mut self,
         sides: Comparison<'_>,
         endpoint: &Endpoint,
         there: &Registered,
-        plan: &mut Plan,
+        plan: &mut SyncPlan,
     ) {
-        let is_ours = self.link.sent().contains(&there.instance);
-        if is_ours || self.step(sides, Some(there), None) == Step::RemoveFrom(Side::Theirs) {
+        let is_ours = self.link.unconfirmed_writes().contains(&there.instance);
+        if is_ours || self.step(sides, Some(there), None) == SyncStep::RemoveFrom(Side::Theirs) {
             plan.removed
                 .push((Side::Theirs, endpoint.clone(), RemovalEffect::LeavesOthers));
             return;
         }
         self.detect_conflict(sides, Some(&there.instance), None);
-        self.link = Link::new(&there.instance, Vec::new(), false);
+        self.link = InstanceMerge::new(&there.instance, Vec::new(), false);
         self.store(sides, endpoint, there.clone(), plan);
     }
 
-    fn only_here(&mut self, sides: Comparison<'_>, endpoint: &Endpoint, here: &Registered, plan: &mut Plan) {
+    fn sync_local_only(
+        &mut self,
+        sides: Comparison<'_>,
+        endpoint: &Endpoint,
+        here: &Registered,
+        plan: &mut SyncPlan,
+    ) {
         let shown = Registered {
-            instance: sides.here.shown(endpoint, &here.instance),
+            instance: sides.here.with_overrides(endpoint, &here.instance),
             healthy: here.healthy,
         };
-        let is_new = self.deregistered_ms.take().is_some() || !self.link.sent().is_empty();
+        let is_new = self.deregistered_ms.take().is_some() || !self.link.unconfirmed_writes().is_empty();
         match self.step(sides, None, Some(&shown)) {
-            Step::OnlyHere => plan.refusal = Some(ONLY_HERE),
-            Step::RemoveFrom(_) if !is_new => {
+            SyncStep::OnlyHere => plan.refusal = Some(LOCAL_ONLY_REASON),
+            SyncStep::RemoveFrom(_) if !is_new => {
                 plan.removed
                     .push((Side::Ours, endpoint.clone(), RemovalEffect::LeavesOthers));
             }
@@ -143,7 +156,12 @@ impl Pair {
                 }
                 self.link.base.get_or_insert_with(|| Arc::clone(&here.instance));
                 if self.link.write(sides.now_ms, &shown.instance, None).is_some() {
-                    plan.write(Verb::Register, Target::Persistent, endpoint, &shown);
+                    plan.write(
+                        WriteOperation::Register,
+                        WriteTarget::Persistent,
+                        endpoint,
+                        &shown,
+                    );
                 }
             }
         }
@@ -155,17 +173,17 @@ impl Pair {
         endpoint: &Endpoint,
         there: &Registered,
         here: &Registered,
-        plan: &mut Plan,
+        plan: &mut SyncPlan,
     ) {
         let rules = sides.rules;
-        let shown = sides.here.shown(endpoint, &here.instance);
+        let shown = sides.here.with_overrides(endpoint, &here.instance);
         if self.link.base.is_none() {
             self.detect_conflict(sides, Some(&there.instance), Some(&shown));
         }
         self.link.base = Some(match (self.link.base.take(), self.note, rules.decides) {
             _ if rules.is_read_only => Arc::clone(&shown),
             (Some(base), ..) => base,
-            (None, Some(note), _) => base_of(note, &shown, &there.instance),
+            (None, Some(note), _) => merge_base_from_record(note, &shown, &there.instance),
             // An override that an operator set locally since the import counts as a local change.
             (None, None, Side::Theirs) => Arc::clone(&here.instance),
             (None, None, Side::Ours) => Arc::clone(&there.instance),
@@ -185,30 +203,36 @@ impl Pair {
             let instance = Arc::clone(&instance);
             self.store(sides, endpoint, Registered { instance, healthy }, plan);
         }
-        let agreed = Agreed::on(md5(&shown));
-        if shown == there.instance && (self.has_conflict || self.note.and_then(Note::agreed) != Some(agreed))
+        let agreed = BaseMd5s::on(md5(&shown));
+        if shown == there.instance
+            && (self.has_conflict || self.note.and_then(SyncRecord::base_md5s) != Some(agreed))
         {
-            let note = Note::followed(agreed, self.has_conflict.then_some(agreed.ours));
+            let note = SyncRecord::for_current_task(agreed, self.has_conflict.then_some(agreed.ours));
             plan.notes
-                .push((Target::Persistent, endpoint.clone(), Some(note)));
+                .push((WriteTarget::Persistent, endpoint.clone(), Some(note)));
         }
         let Some(attempt) = self.link.write(sides.now_ms, &instance, Some(&there.instance)) else {
             return;
         };
         let healthy = there.healthy;
         let wanted = Registered { instance, healthy };
-        plan.write(Verb::Register, Target::Persistent, endpoint, &wanted);
+        plan.write(
+            WriteOperation::Register,
+            WriteTarget::Persistent,
+            endpoint,
+            &wanted,
+        );
         let is_edited = self.link.is_edited || sides.here.overrides.contains_key(endpoint);
-        if attempt == Attempt::Again || (rules.keeps_edits && is_edited) {
-            plan.edit(rules, Target::Persistent, endpoint, &wanted);
+        if attempt == WriteAttempt::Again || (rules.keeps_edits && is_edited) {
+            plan.edit(rules, WriteTarget::Persistent, endpoint, &wanted);
         }
     }
 
     /// Registers the instance locally. An earlier local override must not hide its values.
-    fn store(&self, sides: Comparison<'_>, endpoint: &Endpoint, what: Registered, plan: &mut Plan) {
+    fn store(&self, sides: Comparison<'_>, endpoint: &Endpoint, what: Registered, plan: &mut SyncPlan) {
         plan.patch(
             endpoint,
-            &sides.here.shown(endpoint, &what.instance),
+            &sides.here.with_overrides(endpoint, &what.instance),
             &what.instance,
         );
         plan.stored.push((endpoint.clone(), what));

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::link::changes;
-use super::{Agreed, Note, Registered, RemovalEffect, Side};
+use super::instance_merge::changes;
+use super::{BaseMd5s, Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::{Endpoint, Md5};
-use crate::naming::{Instance, OverridePatch, Sides};
+use crate::naming::{Instance, LocalInstances, OverridePatch};
 
 /// Who registered a remote instance, according to its marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Made {
+pub enum InstanceOrigin {
     /// The instance has no marker.
     ByApplication,
     /// The instance has the marker of this cluster. An edit in the Nacos console also passes the marker on to the next
@@ -22,21 +22,21 @@ pub enum Made {
 
 /// An ephemeral instance as listed by the remote registry.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Listed {
+pub struct RemoteInstance {
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
     /// Settings of the instance, without the copy marker.
     pub registered: Registered,
     /// Who registered the instance.
-    pub made: Made,
+    pub made: InstanceOrigin,
 }
 
 /// A service as listed by the remote registry.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct There {
+pub struct RemoteService {
     /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC and its copy
     /// is kept alive over HTTP.
-    pub ephemeral: Vec<Listed>,
+    pub ephemeral: Vec<RemoteInstance>,
     /// The persistent instances.
     pub persistent: BTreeMap<Endpoint, Registered>,
     /// ID of the uninterrupted session in which the service was read, if any. The remote registry does not restart
@@ -44,7 +44,7 @@ pub struct There {
     pub contact: Option<u64>,
 }
 
-impl There {
+impl RemoteService {
     /// Whether the service has no instances.
     pub fn is_empty(&self) -> bool {
         self.ephemeral.is_empty() && self.persistent.is_empty()
@@ -53,7 +53,7 @@ impl There {
 
 /// Sync rules that apply to all services.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Rules {
+pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
     /// The side that wins if a persistent instance initially exists on both.
@@ -70,16 +70,16 @@ pub struct Comparison<'a> {
     /// Monotonic time, in milliseconds.
     pub now_ms: u64,
     /// The service in the remote registry.
-    pub there: &'a There,
+    pub there: &'a RemoteService,
     /// The service in this cluster.
-    pub here: &'a Sides,
+    pub here: &'a LocalInstances,
     /// Sync rules that apply to all services.
-    pub rules: Rules,
+    pub rules: SyncRules,
 }
 
 /// The kind of remote instance that a write targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum WriteTarget {
     /// The copy of a locally registered instance.
     Copy,
     /// An instance that its application registered remotely.
@@ -90,7 +90,7 @@ pub enum Target {
 
 /// The operation of a remote write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verb {
+pub enum WriteOperation {
     /// Registers the instance, as an application does.
     Register,
     /// Edits the instance, as an operator does. Replaces the previous edit.
@@ -103,11 +103,11 @@ pub enum Verb {
 
 /// A write request to the remote registry.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Write {
+pub struct RemoteWrite {
     /// The operation.
-    pub verb: Verb,
+    pub verb: WriteOperation,
     /// The kind of instance to write.
-    pub target: Target,
+    pub target: WriteTarget,
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
     /// Settings of the instance, without the copy marker.
@@ -117,9 +117,9 @@ pub struct Write {
 /// The sync actions for a service, executed in field order. After a failure, later comparisons plan the remaining
 /// actions again.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Plan {
+pub struct SyncPlan {
     /// Sync records to store in or delete from the replicated state.
-    pub notes: Vec<(Target, Endpoint, Option<Note>)>,
+    pub notes: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
     /// Persistent instances to register locally.
     pub stored: Vec<(Endpoint, Registered)>,
     /// Operator patches to apply locally.
@@ -131,7 +131,7 @@ pub struct Plan {
     /// Persistent instances to remove from the given side, subject to the removal limits.
     pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
-    pub writes: Vec<Write>,
+    pub writes: Vec<RemoteWrite>,
     /// Remote copies to stop tracking after the writes.
     pub ended: Vec<Endpoint>,
     /// Persistent instances that both sides have changed.
@@ -142,20 +142,26 @@ pub struct Plan {
     pub applications: usize,
 }
 
-impl Plan {
+impl SyncPlan {
     /// Whether there is nothing to do.
     pub fn is_idle(&self) -> bool {
         let (refusal, applications) = (self.refusal, self.applications);
         *self
-            == Plan {
+            == SyncPlan {
                 refusal,
                 applications,
-                ..Plan::default()
+                ..SyncPlan::default()
             }
     }
 
-    pub(super) fn write(&mut self, verb: Verb, target: Target, endpoint: &Endpoint, what: &Registered) {
-        self.writes.push(Write {
+    pub(super) fn write(
+        &mut self,
+        verb: WriteOperation,
+        target: WriteTarget,
+        endpoint: &Endpoint,
+        what: &Registered,
+    ) {
+        self.writes.push(RemoteWrite {
             verb,
             target,
             endpoint: endpoint.clone(),
@@ -165,12 +171,18 @@ impl Plan {
 
     /// Edits an instance that was just registered. If the registry stores edits separately, the edit omits the
     /// metadata, which would override that of later registrations.
-    pub(super) fn edit(&mut self, rules: Rules, target: Target, endpoint: &Endpoint, what: &Registered) {
+    pub(super) fn edit(
+        &mut self,
+        rules: SyncRules,
+        target: WriteTarget,
+        endpoint: &Endpoint,
+        what: &Registered,
+    ) {
         let mut what = what.clone();
         if rules.keeps_edits {
             Arc::make_mut(&mut what.instance).metadata = Default::default();
         }
-        self.write(Verb::Edit, target, endpoint, &what);
+        self.write(WriteOperation::Edit, target, endpoint, &what);
     }
 
     /// Plans patches that change a local instance from `shown`, as consumers would see it, to `wanted`.
@@ -200,17 +212,21 @@ pub(super) fn md5(instance: &Instance) -> Md5 {
 }
 
 /// Returns the sync record for an instance that is identical on both sides.
-pub(super) fn agreed(instance: &Instance) -> Note {
-    Note::followed(Agreed::on(md5(instance)), None)
+pub(super) fn in_sync_record(instance: &Instance) -> SyncRecord {
+    SyncRecord::for_current_task(BaseMd5s::on(md5(instance)), None)
 }
 
 /// Reconstructs the merge base from the sync record alone, after another node ran the sync. The side that changed since
 /// then wins. If both changed, the local side wins, except that an instance that is offline on either side stays
 /// offline.
-pub(super) fn base_of(note: Note, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
+pub(super) fn merge_base_from_record(
+    note: SyncRecord,
+    here: &Arc<Instance>,
+    there: &Arc<Instance>,
+) -> Arc<Instance> {
     match note {
-        Note::Agreed { agreed, .. } if agreed.theirs == md5(there) => Arc::clone(there),
-        Note::Agreed { agreed, .. } if agreed.ours == md5(here) => Arc::clone(here),
+        SyncRecord::Agreed { agreed, .. } if agreed.theirs == md5(there) => Arc::clone(there),
+        SyncRecord::Agreed { agreed, .. } if agreed.ours == md5(here) => Arc::clone(here),
         _ => Arc::new(Instance {
             enabled: true,
             ..(**there).clone()

@@ -18,11 +18,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 /// How long an entry must stay missing before a deferred removal is applied, in milliseconds.
-const AGAIN_MS: u64 = 30_000;
+const REMOVAL_DELAY_MS: u64 = 30_000;
 /// Window in which removals are counted together, in milliseconds.
-const TOGETHER_MS: u64 = 60_000;
+const REMOVAL_WINDOW_MS: u64 = 60_000;
 /// Maximum number of observed removals per comparison that never require confirmation by an operator.
-const WITNESSED_MAX: usize = 10;
+const OBSERVED_REMOVALS_MAX: usize = 10;
 
 /// The effect of a removal on clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,16 +40,16 @@ pub enum RemovalEffect {
 
 /// Tracks pending and recent removals for one kind of entry on one side.
 #[derive(Debug)]
-pub struct Removals<K> {
+pub struct RemovalGuard<K> {
     /// Pending removals, with the time of the first list that omitted the entry, in milliseconds.
     waiting: BTreeMap<K, u64>,
     /// Recent removals, oldest first.
-    recent: VecDeque<Removed>,
+    recent: VecDeque<RemovalBatch>,
 }
 
 /// Removals of one comparison.
 #[derive(Clone, Copy, Debug)]
-struct Removed {
+struct RemovalBatch {
     at_ms: u64,
     count: usize,
     /// Number of removed entries that were not replaced.
@@ -58,7 +58,7 @@ struct Removed {
 
 /// The removal decisions of one comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Judged<K> {
+pub struct RemovalDecision<K> {
     /// Entries to remove now.
     pub remove: Vec<K>,
     /// Number of removals that wait for another list.
@@ -67,16 +67,16 @@ pub struct Judged<K> {
     pub asked: usize,
 }
 
-impl<K> Default for Removals<K> {
-    fn default() -> Removals<K> {
-        Removals {
+impl<K> Default for RemovalGuard<K> {
+    fn default() -> RemovalGuard<K> {
+        RemovalGuard {
             waiting: BTreeMap::new(),
             recent: VecDeque::new(),
         }
     }
 }
 
-impl<K: Ord + Clone> Removals<K> {
+impl<K: Ord + Clone> RemovalGuard<K> {
     /// Returns the entries whose removal waits for another list or for confirmation.
     pub fn waiting(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
@@ -87,21 +87,21 @@ impl<K: Ord + Clone> Removals<K> {
     ///
     /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
     /// pending, and `missing` must still contain them.
-    pub fn judge(
+    pub fn decide(
         &mut self,
         now_ms: u64,
         mut missing: Vec<(K, RemovalEffect)>,
         kept: usize,
         confirmed: Option<u64>,
-    ) -> Judged<K> {
+    ) -> RemovalDecision<K> {
         while let Some(removed) = self.recent.front()
-            && removed.at_ms + TOGETHER_MS <= now_ms
+            && removed.at_ms + REMOVAL_WINDOW_MS <= now_ms
         {
             self.recent.pop_front();
         }
         let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Witnessed;
         let witnessed = missing.iter().filter(|one| is_witnessed(one)).count();
-        let is_plausible = witnessed <= WITNESSED_MAX.max(kept);
+        let is_plausible = witnessed <= OBSERVED_REMOVALS_MAX.max(kept);
         let certain = missing.extract_if(.., |one| is_plausible && is_witnessed(one));
         let certain: Vec<K> = certain.map(|(thing, _)| thing).collect();
         let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
@@ -115,7 +115,7 @@ impl<K: Ord + Clone> Removals<K> {
         let (mut remove, mut lost, mut asked) = (Vec::new(), 0, 0);
         for (thing, effect) in missing {
             let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
-            let is_listed_again = confirmed.is_some() && now_ms - since_ms >= AGAIN_MS;
+            let is_listed_again = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
             let is_sure = is_listed_again || !(is_much || effect == RemovalEffect::EmptiesService);
             let needs_operator = is_most && is_lost(effect);
             if (is_confirmed && is_lost(effect)) || (is_sure && !needs_operator) {
@@ -127,14 +127,14 @@ impl<K: Ord + Clone> Removals<K> {
             }
         }
         if !remove.is_empty() {
-            self.recent.push_back(Removed {
+            self.recent.push_back(RemovalBatch {
                 at_ms: now_ms,
                 count: remove.len(),
                 lost,
             });
         }
         remove.extend(certain);
-        Judged {
+        RemovalDecision {
             remove,
             waiting: self.waiting.len() - asked,
             asked,
@@ -152,140 +152,140 @@ mod tests {
         range.map(|thing| (thing, effect)).collect()
     }
 
-    fn counts(judged: &Judged<u32>) -> (usize, usize, usize) {
+    fn counts(judged: &RemovalDecision<u32>) -> (usize, usize, usize) {
         (judged.remove.len(), judged.waiting, judged.asked)
     }
 
     #[test]
-    fn a_single_removal_is_carried_out_at_once() {
-        let mut removals = Removals::default();
-        let judged = removals.judge(0, missing(0..1, LeavesOthers), 1, Some(0));
+    fn single_removal_is_applied_immediately() {
+        let mut removals = RemovalGuard::default();
+        let judged = removals.decide(0, missing(0..1, LeavesOthers), 1, Some(0));
         assert_eq!(judged.remove, [0]);
-        let mut removals = Removals::default();
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..10, LeavesOthers), 90, Some(0))),
+            counts(&removals.decide(0, missing(0..10, LeavesOthers), 90, Some(0))),
             (10, 0, 0)
         );
     }
 
     #[test]
-    fn what_empties_a_service_must_be_missing_for_half_a_minute() {
-        let mut removals = Removals::default();
+    fn removal_that_empties_service_waits_30_seconds() {
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
+            counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(29_999, missing(0..1, EmptiesService), 99, Some(0))),
+            counts(&removals.decide(29_999, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(30_000, missing(0..1, EmptiesService), 99, Some(0))),
+            counts(&removals.decide(30_000, missing(0..1, EmptiesService), 99, Some(0))),
             (1, 0, 0)
         );
         // The entry reappeared in between.
-        let mut removals = Removals::default();
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
+            counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
-        assert_eq!(counts(&removals.judge(10_000, vec![], 100, Some(0))), (0, 0, 0));
+        assert_eq!(counts(&removals.decide(10_000, vec![], 100, Some(0))), (0, 0, 0));
         assert_eq!(
-            counts(&removals.judge(30_000, missing(0..1, EmptiesService), 99, Some(0))),
+            counts(&removals.decide(30_000, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
     }
 
     #[test]
-    fn only_a_complete_list_is_another_list() {
-        let mut removals = Removals::default();
+    fn deferred_removal_requires_complete_list() {
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
+            counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(31_000, missing(0..1, EmptiesService), 99, None)),
+            counts(&removals.decide(31_000, missing(0..1, EmptiesService), 99, None)),
             (0, 1, 0)
         );
         let one_more = [missing(0..1, EmptiesService), missing(1..2, LeavesOthers)].concat();
-        assert_eq!(counts(&removals.judge(32_000, one_more, 98, None)), (1, 1, 0));
+        assert_eq!(counts(&removals.decide(32_000, one_more, 98, None)), (1, 1, 0));
         assert_eq!(
-            counts(&removals.judge(33_000, missing(0..1, EmptiesService), 98, Some(0))),
+            counts(&removals.decide(33_000, missing(0..1, EmptiesService), 98, Some(0))),
             (1, 0, 0)
         );
     }
 
     #[test]
-    fn more_than_a_tenth_within_a_minute_waits() {
-        let mut removals = Removals::default();
+    fn removals_above_ten_percent_per_minute_are_deferred() {
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..10, LeavesOthers), 90, Some(0))),
+            counts(&removals.decide(0, missing(0..10, LeavesOthers), 90, Some(0))),
             (10, 0, 0)
         );
         assert_eq!(
-            counts(&removals.judge(1_000, missing(10..11, LeavesOthers), 89, Some(0))),
+            counts(&removals.decide(1_000, missing(10..11, LeavesOthers), 89, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(31_000, missing(10..11, LeavesOthers), 89, Some(0))),
+            counts(&removals.decide(31_000, missing(10..11, LeavesOthers), 89, Some(0))),
             (1, 0, 0)
         );
         assert_eq!(
-            counts(&removals.judge(92_000, missing(11..15, LeavesOthers), 85, Some(0))),
+            counts(&removals.decide(92_000, missing(11..15, LeavesOthers), 85, Some(0))),
             (4, 0, 0)
         );
     }
 
     #[test]
-    fn the_last_applications_can_move_to_other_addresses() {
-        let mut removals = Removals::default();
+    fn last_applications_can_migrate_to_new_addresses() {
+        let mut removals = RemovalGuard::default();
         let last = || missing(0..5, Replaced);
-        assert_eq!(counts(&removals.judge(0, last(), 0, Some(0))), (0, 5, 0));
-        assert_eq!(counts(&removals.judge(30_000, last(), 0, Some(0))), (5, 0, 0));
+        assert_eq!(counts(&removals.decide(0, last(), 0, Some(0))), (0, 5, 0));
+        assert_eq!(counts(&removals.decide(30_000, last(), 0, Some(0))), (5, 0, 0));
         // Entries without replacements still require confirmation, and do not delay the others.
-        let mut removals = Removals::default();
+        let mut removals = RemovalGuard::default();
         let both = || [last(), missing(5..8, LeavesOthers)].concat();
-        assert_eq!(counts(&removals.judge(0, both(), 1, Some(0))), (0, 5, 3));
-        assert_eq!(counts(&removals.judge(30_000, both(), 1, Some(0))), (5, 0, 3));
+        assert_eq!(counts(&removals.decide(0, both(), 1, Some(0))), (0, 5, 3));
+        assert_eq!(counts(&removals.decide(30_000, both(), 1, Some(0))), (5, 0, 3));
         // A single removal among many entries is still applied immediately.
-        let mut removals = Removals::default();
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, Replaced), 20, Some(0))),
+            counts(&removals.decide(0, missing(0..1, Replaced), 20, Some(0))),
             (1, 0, 0)
         );
     }
 
     #[test]
-    fn witnessed_removals_wait_only_if_very_many_go_together() {
-        let mut removals = Removals::default();
+    fn observed_removals_wait_only_in_bulk() {
+        let mut removals = RemovalGuard::default();
         for (gone, kept, expected) in [(10, 0, (10, 0, 0)), (30, 30, (30, 0, 0)), (11, 10, (0, 0, 11))] {
-            let judged = removals.judge(0, missing(0..gone, Witnessed), kept, None);
+            let judged = removals.decide(0, missing(0..gone, Witnessed), kept, None);
             assert_eq!(counts(&judged), expected);
         }
     }
 
     #[test]
-    fn more_than_half_waits_for_an_operator() {
-        let mut removals = Removals::default();
+    fn removing_more_than_half_requires_confirmation() {
+        let mut removals = RemovalGuard::default();
         for now_ms in [0, 40_000, 3_600_000] {
             assert_eq!(
-                counts(&removals.judge(now_ms, missing(0..51, LeavesOthers), 49, Some(0))),
+                counts(&removals.decide(now_ms, missing(0..51, LeavesOthers), 49, Some(0))),
                 (0, 0, 51)
             );
         }
         // The additional missing entry was not confirmed.
-        let judged = removals.judge(3_600_001, missing(0..52, LeavesOthers), 48, Some(51));
+        let judged = removals.decide(3_600_001, missing(0..52, LeavesOthers), 48, Some(51));
         assert_eq!(counts(&judged), (0, 0, 52));
-        let judged = removals.judge(3_600_002, missing(0..51, LeavesOthers), 49, Some(51));
+        let judged = removals.decide(3_600_002, missing(0..51, LeavesOthers), 49, Some(51));
         assert_eq!(counts(&judged), (51, 0, 0));
         // Most entries reappeared without intervention.
-        let mut removals = Removals::default();
+        let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..51, LeavesOthers), 49, Some(0))),
+            counts(&removals.decide(0, missing(0..51, LeavesOthers), 49, Some(0))),
             (0, 0, 51)
         );
         assert_eq!(
-            counts(&removals.judge(60_000, missing(0..20, LeavesOthers), 80, Some(0))),
+            counts(&removals.decide(60_000, missing(0..20, LeavesOthers), 80, Some(0))),
             (20, 0, 0)
         );
     }

@@ -2,22 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use super::copies_here::CopiesHere;
-use super::copies_there::CopiesThere;
+use super::local_copies::LocalCopies;
 use super::persistent::PersistentPairs;
-use super::plan::{Comparison, Plan, Target};
-use super::{Note, Registered, RemovalEffect, Side};
+use super::plan::{Comparison, SyncPlan, WriteTarget};
+use super::remote_copies::RemoteCopies;
+use super::{Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::Endpoint;
 
 /// Reason reported for a service that is not synced because its instance types differ.
-const MIXED: &str =
+const MIXED_INSTANCE_TYPES: &str =
     "the service has persistent instances in one registry and ephemeral instances in the other";
 
 /// The sync state of one service. Only its sync records survive a leader change.
 #[derive(Clone, Debug, Default)]
-pub struct ServiceMemory {
-    there: CopiesThere,
-    here: CopiesHere,
+pub struct ServiceSyncState {
+    there: RemoteCopies,
+    here: LocalCopies,
     persistent: PersistentPairs,
     /// The session in which the service was last read.
     contact: Option<u64>,
@@ -27,19 +27,19 @@ pub struct ServiceMemory {
     is_removing: bool,
 }
 
-impl ServiceMemory {
+impl ServiceSyncState {
     /// Compares both sides. The returned plan is assumed to be attempted; actions that have no visible effect are
     /// planned again after a delay.
-    pub fn compare(&mut self, sides: Comparison<'_>) -> Plan {
+    pub fn compare(&mut self, sides: Comparison<'_>) -> SyncPlan {
         let (there, here) = (sides.there, sides.here);
-        let mut plan = Plan::default();
+        let mut plan = SyncPlan::default();
         let is_mixed = (!there.ephemeral.is_empty() && !here.persistent.is_empty())
             || (!there.persistent.is_empty() && !here.clients.is_empty());
         if is_mixed {
-            plan.refusal = Some(MIXED);
+            plan.refusal = Some(MIXED_INSTANCE_TYPES);
             return plan;
         }
-        let sorted = self.there.sort(sides);
+        let sorted = self.there.classify(sides);
         plan.applications = sorted.applications.len();
         if !sides.rules.is_read_only {
             self.there.compare(sides, &sorted, &mut plan);
@@ -48,13 +48,13 @@ impl ServiceMemory {
         if there.ephemeral.is_empty() && here.clients.is_empty() {
             self.persistent.compare(sides, &mut plan);
         }
-        self.witness(there.contact, &mut plan);
+        self.mark_observed_removals(there.contact, &mut plan);
         self.is_removing = !(plan.gone.is_empty() && plan.removed.is_empty());
         plan
     }
 
     /// Marks the removals that the remote registry performed within one uninterrupted session.
-    fn witness(&mut self, contact: Option<u64>, plan: &mut Plan) {
+    fn mark_observed_removals(&mut self, contact: Option<u64>, plan: &mut SyncPlan) {
         let is_unbroken = contact.is_some() && std::mem::replace(&mut self.contact, contact) == contact;
         let copies = plan.gone.iter_mut().map(|(endpoint, effect)| (endpoint, effect));
         let persistent = plan.removed.iter_mut().filter(|(side, ..)| *side == Side::Ours);
@@ -69,46 +69,46 @@ impl ServiceMemory {
 
     /// Loads the sync record of an instance from the replicated state. Called on startup, and after a record from a
     /// plan is stored.
-    pub fn noted(&mut self, target: Target, endpoint: &Endpoint, note: Option<Note>) {
+    pub fn set_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match target {
-            Target::Persistent => self.persistent.noted(endpoint, note),
-            Target::Copy | Target::Application => self.there.noted(endpoint, note),
+            WriteTarget::Persistent => self.persistent.set_sync_record(endpoint, note),
+            WriteTarget::Copy | WriteTarget::Application => self.there.set_sync_record(endpoint, note),
         }
     }
 
     /// Records that a persistent instance was deregistered remotely. It stays listed for a short time.
-    pub fn deregistered(&mut self, now_ms: u64, endpoint: &Endpoint) {
-        self.persistent.deregistered(now_ms, endpoint);
+    pub fn record_deregistration(&mut self, now_ms: u64, endpoint: &Endpoint) {
+        self.persistent.record_deregistration(now_ms, endpoint);
     }
 
     /// Returns the remote copies that need heartbeats.
-    pub fn copies_there(&self) -> impl Iterator<Item = &Endpoint> {
-        self.there.living()
+    pub fn remote_copies(&self) -> impl Iterator<Item = &Endpoint> {
+        self.there.active_endpoints()
     }
 
     /// Returns the registered content of a remote copy: `None` if it was removed, `Some(None)` if it has not been
     /// compared yet.
-    pub fn copy_there(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
+    pub fn remote_copy(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
         self.there.content(endpoint)
     }
 
     /// Whether the service must be compared again, even if nothing changes.
-    pub fn is_unfinished(&self) -> bool {
+    pub fn has_pending_work(&self) -> bool {
         self.is_removing
-            || self.there.is_unfinished()
-            || self.here.is_unfinished()
-            || self.persistent.is_unfinished()
+            || self.there.has_pending_work()
+            || self.here.has_pending_work()
+            || self.persistent.has_pending_work()
     }
 
     /// Whether the remote service must also be read again, because a write is about to become visible.
-    pub fn expects_news(&self, now_ms: u64) -> bool {
-        self.there.expects_news(now_ms)
-            || self.here.expects_news(now_ms)
-            || self.persistent.expects_news(now_ms)
+    pub fn awaits_confirmation(&self, now_ms: u64) -> bool {
+        self.there.awaits_confirmation(now_ms)
+            || self.here.awaits_confirmation(now_ms)
+            || self.persistent.awaits_confirmation(now_ms)
     }
 
     /// Whether this state can be dropped without loss, provided that the service has no instances.
     pub fn is_empty(&self) -> bool {
-        !self.is_unfinished() && self.there.is_empty() && self.persistent.is_empty()
+        !self.has_pending_work() && self.there.is_empty() && self.persistent.is_empty()
     }
 }

@@ -1,16 +1,16 @@
 //! The sync task and its records in the replicated state, which let any node resume the sync.
 
-use super::{Agreed, Registered, RegistryId, Side, Step, compare, mirror};
-use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_login};
+use super::{BaseMd5s, Registered, RegistryId, Side, SyncStep, compare, mirror};
+use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_credentials};
 
 /// Maximum length in bytes of each string in a task, and of a report.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
 
 /// A sync task: the remote registry and the sync options.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Task {
+pub struct SyncTask {
     /// The address of the registry. Since feature level 4, it may be a comma-separated list of node addresses. Version
-    /// 0.3 stored it with credentials, so display [`Task::public_url`] instead.
+    /// 0.3 stored it with credentials, so display [`SyncTask::public_url`] instead.
     pub url: Box<str>,
     /// Username for the remote registry; empty for none.
     pub user: Box<str>,
@@ -27,7 +27,7 @@ pub struct Task {
     /// Whether configs that the remote registry can decrypt are stored locally as plain text. Requires feature level 4.
     pub decrypts: bool,
     /// The current phase of the task.
-    pub phase: Phase,
+    pub phase: SyncPhase,
     /// Number of times an operator has confirmed pending removals.
     pub confirmed: u64,
     /// The IDs under which earlier imports, exports and tasks stored a sync base for this registry. Requires feature
@@ -35,7 +35,7 @@ pub struct Task {
     pub bases: Vec<RegistryId>,
 }
 
-impl Task {
+impl SyncTask {
     /// Whether the task syncs a namespace.
     pub fn covers(&self, namespace: &NamespaceId) -> bool {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
@@ -43,7 +43,7 @@ impl Task {
 
     /// Whether the task uses this sync record as its base. Other records belong to another registry or to other
     /// namespaces.
-    pub fn uses(&self, about: &Followed, note: Note) -> bool {
+    pub fn uses_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
         let registry = note.registry();
         registry == RegistryId::FOLLOWED
             || (self.bases.contains(&registry) && self.covers(&about.namespace_id()))
@@ -58,7 +58,7 @@ impl Task {
 
     /// The address as entered, without secrets.
     pub fn public_url(&self) -> String {
-        without_login(&self.url)
+        without_credentials(&self.url)
     }
 
     /// The address with a scheme and without credentials. It is stored in audit rows, so it must be stable across
@@ -75,17 +75,17 @@ impl Task {
     }
 
     /// Whether the task requires feature level 4, which version 0.3 does not support.
-    pub fn is_of_level_4(&self) -> bool {
+    pub fn requires_level_4(&self) -> bool {
         self.decrypts || self.url.contains(',')
     }
 
     /// Whether the configs and persistent instances of a namespace can be changed only in the remote registry.
-    pub fn owns(&self, namespace: &NamespaceId) -> bool {
+    pub fn is_remote_owned(&self, namespace: &NamespaceId) -> bool {
         self.is_read_only && self.covers(namespace)
     }
 
     /// Returns the sync action for a config or a persistent instance; see [`compare`] and [`mirror`].
-    pub fn step(&self, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>) -> Step {
+    pub fn step(&self, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> SyncStep {
         match self.is_read_only {
             true => mirror(theirs, ours, agreed),
             false => compare(theirs, ours, agreed, self.decides),
@@ -97,15 +97,15 @@ impl Task {
     ///
     /// # Errors
     /// `next` targets another registry, which does not have the existing copies, or uses a different sync mode.
-    pub fn replaced_by(&self, next: &Task, can_move: bool) -> Result<(), FollowRefusal> {
+    pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), FollowRejection> {
         match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
             true => Ok(()),
-            false => Err(FollowRefusal::Busy),
+            false => Err(FollowRejection::Busy),
         }
     }
 }
 
-impl std::fmt::Debug for Task {
+impl std::fmt::Debug for SyncTask {
     /// Omits the password.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Task")
@@ -118,7 +118,7 @@ impl std::fmt::Debug for Task {
 
 /// The phase of a sync task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Phase {
+pub enum SyncPhase {
     /// Keeps both sides in sync.
     #[default]
     Running,
@@ -130,13 +130,13 @@ pub enum Phase {
     Dropping,
 }
 
-impl Phase {
+impl SyncPhase {
     /// Returns the name used in API responses.
     pub fn as_str(self) -> &'static str {
         match self {
-            Phase::Running => "running",
-            Phase::Paused => "paused",
-            Phase::Ending | Phase::Dropping => "ending",
+            SyncPhase::Running => "running",
+            SyncPhase::Paused => "paused",
+            SyncPhase::Ending | SyncPhase::Dropping => "ending",
         }
     }
 }
@@ -146,7 +146,7 @@ pub type Report = Box<str>;
 
 /// The key of a sync record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Followed {
+pub enum SyncKey {
     /// A config.
     Config(ConfigKey),
     /// A persistent instance.
@@ -157,24 +157,24 @@ pub enum Followed {
     Namespace(NamespaceId),
 }
 
-impl Followed {
+impl SyncKey {
     /// Returns the namespace of the entry.
     pub fn namespace_id(&self) -> NamespaceId {
         match self {
-            Followed::Config(key) => key.namespace_id(),
-            Followed::Persistent(service, _) | Followed::Copy(service, _) => service.namespace_id(),
-            Followed::Namespace(id) => id.clone(),
+            SyncKey::Config(key) => key.namespace_id(),
+            SyncKey::Persistent(service, _) | SyncKey::Copy(service, _) => service.namespace_id(),
+            SyncKey::Namespace(id) => id.clone(),
         }
     }
 }
 
 /// A sync record: the replicated state that is kept for one synced entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Note {
+pub enum SyncRecord {
     /// The state when both sides were last in sync.
     Agreed {
         /// The MD5s of both sides.
-        agreed: Agreed,
+        agreed: BaseMd5s,
         /// MD5 of the content that lost a conflict, kept until an operator has reviewed it.
         lost: Option<Md5>,
         /// The remote registry. Any registry other than that of the current task requires feature level 5.
@@ -184,11 +184,11 @@ pub enum Note {
     Made,
 }
 
-impl Note {
+impl SyncRecord {
     /// Creates the record of the current sync task for an entry that is in sync.
-    pub fn followed(agreed: Agreed, lost: Option<Md5>) -> Note {
+    pub fn for_current_task(agreed: BaseMd5s, lost: Option<Md5>) -> SyncRecord {
         let registry = RegistryId::FOLLOWED;
-        Note::Agreed {
+        SyncRecord::Agreed {
             agreed,
             lost,
             registry,
@@ -196,8 +196,8 @@ impl Note {
     }
 
     /// Creates the sync base record for a registry that is not being synced.
-    pub fn base(agreed: Agreed, registry: RegistryId) -> Note {
-        Note::Agreed {
+    pub fn base(agreed: BaseMd5s, registry: RegistryId) -> SyncRecord {
+        SyncRecord::Agreed {
             agreed,
             lost: None,
             registry,
@@ -205,32 +205,32 @@ impl Note {
     }
 
     /// The MD5s of both sides; `None` for a copy.
-    pub fn agreed(self) -> Option<Agreed> {
+    pub fn base_md5s(self) -> Option<BaseMd5s> {
         match self {
-            Note::Agreed { agreed, .. } => Some(agreed),
-            Note::Made => None,
+            SyncRecord::Agreed { agreed, .. } => Some(agreed),
+            SyncRecord::Made => None,
         }
     }
 
     /// Returns the registry that the record refers to.
     pub fn registry(self) -> RegistryId {
         match self {
-            Note::Agreed { registry, .. } => registry,
-            Note::Made => RegistryId::FOLLOWED,
+            SyncRecord::Agreed { registry, .. } => registry,
+            SyncRecord::Made => RegistryId::FOLLOWED,
         }
     }
 
     /// Returns the record that replaces `before`. A conflict stays recorded across later changes until an operator has
     /// reviewed it.
     #[must_use]
-    pub fn after(self, before: Option<Note>) -> Note {
+    pub fn with_conflict_from(self, before: Option<SyncRecord>) -> SyncRecord {
         match (self, before) {
             (
-                Note::Agreed {
+                SyncRecord::Agreed {
                     agreed, lost: None, ..
                 },
-                Some(Note::Agreed { lost, .. }),
-            ) => Note::followed(agreed, lost),
+                Some(SyncRecord::Agreed { lost, .. }),
+            ) => SyncRecord::for_current_task(agreed, lost),
             (note, _) => note,
         }
     }
@@ -238,15 +238,15 @@ impl Note {
 
 /// A change to the sync task or its records.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Edit {
+pub enum SyncEdit {
     /// Starts a sync task, or updates the options of the current one.
-    Begin(Task),
+    Begin(SyncTask),
     /// Sets the phase of the task.
-    Turn(Phase),
+    Turn(SyncPhase),
     /// Confirms the pending removals on behalf of an operator.
     Confirm,
     /// Stores or deletes sync records. The size limit is that of a naming command.
-    Note(Vec<(Followed, Option<Note>)>),
+    Note(Vec<(SyncKey, Option<SyncRecord>)>),
     /// Registers, updates or removes local copies. The size limit is that of a naming command.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
     /// Reports the sync progress.
@@ -255,21 +255,21 @@ pub enum Edit {
     End,
 }
 
-impl Edit {
+impl SyncEdit {
     /// Whether the change requires feature level 4, which version 0.3 does not support.
-    pub fn is_of_level_4(&self) -> bool {
-        matches!(self, Edit::Begin(task) if task.is_of_level_4())
+    pub fn requires_level_4(&self) -> bool {
+        matches!(self, SyncEdit::Begin(task) if task.requires_level_4())
     }
 
     /// Whether the change affects the sync base, which version 0.4 does not support.
-    pub fn is_of_level_5(&self) -> bool {
-        let is_base = |(about, note): &(Followed, Option<Note>)| {
-            matches!(about, Followed::Namespace(_))
+    pub fn requires_level_5(&self) -> bool {
+        let is_base = |(about, note): &(SyncKey, Option<SyncRecord>)| {
+            matches!(about, SyncKey::Namespace(_))
                 || note.is_some_and(|note| note.registry() != RegistryId::FOLLOWED)
         };
         match self {
-            Edit::Begin(task) => !task.bases.is_empty(),
-            Edit::Note(notes) => notes.iter().any(is_base),
+            SyncEdit::Begin(task) => !task.bases.is_empty(),
+            SyncEdit::Note(notes) => notes.iter().any(is_base),
             _ => false,
         }
     }
@@ -277,7 +277,7 @@ impl Edit {
 
 /// The reason why a change to the sync task was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum FollowRefusal {
+pub enum FollowRejection {
     /// Another registry is being synced.
     #[error("this cluster is already syncing with another registry; finish that sync first")]
     Busy,

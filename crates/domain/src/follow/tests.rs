@@ -6,47 +6,56 @@ use std::sync::Arc;
 
 use super::*;
 use crate::model::{Endpoint, Md5, NamespaceId};
-use crate::naming::{Instance, Sides};
+use crate::naming::{Instance, LocalInstances};
 
 #[test]
-fn a_lost_content_stays_known_when_the_config_changes() {
+fn conflict_record_survives_config_change() {
     let md5 = |byte| Md5([byte; 16]);
-    let note = |both, lost| Note::Agreed {
+    let note = |both, lost| SyncRecord::Agreed {
         registry: super::RegistryId::FOLLOWED,
-        agreed: Agreed {
+        agreed: BaseMd5s {
             theirs: md5(both),
             ours: md5(both),
         },
         lost,
     };
     let lost = Some(note(1, Some(md5(7))));
-    assert_eq!(note(2, None).after(lost), note(2, Some(md5(7))));
-    assert_eq!(note(2, Some(md5(8))).after(lost), note(2, Some(md5(8))));
-    assert_eq!(note(2, None).after(Some(note(1, None))), note(2, None));
-    assert_eq!(note(2, None).after(None), note(2, None));
+    assert_eq!(note(2, None).with_conflict_from(lost), note(2, Some(md5(7))));
+    assert_eq!(
+        note(2, Some(md5(8))).with_conflict_from(lost),
+        note(2, Some(md5(8)))
+    );
+    assert_eq!(
+        note(2, None).with_conflict_from(Some(note(1, None))),
+        note(2, None)
+    );
+    assert_eq!(note(2, None).with_conflict_from(None), note(2, None));
 }
 
 #[test]
-fn a_task_can_change_but_not_its_registry() {
-    let task = |url: &str, decides| Task {
+fn task_update_cannot_change_registry() {
+    let task = |url: &str, decides| SyncTask {
         url: url.into(),
         decides,
-        ..Task::default()
+        ..SyncTask::default()
     };
     let before = task("http://10.0.0.1:8848", Side::Theirs);
     assert_eq!(
-        before.replaced_by(&task("http://10.0.0.1:8848", Side::Ours), false),
+        before.check_replacement(&task("http://10.0.0.1:8848", Side::Ours), false),
         Ok(())
     );
     let other = task("http://10.0.0.2:8848", Side::Theirs);
-    assert_eq!(before.replaced_by(&other, false), Err(FollowRefusal::Busy));
-    assert_eq!(before.replaced_by(&other, true), Ok(()));
+    assert_eq!(
+        before.check_replacement(&other, false),
+        Err(FollowRejection::Busy)
+    );
+    assert_eq!(before.check_replacement(&other, true), Ok(()));
 }
 
 #[test]
-fn a_task_covers_all_namespaces_or_those_that_it_names() {
+fn task_covers_all_or_listed_namespaces() {
     let (dev, shop) = (NamespaceId::new("dev"), NamespaceId::new("shop"));
-    let mut task = Task::default();
+    let mut task = SyncTask::default();
     assert!(task.covers(&dev) && task.covers(&NamespaceId::default()));
     task.namespaces.push(shop.clone());
     assert!(task.covers(&shop) && !task.covers(&dev) && !task.covers(&NamespaceId::default()));
@@ -64,77 +73,92 @@ fn registered(healthy: bool, metadata: &[(&str, &str)]) -> Registered {
     Registered { instance, healthy }
 }
 
-fn listing(made: Made, registered: Registered) -> There {
+fn listing(made: InstanceOrigin, registered: Registered) -> RemoteService {
     let endpoint = endpoint();
-    There {
-        ephemeral: vec![Listed {
+    RemoteService {
+        ephemeral: vec![RemoteInstance {
             endpoint,
             registered,
             made,
         }],
-        ..There::default()
+        ..RemoteService::default()
     }
 }
 
-fn plan(memory: &mut ServiceMemory, there: &There, here: &Sides) -> Plan {
+fn plan(memory: &mut ServiceSyncState, there: &RemoteService, here: &LocalInstances) -> SyncPlan {
     memory.compare(Comparison {
         now_ms: 1,
         there,
         here,
-        rules: Rules {
+        rules: SyncRules {
             keeps_edits: true,
             copies_health: true,
-            ..Rules::default()
+            ..SyncRules::default()
         },
     })
 }
 
 #[test]
-fn copies_of_other_followers_are_left_alone() {
-    let there = listing(Made::ByAnother, registered(true, &[]));
-    let plan = plan(&mut ServiceMemory::default(), &there, &Sides::default());
-    assert_eq!(plan, Plan::default());
+fn copies_from_other_clusters_are_ignored() {
+    let there = listing(InstanceOrigin::ByAnother, registered(true, &[]));
+    let plan = plan(
+        &mut ServiceSyncState::default(),
+        &there,
+        &LocalInstances::default(),
+    );
+    assert_eq!(plan, SyncPlan::default());
 }
 
 #[test]
-fn the_mark_alone_makes_no_copy() {
-    let there = listing(Made::ByUs, registered(true, &[]));
-    let plan = plan(&mut ServiceMemory::default(), &there, &Sides::default());
+fn marker_alone_does_not_identify_copy() {
+    let there = listing(InstanceOrigin::ByUs, registered(true, &[]));
+    let plan = plan(
+        &mut ServiceSyncState::default(),
+        &there,
+        &LocalInstances::default(),
+    );
     assert_eq!((plan.copies.len(), plan.writes.len()), (1, 0));
 }
 
 #[test]
-fn a_copy_replaces_what_a_killed_application_has_left_and_has_no_beat_times() {
-    let there = listing(Made::ByApplication, registered(false, &[]));
-    let mut here = Sides::default();
+fn copy_replaces_stale_instance_and_omits_heartbeat_settings() {
+    let there = listing(InstanceOrigin::ByApplication, registered(false, &[]));
+    let mut here = LocalInstances::default();
     let metadata = [("preserved.ip.delete.timeout", "3000"), ("zone", "a")];
     here.clients.insert(endpoint(), registered(true, &metadata));
-    let writes = plan(&mut ServiceMemory::default(), &there, &here).writes;
+    let writes = plan(&mut ServiceSyncState::default(), &there, &here).writes;
     let writes: Vec<_> = writes.into_iter().map(|it| (it.verb, it.registered)).collect();
-    assert_eq!(writes, [(Verb::Register, registered(true, &metadata[1..]))]);
+    assert_eq!(
+        writes,
+        [(WriteOperation::Register, registered(true, &metadata[1..]))]
+    );
 }
 
 #[test]
-fn a_persistent_instance_that_was_taken_out_before_the_first_comparison_stays_out() {
-    let (mut there, mut here) = (There::default(), Sides::default());
+fn persistent_instance_disabled_before_first_sync_stays_disabled() {
+    let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
     there.persistent.insert(endpoint(), registered(true, &[]));
     here.persistent.insert(endpoint(), registered(true, &[]));
     here.overrides.entry(endpoint()).or_default().enabled = Some(false);
-    let plan = plan(&mut ServiceMemory::default(), &there, &here);
+    let plan = plan(&mut ServiceSyncState::default(), &there, &here);
     let writes = plan
         .writes
         .iter()
         .map(|it| (it.verb, it.registered.instance.enabled));
     assert_eq!(
         Vec::from_iter(writes),
-        [(Verb::Register, false), (Verb::Edit, false)]
+        [(WriteOperation::Register, false), (WriteOperation::Edit, false)]
     );
     assert_eq!(plan.patches, []);
 }
 
 #[test]
-fn the_health_of_a_persistent_instance_is_copied_when_it_changes_there() {
-    let (mut there, mut here, mut memory) = (There::default(), Sides::default(), ServiceMemory::default());
+fn remote_health_change_of_persistent_instance_is_copied() {
+    let (mut there, mut here, mut memory) = (
+        RemoteService::default(),
+        LocalInstances::default(),
+        ServiceSyncState::default(),
+    );
     let mut stored = |theirs, ours| {
         there.persistent.insert(endpoint(), registered(theirs, &[]));
         here.persistent.insert(endpoint(), registered(ours, &[]));

@@ -43,25 +43,25 @@ impl Copier {
     }
 
     /// Returns the namespaced kinds that this operation skips, each with the reason.
-    pub fn named(self) -> impl Iterator<Item = (StoredKind, &'static str)> {
+    pub fn skipped_kinds(self) -> impl Iterator<Item = (StoredKind, &'static str)> {
         StoredKind::ALL
             .iter()
-            .filter_map(move |&kind| match kind.copying(self) {
-                Copying::Named(reason) => Some((kind, reason)),
-                Copying::Copied | Copying::OfCluster | Copying::Internal => None,
+            .filter_map(move |&kind| match kind.copy_policy(self) {
+                CopyPolicy::Named(reason) => Some((kind, reason)),
+                CopyPolicy::Copied | CopyPolicy::OfCluster | CopyPolicy::Internal => None,
             })
     }
 
     /// Returns the cluster-scoped kinds that this operation skips. Its report lists them once.
-    pub fn left_with_cluster(self) -> impl Iterator<Item = StoredKind> {
+    pub fn skipped_cluster_kinds(self) -> impl Iterator<Item = StoredKind> {
         let all = StoredKind::ALL.iter().copied();
-        all.filter(move |kind| kind.copying(self) == Copying::OfCluster)
+        all.filter(move |kind| kind.copy_policy(self) == CopyPolicy::OfCluster)
     }
 }
 
 /// How a copy operation handles a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Copying {
+pub enum CopyPolicy {
     /// The kind is copied. If one side cannot store or expose it, the report says so.
     Copied,
     /// The kind is skipped. If the namespace has objects of this kind, the report lists them with this reason.
@@ -90,9 +90,9 @@ pub enum Reference {
 
 impl StoredKind {
     /// Returns how `copier` handles this kind.
-    pub fn copying(self, copier: Copier) -> Copying {
+    pub fn copy_policy(self, copier: Copier) -> CopyPolicy {
         use Copier::{Clone, Export, Import, Promote};
-        use Copying::{Copied, Internal, Named, OfCluster};
+        use CopyPolicy::{Copied, Internal, Named, OfCluster};
         match (self, copier) {
             (Config | McpServer | Agent, _) => Copied,
             (Namespace, Import | Export | Copier::Follow) => Copied,

@@ -67,19 +67,19 @@ impl Document for overload::Limit {
 /// secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the stored value of {name} is invalid: set it again, or delete it")]
-pub struct Unreadable {
+pub struct InvalidDocument {
     /// Name of the document.
     pub name: String,
 }
 
 /// A snapshot of a document. A write passes it as its compare-and-swap precondition.
 #[derive(Clone)]
-pub struct Seen {
+pub struct DocumentSnapshot {
     name: String,
     text: Option<Arc<str>>,
 }
 
-impl Seen {
+impl DocumentSnapshot {
     /// Name of the document.
     pub fn name(&self) -> &str {
         &self.name
@@ -99,9 +99,9 @@ impl Seen {
     ///
     /// # Errors
     /// The stored JSON is not a valid `T`.
-    pub fn value<T: Document>(&self) -> Result<Option<T>, Unreadable> {
+    pub fn value<T: Document>(&self) -> Result<Option<T>, InvalidDocument> {
         let parsed = self.text.as_deref().map(serde_json::from_str).transpose();
-        parsed.map_err(|_cause| Unreadable {
+        parsed.map_err(|_cause| InvalidDocument {
             name: self.name.clone(),
         })
     }
@@ -119,10 +119,10 @@ impl std::fmt::Debug for Documents {
 
 impl Documents {
     /// The document of a type with this key.
-    pub fn get<T: Document>(&self, key: &T::Key) -> Seen {
+    pub fn get<T: Document>(&self, key: &T::Key) -> DocumentSnapshot {
         let name = T::name(key);
         let text = self.0.get(name.as_str()).cloned();
-        Seen { name, text }
+        DocumentSnapshot { name, text }
     }
 
     /// Names of the documents of a kind.

@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 use storage::Table;
 
 pub use action::Action;
-pub use copying::{Copier, Copying, Reference};
+pub use copying::{Copier, CopyPolicy, Reference};
 pub use manual::{limits_markdown, markdown};
-pub use subject::Subject;
+pub use subject::AuditSubject;
 
 use crate::access;
 use crate::ai::{agent, mcp, resource};
@@ -110,7 +110,7 @@ kinds! {
 
 /// Where the rows of a kind are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum StorageLocation {
     /// In these tables, unless another kind claims a row by its prefix.
     Tables(&'static [Table]),
     /// In these tables, under keys with this prefix.
@@ -121,7 +121,7 @@ pub enum Place {
 
 /// Who may change objects of a kind when authentication is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Writer {
+pub enum WriteAccess {
     /// Any user with a permission of this type for the object.
     Permitted(access::Kind),
     /// Administrators.
@@ -132,7 +132,7 @@ pub enum Writer {
 
 /// The backups that contain a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InBackups {
+pub enum BackupInclusion {
     /// All backups.
     All,
     /// Only backups that include users, because the kind is personal data.
@@ -143,7 +143,7 @@ pub enum InBackups {
 
 /// The part of a kind that a backup without secrets must omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Secret {
+pub enum SecretPart {
     /// Nothing. Secrets that users put into config content or metadata are not considered.
     None,
     /// The named part of each row.
@@ -165,7 +165,7 @@ pub enum Topic {
 
 /// Whether approval rules apply to a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Covered {
+pub enum ApprovalScope {
     /// Approval rules apply.
     Yes,
     /// Only rules that explicitly name the group apply, because applications write this kind automatically.
@@ -176,7 +176,7 @@ pub enum Covered {
 
 /// The limit on the number of objects of a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Limit {
+pub enum CountLimit {
     /// Limited only by disk space.
     Disk,
     /// The number is fixed by the server, as the string describes. No request can increase it.
@@ -200,8 +200,8 @@ use StoredKind::{
 
 impl StoredKind {
     /// Returns where the rows of this kind are stored.
-    pub fn place(self) -> Place {
-        use Place::{Groups, Prefix, Tables};
+    pub fn storage_location(self) -> StorageLocation {
+        use StorageLocation::{Groups, Prefix, Tables};
         use tables as t;
         match self {
             Membership => Tables(&[t::MEMBERSHIP, t::LEVEL]),
@@ -217,7 +217,7 @@ impl StoredKind {
             Service => Tables(&[t::SERVICES, t::CLUSTERS]),
             Instance => Tables(&[t::INSTANCES]),
             Override => Tables(&[t::OVERRIDES]),
-            Proposal => Tables(&[t::PROPOSALS, t::TEXTS]),
+            Proposal => Tables(&[t::PROPOSALS, t::PROPOSAL_CONTENTS]),
             ApprovalRule => Tables(&[t::RULES]),
             SyntaxRule => Prefix(&[t::SWITCHES], document::SYNTAX),
             NamespaceSetting => Prefix(&[t::SWITCHES], document::NAMESPACE),
@@ -225,7 +225,7 @@ impl StoredKind {
             Switch => Tables(&[t::SWITCHES]),
             Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK),
             ClientLimit => Prefix(&[t::SWITCHES], document::LIMIT),
-            User => Tables(&[t::USERS, t::LOGINS]),
+            User => Tables(&[t::USERS, t::CREDENTIAL_INDEXES]),
             Role => Tables(&[t::ROLES]),
             Permission => Tables(&[t::PERMISSIONS]),
             Token => Tables(&[t::TOKENS]),
@@ -233,12 +233,12 @@ impl StoredKind {
             SigningSecret => Prefix(&[t::SETTINGS], "secret"),
             Audit => Tables(&[t::AUDIT_HEAD, t::AUDIT]),
             Lock => Tables(&[t::LOCKS]),
-            Follow => Tables(&[t::TASK, t::NOTES, t::COPIES]),
+            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::COPIES]),
         }
     }
 
     /// Whether this kind is namespaced rather than cluster-scoped.
-    pub fn is_in_namespace(self) -> bool {
+    pub fn is_namespaced(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
             | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota => true,
@@ -249,15 +249,15 @@ impl StoredKind {
 
     /// Returns who may change this kind; for a proposal, who may publish it. Changing the color of a namespace requires
     /// an administrator.
-    pub fn writer(self) -> Writer {
+    pub fn write_access(self) -> WriteAccess {
         match self {
-            Config | Variant | Proposal | NamespaceSetting => Writer::Permitted(access::Kind::Config),
-            McpServer | Agent | Prompt | Skill => Writer::Permitted(access::Kind::Ai),
-            Service | Instance | Override => Writer::Permitted(access::Kind::Naming),
-            Lock => Writer::Permitted(access::Kind::Lock),
+            Config | Variant | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
+            McpServer | Agent | Prompt | Skill => WriteAccess::Permitted(access::Kind::Ai),
+            Service | Instance | Override => WriteAccess::Permitted(access::Kind::Naming),
+            Lock => WriteAccess::Permitted(access::Kind::Lock),
             Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | ClientLimit
-            | User | Role | Permission | Token | LoginSetting | Follow => Writer::Administrator,
-            Session | History | SigningSecret | Audit => Writer::Server,
+            | User | Role | Permission | Token | LoginSetting | Follow => WriteAccess::Administrator,
+            Session | History | SigningSecret | Audit => WriteAccess::Server,
         }
     }
 
@@ -329,40 +329,42 @@ impl StoredKind {
     }
 
     /// Returns which backups contain this kind.
-    pub fn in_backups(self) -> InBackups {
+    pub fn backup_inclusion(self) -> BackupInclusion {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | Webhook | ClientLimit | Follow => InBackups::All,
-            User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => InBackups::WithUsers,
-            Session | Lock => InBackups::None,
+            | Quota | Switch | Webhook | ClientLimit | Follow => BackupInclusion::All,
+            User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => {
+                BackupInclusion::WithUsers
+            }
+            Session | Lock => BackupInclusion::None,
         }
     }
 
     /// Returns the part of this kind that a backup without secrets omits.
-    pub fn secret(self) -> Secret {
+    pub fn secret_part(self) -> SecretPart {
         match self {
             // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
-            Token | SigningSecret | Webhook => Secret::Whole,
-            User => Secret::Part("password hash"),
-            Follow => Secret::Part("password"),
+            Token | SigningSecret | Webhook => SecretPart::Whole,
+            User => SecretPart::Part("password hash"),
+            Follow => SecretPart::Part("password"),
             // Version 0.3 wrote the credentials into change reasons.
-            History | Audit => Secret::Part("credentials of a synced registry"),
+            History | Audit => SecretPart::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => Secret::None,
+            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretPart::None,
         }
     }
 
     /// Whether approval rules apply to this kind. For a namespace they apply to deleting it, and for a rule to relaxing
     /// it.
-    pub fn covered(self) -> Covered {
+    pub fn approval_scope(self) -> ApprovalScope {
         match self {
-            Namespace | Config | Variant | ApprovalRule => Covered::Yes,
-            McpServer | Agent | Prompt | Skill => Covered::IfNamed,
+            Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,
+            McpServer | Agent | Prompt | Skill => ApprovalScope::IfNamed,
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
-            | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => Covered::No,
+            | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => ApprovalScope::No,
         }
     }
 
@@ -380,12 +382,14 @@ impl StoredKind {
     }
 
     /// Returns the limit on the number of objects of this kind.
-    pub fn limit(self) -> Limit {
-        let count = |max, of, way_out| Limit::Count { max, of, way_out };
+    pub fn limit(self) -> CountLimit {
+        let count = |max, of, way_out| CountLimit::Count { max, of, way_out };
         match self {
-            Config | McpServer | Agent | Service | Instance | Override => Limit::Disk,
-            Membership | Session => Limit::Fixed("one per node"),
-            Switch | LoginSetting | SigningSecret => Limit::Fixed("one per name that the server supports"),
+            Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
+            Membership | Session => CountLimit::Fixed("one per node"),
+            Switch | LoginSetting | SigningSecret => {
+                CountLimit::Fixed("one per name that the server supports")
+            }
             SyntaxRule => count(
                 crate::syntax::PATTERNS_MAX,
                 "patterns per namespace",
@@ -396,12 +400,14 @@ impl StoredKind {
                 "keys allowed to differ per namespace",
                 "remove one from the list",
             ),
-            Follow => Limit::Fixed("one"),
-            History => Limit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed"),
-            Audit => Limit::Fixed("one million; the oldest is removed"),
+            Follow => CountLimit::Fixed("one"),
+            History => {
+                CountLimit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
+            }
+            Audit => CountLimit::Fixed("one million; the oldest is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
             Variant => count(
-                crate::config::gray::VARIANTS_MAX,
+                crate::config::gray::GRAY_VERSIONS_MAX,
                 "gray versions per config",
                 "delete one",
             ),
@@ -446,14 +452,14 @@ impl StoredKind {
     pub fn of_row(table: Table, key: &[u8]) -> Option<StoredKind> {
         let mut owner = None;
         for &kind in StoredKind::ALL {
-            match kind.place() {
-                Place::Prefix(tables, prefix)
+            match kind.storage_location() {
+                StorageLocation::Prefix(tables, prefix)
                     if tables.contains(&table) && key.starts_with(prefix.as_bytes()) =>
                 {
                     return Some(kind);
                 }
-                Place::Tables(tables) if tables.contains(&table) => owner = Some(kind),
-                Place::Prefix(..) | Place::Tables(_) | Place::Groups(_) => {}
+                StorageLocation::Tables(tables) if tables.contains(&table) => owner = Some(kind),
+                StorageLocation::Prefix(..) | StorageLocation::Tables(_) | StorageLocation::Groups(_) => {}
             }
         }
         owner
@@ -465,14 +471,13 @@ impl StoredKind {
     }
 
     /// Whether the configs of this group store MCP servers or agents.
-    pub fn is_of_ai(group: &str) -> bool {
+    pub fn is_ai_group(group: &str) -> bool {
         StoredKind::of_group(group) != Config
     }
 
     /// The kind that the configs of this group belong to.
     pub fn of_group(group: &str) -> StoredKind {
-        let has_group =
-            |kind: &StoredKind| matches!(kind.place(), Place::Groups(groups) if groups.contains(&group));
+        let has_group = |kind: &StoredKind| matches!(kind.storage_location(), StorageLocation::Groups(groups) if groups.contains(&group));
         StoredKind::ALL.iter().copied().find(has_group).unwrap_or(Config)
     }
 }

@@ -5,7 +5,7 @@ use crate::model::NamespaceId;
 
 /// The object that an audit log row refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Subject<'a> {
+pub struct AuditSubject<'a> {
     /// The kind of the object. Gray versions, MCP servers and agents count as configs.
     pub kind: StoredKind,
     /// The namespace in the row; `public` for the default one. For a permission, it may contain `*`.
@@ -14,9 +14,9 @@ pub struct Subject<'a> {
     pub item: Option<(&'a str, &'a str)>,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> AuditSubject<'a> {
     /// Parses the subject from the action and target of a row.
-    pub fn of(action: Action, target: &'a str) -> Subject<'a> {
+    pub fn of(action: Action, target: &'a str) -> AuditSubject<'a> {
         use StoredKind as K;
         let mut kinds = K::ALL.iter().copied();
         let kind = match action {
@@ -25,8 +25,8 @@ impl<'a> Subject<'a> {
                 .find(|kind| kind.actions().contains(&action))
                 .unwrap_or(K::Audit),
         };
-        let resource = |kind| Subject::of_resource(kind, target);
-        let within = |namespace: Option<&'a str>| Subject {
+        let resource = |kind| AuditSubject::of_resource(kind, target);
+        let within = |namespace: Option<&'a str>| AuditSubject {
             kind,
             namespace: namespace.map(or_public),
             item: None,
@@ -73,13 +73,13 @@ impl<'a> Subject<'a> {
     }
 
     /// Parses the subject from a string that starts with `namespace:group:type/name`.
-    pub fn of_resource(kind: StoredKind, text: &'a str) -> Option<Subject<'a>> {
+    pub fn of_resource(kind: StoredKind, text: &'a str) -> Option<AuditSubject<'a>> {
         let (namespace, rest) = text.split_once(':')?;
         let (front, name) = rest.split_once('/')?;
         let (group, resource_type) = front.rsplit_once(':')?;
         // The text after the first space describes the change.
         let name = name.split(' ').next().unwrap_or(name);
-        Some(Subject {
+        Some(AuditSubject {
             kind,
             namespace: Some(or_public(namespace)),
             item: (resource_type != "ai").then_some((group, name)),

@@ -50,9 +50,9 @@ pub(crate) const LOCKS: Table = Table(22);
 /// API tokens.
 pub(crate) const TOKENS: Table = Table(23);
 /// The sync task.
-pub(crate) const TASK: Table = Table(32);
+pub(crate) const SYNC_TASK: Table = Table(32);
 /// The sync records of the task.
-pub(crate) const NOTES: Table = Table(33);
+pub(crate) const SYNC_RECORDS: Table = Table(33);
 /// Copies of remote instances, in the same row format as persistent instances.
 pub(crate) const COPIES: Table = Table(34);
 /// Prompts and skills with their versions.
@@ -62,8 +62,8 @@ pub(crate) const CONTENTS: Table = Table(41);
 /// Proposals without their contents, as JSON.
 pub(crate) const PROPOSALS: Table = Table(48);
 /// Contents of proposals.
-pub(crate) const TEXTS: Table = Table(49);
+pub(crate) const PROPOSAL_CONTENTS: Table = Table(49);
 /// Approval rules by namespace, as JSON.
 pub(crate) const RULES: Table = Table(50);
 /// For each user, the log index at which the password or external account was last set.
-pub(crate) const LOGINS: Table = Table(51);
+pub(crate) const CREDENTIAL_INDEXES: Table = Table(51);

@@ -3,12 +3,12 @@
 use storage::Table;
 
 use super::document::Documents;
-use super::{Action, Copier, Copying, Place, StoredKind, Subject, tables};
+use super::{Action, AuditSubject, Copier, CopyPolicy, StorageLocation, StoredKind, tables};
 use crate::model::NamespaceId;
 use crate::syntax::{Mode, Rules};
 
 #[test]
-fn every_table_belongs_to_a_kind_and_no_two_kinds_claim_a_row() {
+fn every_table_has_kind_and_kinds_do_not_overlap() {
     let declared = include_str!("tables.rs").split("= Table(").skip(1);
     let numbers = declared.map(|rest| {
         rest.split(')')
@@ -24,10 +24,10 @@ fn every_table_belongs_to_a_kind_and_no_two_kinds_claim_a_row() {
     );
     let mut claimed = Vec::new();
     for &kind in StoredKind::ALL {
-        let (tables, key) = match kind.place() {
-            Place::Tables(tables) => (tables, ""),
-            Place::Prefix(tables, prefix) => (tables, prefix),
-            Place::Groups(groups) => {
+        let (tables, key) = match kind.storage_location() {
+            StorageLocation::Tables(tables) => (tables, ""),
+            StorageLocation::Prefix(tables, prefix) => (tables, prefix),
+            StorageLocation::Groups(groups) => {
                 assert!(groups.iter().all(|group| StoredKind::of_group(group) == kind));
                 continue;
             }
@@ -48,10 +48,10 @@ fn every_table_belongs_to_a_kind_and_no_two_kinds_claim_a_row() {
 }
 
 #[test]
-fn every_action_belongs_to_a_kind_that_webhooks_are_told_of() {
+fn every_action_has_kind_with_webhook_topic() {
     for &action in Action::ALL {
         assert_eq!(Action::from_name(action.name()), Some(action));
-        let kind = Subject::of(action, "").kind;
+        let kind = AuditSubject::of(action, "").kind;
         assert!(kind.actions().contains(&action), "{action:?}");
     }
     for kind in StoredKind::ALL {
@@ -60,13 +60,13 @@ fn every_action_belongs_to_a_kind_that_webhooks_are_told_of() {
 }
 
 #[test]
-fn what_a_namespace_has_is_copied_or_named() {
+fn namespaced_kinds_are_copied_or_reported() {
     for kind in StoredKind::ALL {
         for copier in Copier::ALL {
-            let is_right = match kind.copying(copier) {
-                Copying::Copied => true,
-                Copying::Named(reason) => kind.is_in_namespace() && !reason.is_empty(),
-                Copying::OfCluster | Copying::Internal => !kind.is_in_namespace(),
+            let is_right = match kind.copy_policy(copier) {
+                CopyPolicy::Copied => true,
+                CopyPolicy::Named(reason) => kind.is_namespaced() && !reason.is_empty(),
+                CopyPolicy::OfCluster | CopyPolicy::Internal => !kind.is_namespaced(),
             };
             assert!(is_right, "{kind:?} {copier:?}");
         }
@@ -74,7 +74,7 @@ fn what_a_namespace_has_is_copied_or_named() {
 }
 
 #[test]
-fn a_row_of_the_audit_log_names_its_namespace() {
+fn audit_subject_includes_namespace() {
     use Action as A;
     for (action, target, namespace, item) in [
         (
@@ -107,13 +107,13 @@ fn a_row_of_the_audit_log_names_its_namespace() {
         (A::PermissionRevoke, "team :*:* r", Some("public"), None),
         (A::FollowBegin, "http://10.0.0.1:8848/nacos", None, None),
     ] {
-        let subject = Subject::of(action, target);
+        let subject = AuditSubject::of(action, target);
         assert_eq!((subject.namespace, subject.item), (namespace, item), "{target}");
     }
 }
 
 #[test]
-fn a_document_that_cannot_be_read_is_an_error_that_does_not_quote_it() {
+fn invalid_document_error_omits_value() {
     let dev = NamespaceId::new("dev");
     let mut documents = Documents::default();
     let mut stored = |text| {

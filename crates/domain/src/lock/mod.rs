@@ -120,7 +120,7 @@ pub struct Lock {
 
 /// The client that makes a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asker {
+pub struct LockRequester {
     /// See [`Holder::owner`].
     pub owner: Box<str>,
     /// The connection of the request.
@@ -135,7 +135,7 @@ pub enum Edit {
         /// The lock.
         lock: LockKey,
         /// The client.
-        asker: Asker,
+        asker: LockRequester,
         /// Duration of the lease, unless it is renewed.
         lease_ms: u64,
         /// Maximum time to wait; 0 to fail immediately.
@@ -153,7 +153,7 @@ pub enum Edit {
         /// The lock.
         lock: LockKey,
         /// The client.
-        asker: Asker,
+        asker: LockRequester,
         /// Duration of the lease, counted from the renewal.
         lease_ms: u64,
     },
@@ -171,7 +171,7 @@ pub enum Edit {
 
 /// Result of an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum LockAnswer {
+pub enum LockOutcome {
     /// The client holds the lock.
     Held {
         /// How many times the client has acquired it.
@@ -192,12 +192,12 @@ pub enum LockAnswer {
     /// The edit was applied.
     Done,
     /// The edit was rejected and nothing changed.
-    Refused(LockRefusal),
+    Refused(LockRejection),
 }
 
 /// Reason why an edit is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum LockRefusal {
+pub enum LockRejection {
     /// Another client holds the lock or is the next to get it.
     #[error("the lock is held by another owner")]
     Taken,
@@ -219,21 +219,21 @@ impl Lock {
     pub fn acquire(
         &mut self,
         kind: Kind,
-        asker: Asker,
+        asker: LockRequester,
         lease_ms: u64,
         wait_ms: u64,
         index: u64,
-    ) -> LockAnswer {
+    ) -> LockOutcome {
         let place = self.waiters.iter().position(|waiter| waiter.owner == asker.owner);
         if let Some(holder) = &mut self.holder {
             if holder.owner == asker.owner {
                 if kind != Kind::Reentrant {
                     // If the holder waited for the lock, it would wait for itself.
-                    return LockAnswer::Refused(LockRefusal::Taken);
+                    return LockOutcome::Refused(LockRejection::Taken);
                 }
                 holder.count = holder.count.saturating_add(1);
                 (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
-                return LockAnswer::Held {
+                return LockOutcome::Held {
                     count: holder.count,
                     token: holder.token,
                 };
@@ -251,7 +251,7 @@ impl Lock {
                 token: index,
                 renewed: index,
             });
-            return LockAnswer::Held {
+            return LockOutcome::Held {
                 count: 1,
                 token: index,
             };
@@ -259,10 +259,10 @@ impl Lock {
         self.wait(place, asker, wait_ms, index)
     }
 
-    fn wait(&mut self, place: Option<usize>, asker: Asker, wait_ms: u64, index: u64) -> LockAnswer {
+    fn wait(&mut self, place: Option<usize>, asker: LockRequester, wait_ms: u64, index: u64) -> LockOutcome {
         if wait_ms == 0 {
             self.leave(&asker.owner, index);
-            return LockAnswer::Refused(LockRefusal::Taken);
+            return LockOutcome::Refused(LockRejection::Taken);
         }
         let waiter = Waiter {
             owner: asker.owner,
@@ -275,49 +275,49 @@ impl Lock {
                 self.waiters.splice(place..=place, [waiter]);
                 place
             }
-            None if self.waiters.len() >= WAITERS_MAX => return LockAnswer::Refused(LockRefusal::TooMany),
+            None if self.waiters.len() >= WAITERS_MAX => return LockOutcome::Refused(LockRejection::TooMany),
             None => {
                 self.waiters.push(waiter);
                 self.waiters.len() - 1
             }
         };
-        LockAnswer::Waiting {
+        LockOutcome::Waiting {
             position: u32::try_from(place).unwrap_or(u32::MAX),
         }
     }
 
     /// See [`Edit::Release`].
-    pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockAnswer {
+    pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockOutcome {
         let Some(holder) = self
             .holder
             .as_mut()
             .filter(|holder| kind == Kind::Plain || *holder.owner == *owner)
         else {
-            return LockAnswer::Refused(LockRefusal::NotHeld);
+            return LockOutcome::Refused(LockRejection::NotHeld);
         };
         holder.count -= 1;
         let count = holder.count;
         if count == 0 {
             self.free(index);
         }
-        LockAnswer::Released { count }
+        LockOutcome::Released { count }
     }
 
     /// See [`Edit::Renew`].
-    pub fn renew(&mut self, asker: Asker, lease_ms: u64, index: u64) -> LockAnswer {
+    pub fn renew(&mut self, asker: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
         match &mut self.holder {
             Some(holder) if holder.owner == asker.owner => {
                 (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
-                LockAnswer::Done
+                LockOutcome::Done
             }
-            _ => LockAnswer::Refused(LockRefusal::NotHeld),
+            _ => LockOutcome::Refused(LockRejection::NotHeld),
         }
     }
 
     /// See [`Edit::Leave`].
     pub fn leave(&mut self, owner: &str, index: u64) {
         if let Some(place) = self.waiters.iter().position(|waiter| *waiter.owner == *owner) {
-            self.dismiss(place, index);
+            self.remove_waiter(place, index);
         }
     }
 
@@ -326,9 +326,9 @@ impl Lock {
         if self.holder.as_ref().is_some_and(|holder| holder.renewed == since) {
             self.free(index);
         } else if self.offered == since && since != 0 {
-            self.dismiss(0, index);
+            self.remove_waiter(0, index);
         } else if let Some(place) = self.waiters.iter().position(|waiter| waiter.since == since) {
-            self.dismiss(place, index);
+            self.remove_waiter(place, index);
         }
     }
 
@@ -337,7 +337,7 @@ impl Lock {
         self.offered = if self.waiters.is_empty() { 0 } else { index };
     }
 
-    fn dismiss(&mut self, place: usize, index: u64) {
+    fn remove_waiter(&mut self, place: usize, index: u64) {
         self.waiters.remove(place);
         if place == 0 && self.holder.is_none() {
             self.free(index);

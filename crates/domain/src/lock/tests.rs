@@ -2,92 +2,92 @@
 
 use super::*;
 
-fn asker(owner: &str) -> Asker {
-    Asker {
+fn requester(owner: &str) -> LockRequester {
+    LockRequester {
         owner: owner.into(),
         connection: format!("connection of {owner}").into(),
     }
 }
 
-fn acquire(lock: &mut Lock, kind: Kind, owner: &str, wait_ms: u64, index: u64) -> LockAnswer {
-    lock.acquire(kind, asker(owner), 30_000, wait_ms, index)
+fn acquire(lock: &mut Lock, kind: Kind, owner: &str, wait_ms: u64, index: u64) -> LockOutcome {
+    lock.acquire(kind, requester(owner), 30_000, wait_ms, index)
 }
 
 #[test]
-fn the_holder_goes_first_and_the_others_in_order() {
+fn holder_has_priority_and_waiters_are_fifo() {
     let mut lock = Lock::default();
     let kind = Kind::Reentrant;
     assert_eq!(
         acquire(&mut lock, kind, "a", 9, 1),
-        LockAnswer::Held { count: 1, token: 1 }
+        LockOutcome::Held { count: 1, token: 1 }
     );
     assert_eq!(
         acquire(&mut lock, kind, "b", 9, 2),
-        LockAnswer::Waiting { position: 0 }
+        LockOutcome::Waiting { position: 0 }
     );
     assert_eq!(
         acquire(&mut lock, kind, "c", 9, 3),
-        LockAnswer::Waiting { position: 1 }
+        LockOutcome::Waiting { position: 1 }
     );
     // The holder is not put into the queue, because it would wait for itself.
     assert_eq!(
         acquire(&mut lock, kind, "a", 9, 4),
-        LockAnswer::Held { count: 2, token: 1 }
+        LockOutcome::Held { count: 2, token: 1 }
     );
     assert_eq!(
         lock.release(kind, "b", 5),
-        LockAnswer::Refused(LockRefusal::NotHeld)
+        LockOutcome::Refused(LockRejection::NotHeld)
     );
-    assert_eq!(lock.release(kind, "a", 6), LockAnswer::Released { count: 1 });
+    assert_eq!(lock.release(kind, "a", 6), LockOutcome::Released { count: 1 });
     assert_eq!(
         (lock.release(kind, "a", 7), lock.offered),
-        (LockAnswer::Released { count: 0 }, 7)
+        (LockOutcome::Released { count: 0 }, 7)
     );
     // The lock is free, but offered to the first waiting client.
     assert_eq!(
         acquire(&mut lock, kind, "d", 0, 8),
-        LockAnswer::Refused(LockRefusal::Taken)
+        LockOutcome::Refused(LockRejection::Taken)
     );
     assert_eq!(
         acquire(&mut lock, kind, "c", 9, 9),
-        LockAnswer::Waiting { position: 1 }
+        LockOutcome::Waiting { position: 1 }
     );
     assert_eq!(
         acquire(&mut lock, kind, "b", 9, 10),
-        LockAnswer::Held { count: 1, token: 10 }
+        LockOutcome::Held { count: 1, token: 10 }
     );
     // A client whose wait has ended must send a new request.
     lock.leave("c", 11);
     assert_eq!(
-        lock.renew(asker("c"), 1, 12),
-        LockAnswer::Refused(LockRefusal::NotHeld)
+        lock.renew(requester("c"), 1, 12),
+        LockOutcome::Refused(LockRejection::NotHeld)
     );
     lock.end(10, 13);
     assert!(lock.is_unused());
     assert_eq!(
         acquire(&mut lock, kind, "c", 9, 14),
-        LockAnswer::Held { count: 1, token: 14 }
+        LockOutcome::Held { count: 1, token: 14 }
     );
 }
 
 #[test]
-fn what_has_moved_on_does_not_end() {
+fn stale_expiry_has_no_effect() {
     let mut lock = Lock::default();
     let kind = Kind::NonReentrant;
     assert_eq!(
         acquire(&mut lock, kind, "a", 0, 1),
-        LockAnswer::Held { count: 1, token: 1 }
+        LockOutcome::Held { count: 1, token: 1 }
     );
     assert_eq!(
         acquire(&mut lock, kind, "a", 9, 2),
-        LockAnswer::Refused(LockRefusal::Taken)
+        LockOutcome::Refused(LockRejection::Taken)
     );
-    assert_eq!(lock.renew(asker("a"), 30_000, 3), LockAnswer::Done);
+    assert_eq!(lock.renew(requester("a"), 30_000, 3), LockOutcome::Done);
     lock.end(1, 4);
     assert!(lock.holder.is_some(), "it was renewed");
     assert_eq!(
         acquire(&mut lock, kind, "b", 9, 5),
-        LockAnswer::Waiting { position: 0 }
+        LockOutcome::Waiting { position: 0 }
     );
     lock.end(3, 6);
     assert_eq!((lock.holder.as_ref(), lock.offered), (None, 6));
@@ -96,26 +96,26 @@ fn what_has_moved_on_does_not_end() {
 }
 
 #[test]
-fn whoever_knows_a_plain_lock_may_release_it() {
+fn any_client_can_release_plain_lock() {
     let mut lock = Lock::default();
     assert_eq!(
         acquire(&mut lock, Kind::Plain, "a", 0, 1),
-        LockAnswer::Held { count: 1, token: 1 }
+        LockOutcome::Held { count: 1, token: 1 }
     );
     assert_eq!(
         lock.release(Kind::Plain, "b", 2),
-        LockAnswer::Released { count: 0 }
+        LockOutcome::Released { count: 0 }
     );
     assert_eq!(
         lock.release(Kind::Plain, "b", 3),
-        LockAnswer::Refused(LockRefusal::NotHeld)
+        LockOutcome::Refused(LockRejection::NotHeld)
     );
 }
 
 /// Property: under any sequence of edits, fencing tokens increase, a free lock with waiting clients is offered, and the
 /// first of them gets it.
 #[test]
-fn anything_in_any_order() {
+fn invariants_hold_under_random_edits() {
     let mut random = 0x5eed_u64;
     let mut next = |end: u64| {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -130,7 +130,7 @@ fn anything_in_any_order() {
             match next(6) {
                 0..=2 => {
                     let answer = acquire(&mut lock, kind, owner, next(2), index);
-                    if let LockAnswer::Held { count: 1, token } = answer {
+                    if let LockOutcome::Held { count: 1, token } = answer {
                         assert!(was_free && token > newest);
                         assert!(first.is_none_or(|first| *first == *owner), "out of order");
                         newest = token;

@@ -15,13 +15,13 @@ pub fn ip(host: &str) -> Option<IpAddr> {
 
 /// Address and zone, without brackets.
 fn parts(host: &str) -> (&str, Option<&str>) {
-    let bare = bare(host);
+    let bare = strip_brackets(host);
     bare.split_once('%')
         .map_or((bare, None), |(ip, zone)| (ip, Some(zone)))
 }
 
 /// Strips the brackets from an IPv6 address.
-pub fn bare(host: &str) -> &str {
+pub fn strip_brackets(host: &str) -> &str {
     let inside = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     inside.unwrap_or(host)
 }
@@ -40,7 +40,7 @@ pub fn same_host(one: &str, other: &str) -> bool {
 }
 
 /// The canonical form of an IP address; a host name is unchanged.
-pub fn usual(host: &str) -> String {
+pub fn canonical(host: &str) -> String {
     ip(host).map_or_else(|| host.to_owned(), |ip| ip.to_string())
 }
 
@@ -63,8 +63,8 @@ pub fn split(text: &str) -> (&str, Option<u16>) {
     let found = text.rsplit_once(':');
     let found = found.filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
     match found.and_then(|(host, port)| Some((host, port.parse().ok()?))) {
-        Some((host, port)) => (bare(host), Some(port)),
-        None => (bare(text), None),
+        Some((host, port)) => (strip_brackets(host), Some(port)),
+        None => (strip_brackets(text), None),
     }
 }
 
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_spellings_of_an_address_are_the_same() {
+    fn address_notations_compare_equal() {
         for (one, other) in [
             ("fd00::a", "[fd00:0:0:0:0:0:0:A]"),
             ("fd00::a", "fd00:0000:0000:0000:0000:0000:0000:000a%2"),
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_follows_brackets() {
+    fn ipv6_port_requires_brackets() {
         assert_eq!([join("::1", 80), join("[::1]", 80)], ["[::1]:80"; 2]);
         assert_eq!(split("[::1]:80"), ("::1", Some(80)));
         assert_eq!(split("fd00::8:80"), ("fd00::8:80", None));

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn http_date_of_known_moments() {
+    fn http_date_formats_known_timestamps() {
         let cases = [
             (784_111_777_000, "Sun, 06 Nov 1994 08:49:37 GMT"),
             (0, "Thu, 01 Jan 1970 00:00:00 GMT"),

@@ -53,7 +53,7 @@ impl Attributes {
     }
 
     /// Parses a comma-separated list of tags.
-    pub fn tags_of(list: &str) -> Vec<Box<str>> {
+    pub fn parse_tags(list: &str) -> Vec<Box<str>> {
         list.split(',')
             .map(str::trim)
             .filter(|tag| !tag.is_empty())
@@ -68,12 +68,15 @@ mod tests {
 
     #[test]
     fn tags_are_split_and_trimmed() {
-        assert_eq!(Attributes::tags_of(" a, b,,c "), ["a", "b", "c"].map(Box::from));
-        assert!(Attributes::tags_of("").is_empty());
+        assert_eq!(
+            Attributes::parse_tags(" a, b,,c "),
+            ["a", "b", "c"].map(Box::from)
+        );
+        assert!(Attributes::parse_tags("").is_empty());
     }
 
     #[test]
-    fn configs_that_have_only_a_type_share_an_allocation() {
+    fn type_only_attributes_share_allocation() {
         let yaml = Attributes {
             kind: ConfigType::Yaml,
             ..Attributes::default()

@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_come_back() {
+    fn parts_round_trip() {
         let key = ConfigKey::new(&NamespaceId::new("dev"), "G", "app.yaml");
         assert_eq!(
             (key.namespace(), key.group(), key.data_id()),
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn doubtful_names_are_not_storable_and_equal_no_storable_one() {
+    fn ambiguous_keys_are_not_storable_and_do_not_collide() {
         let namespace = NamespaceId::new("n");
         for (group, data_id) in [("", "d"), ("g", ""), ("g\0h", "d"), ("g", "\0"), ("", "g\0d")] {
             assert!(

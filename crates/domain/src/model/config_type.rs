@@ -45,7 +45,7 @@ impl ConfigType {
     }
 
     /// Infers the type from a file name extension, as Nacos does.
-    pub fn of_file(name: &str) -> ConfigType {
+    pub fn from_file_name(name: &str) -> ConfigType {
         let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
         match ending.to_ascii_lowercase().as_str() {
             "yaml" | "yml" => ConfigType::Yaml,
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_come_back_and_unknown_ones_are_text() {
+    fn names_round_trip_and_default_to_text() {
         for kind in ConfigType::ALL {
             assert_eq!(ConfigType::from_name(kind.as_str()), kind);
         }

@@ -14,18 +14,18 @@ const LABEL_MAX: usize = 63;
 pub const ADDRESSES: &str = "addr";
 
 /// Whether a byte is allowed in a label. DNS itself allows any byte, but client resolvers reject the others.
-pub fn is_of_label(byte: u8) -> bool {
+pub fn is_label_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
 }
 
 /// Whether a string consists of dot-separated labels. The total length is not checked.
-pub fn is_labels(text: &str) -> bool {
-    let is_label = |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_of_label);
+pub fn has_valid_labels(text: &str) -> bool {
+    let is_label = |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_label_byte);
     text.split('.').all(is_label)
 }
 
 /// The part before `.addr`; `None` if the name has another suffix.
-pub fn below_addresses(name: &str) -> Option<&str> {
+pub fn strip_address_suffix(name: &str) -> Option<&str> {
     name.strip_suffix(ADDRESSES)?.strip_suffix('.')
 }
 
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_exactly_one_label() {
+    fn address_has_exactly_one_label() {
         for (address, label) in [
             ("10.0.0.7", "10-0-0-7"),
             ("255.255.255.255", "255-255-255-255"),
@@ -135,9 +135,9 @@ mod tests {
     }
 
     #[test]
-    fn labels_have_1_to_63_usual_characters() {
+    fn labels_have_1_to_63_valid_characters() {
         for text in ["a", "DEFAULT_GROUP", "com.shop.Orders-2", &"a".repeat(63)] {
-            assert!(is_labels(text), "{text}");
+            assert!(has_valid_labels(text), "{text}");
         }
         for text in [
             "",
@@ -149,7 +149,7 @@ mod tests {
             "a b",
             &"a".repeat(64),
         ] {
-            assert!(!is_labels(text), "{text}");
+            assert!(!has_valid_labels(text), "{text}");
         }
     }
 }

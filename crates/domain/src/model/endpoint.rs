@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_blank_cluster_is_the_default_one() {
+    fn blank_cluster_becomes_default() {
         assert_eq!(
             Endpoint::new("10.0.0.1", 80, " ").to_string(),
             "10.0.0.1:80:DEFAULT"

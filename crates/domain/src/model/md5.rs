@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hex_comes_back() {
+    fn hex_round_trips() {
         let md5 = Md5::of(b"k=v");
         assert_eq!(md5.to_string(), "5a8a83c40ada249c61f6b20210c9448c");
         assert_eq!(Md5::from_hex("5A8A83C40ADA249C61F6B20210C9448C"), Some(md5));

@@ -107,8 +107,8 @@ impl Named for ServiceKey {
     }
 
     fn from_group_key(text: &str) -> Option<ServiceKey> {
-        let (namespace, grouped) = text.split_once(ServiceKey::JOINT)?;
-        let (group, name) = grouped.split_once(ServiceKey::JOINT)?;
+        let (namespace, grouped) = text.split_once(ServiceKey::GROUP_SEPARATOR)?;
+        let (group, name) = grouped.split_once(ServiceKey::GROUP_SEPARATOR)?;
         let key = ServiceKey::new(&NamespaceId::new(namespace), group, name);
         key.is_storable().then_some(key)
     }
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn group_keys_of_configs_come_back() {
+    fn config_group_keys_round_trip() {
         let key = |namespace: &str, group: &str, data_id: &str| {
             ConfigKey::new(&NamespaceId::new(namespace), group, data_id)
         };
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn group_keys_of_services_come_back() {
+    fn service_group_keys_round_trip() {
         let key = |namespace: &str, group: &str, name: &str| {
             ServiceKey::new(&NamespaceId::new(namespace), group, name)
         };

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_spellings_of_the_default_are_one() {
+    fn default_namespace_spellings_are_equal() {
         for text in ["", " ", "public", "Public", "PUBLIC", "null", "NULL"] {
             assert_eq!(NamespaceId::new(text), NamespaceId::default(), "{text:?}");
         }

@@ -19,7 +19,7 @@ pub struct OperationId {
 
 impl OperationId {
     /// Returns whether both operations belong to the same session.
-    pub fn is_of_session(&self, other: &OperationId) -> bool {
+    pub fn is_same_session(&self, other: &OperationId) -> bool {
         OperationId {
             counter: other.counter,
             ..*self

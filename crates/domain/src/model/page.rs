@@ -29,7 +29,7 @@ impl PageRequest {
     }
 
     /// Extracts this page from the full list.
-    pub fn part_of<T>(self, all: Vec<T>) -> Page<T> {
+    pub fn paginate<T>(self, all: Vec<T>) -> Page<T> {
         let total = all.len();
         let items = all.into_iter().skip(self.offset()).take(self.size);
         Page::new(self, total, items.collect())
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_are_counted_as_nacos_counts_them() {
+    fn page_count_matches_nacos() {
         let request = PageRequest::new(2, 4).expect("a page");
         assert_eq!(request.offset(), 4);
         assert_eq!(Page::new(request, 10, vec![1, 2, 3, 4]).available, 3);

@@ -19,7 +19,7 @@ pub struct ServiceKey {
 
 impl ServiceKey {
     /// Separates group and service in the *grouped name*.
-    pub const JOINT: &'static str = "@@";
+    pub const GROUP_SEPARATOR: &'static str = "@@";
     /// The group used when a client specifies none.
     pub const DEFAULT_GROUP: &'static str = "DEFAULT_GROUP";
 
@@ -27,9 +27,9 @@ impl ServiceKey {
     pub fn new(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
         let namespace = namespace.as_str();
         let grouped_at = namespace.len() + 1;
-        let name_at = grouped_at + group.len() + ServiceKey::JOINT.len();
+        let name_at = grouped_at + group.len() + ServiceKey::GROUP_SEPARATOR.len();
         let mut text = String::with_capacity(name_at + name.len());
-        for part in [namespace, "\0", group, ServiceKey::JOINT, name] {
+        for part in [namespace, "\0", group, ServiceKey::GROUP_SEPARATOR, name] {
             text.push_str(part);
         }
         ServiceKey {
@@ -41,8 +41,8 @@ impl ServiceKey {
 
     /// Builds the key from client input. A name that already contains its group (`group@@service`) takes precedence
     /// over `group`, and a blank group becomes the default one.
-    pub fn of_client(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
-        let (group, name) = match name.split_once(ServiceKey::JOINT) {
+    pub fn from_client(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
+        let (group, name) = match name.split_once(ServiceKey::GROUP_SEPARATOR) {
             Some((own, name)) if !own.is_empty() => (own, name),
             _ => (group, name),
         };
@@ -70,7 +70,7 @@ impl ServiceKey {
 
     /// The group.
     pub fn group(&self) -> &str {
-        &self.text[self.grouped_at as usize..self.name_at as usize - ServiceKey::JOINT.len()]
+        &self.text[self.grouped_at as usize..self.name_at as usize - ServiceKey::GROUP_SEPARATOR.len()]
     }
 
     /// The service name without its group.
@@ -88,14 +88,14 @@ impl ServiceKey {
     pub fn is_storable(&self) -> bool {
         let zeros = self.text.bytes().filter(|byte| *byte == 0).count();
         let parts = !self.group().is_empty() && !self.name().is_empty();
-        let joint = self.grouped().find(ServiceKey::JOINT);
+        let joint = self.grouped().find(ServiceKey::GROUP_SEPARATOR);
         zeros == 1 && parts && joint == Some(self.group().len())
     }
 
     /// Parses a key; `None` if the bytes are not a storable key.
     pub fn from_bytes(bytes: &[u8]) -> Option<ServiceKey> {
         let (namespace, grouped) = std::str::from_utf8(bytes).ok()?.split_once('\0')?;
-        let (group, name) = grouped.split_once(ServiceKey::JOINT)?;
+        let (group, name) = grouped.split_once(ServiceKey::GROUP_SEPARATOR)?;
         let key = ServiceKey::new(&NamespaceId::new(namespace), group, name);
         (key.is_storable() && key.as_bytes() == bytes).then_some(key)
     }
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_come_back() {
+    fn parts_round_trip() {
         let key = ServiceKey::new(&NamespaceId::new("dev"), "g", "s@@x");
         assert_eq!((key.namespace(), key.group(), key.name()), ("dev", "g", "s@@x"));
         assert_eq!(key.grouped(), "g@@s@@x");
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn storable_keys_come_back_from_their_bytes() {
+    fn storable_keys_round_trip_through_bytes() {
         let dev = NamespaceId::new("dev");
         for (namespace, group, name) in [
             (&dev, "g", "s"),
@@ -181,12 +181,15 @@ mod tests {
     }
 
     #[test]
-    fn clients_may_group_the_name_themselves() {
+    fn grouped_name_overrides_group() {
         let public = NamespaceId::default();
-        let plain = ServiceKey::of_client(&public, "", " s ");
+        let plain = ServiceKey::from_client(&public, "", " s ");
         assert_eq!(plain.grouped(), "DEFAULT_GROUP@@s");
-        assert_eq!(ServiceKey::of_client(&public, "other", "DEFAULT_GROUP@@s"), plain);
-        assert_eq!(ServiceKey::of_client(&public, "g", "s").group(), "g");
-        assert_eq!(ServiceKey::of_client(&public, "g", "@@s").grouped(), "g@@@@s");
+        assert_eq!(
+            ServiceKey::from_client(&public, "other", "DEFAULT_GROUP@@s"),
+            plain
+        );
+        assert_eq!(ServiceKey::from_client(&public, "g", "s").group(), "g");
+        assert_eq!(ServiceKey::from_client(&public, "g", "@@s").grouped(), "g@@@@s");
     }
 }

@@ -13,21 +13,21 @@ pub struct Subnet {
 /// The string is not a valid address range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected an IP address or a CIDR range such as 127.0.0.0/8")]
-pub struct WrongSubnet;
+pub struct InvalidSubnet;
 
 impl FromStr for Subnet {
-    type Err = WrongSubnet;
+    type Err = InvalidSubnet;
 
-    fn from_str(text: &str) -> Result<Subnet, WrongSubnet> {
+    fn from_str(text: &str) -> Result<Subnet, InvalidSubnet> {
         let (address, bits) = match text.split_once('/') {
-            Some((address, bits)) => (address, Some(bits.parse().map_err(|_cause| WrongSubnet)?)),
+            Some((address, bits)) => (address, Some(bits.parse().map_err(|_cause| InvalidSubnet)?)),
             None => (text, None),
         };
-        let address: IpAddr = address.parse().map_err(|_cause| WrongSubnet)?;
+        let address: IpAddr = address.parse().map_err(|_cause| InvalidSubnet)?;
         let longest = if address.is_ipv4() { 32 } else { 128 };
         let bits: u8 = bits.unwrap_or(longest);
         if bits > longest {
-            return Err(WrongSubnet);
+            return Err(InvalidSubnet);
         }
         // `::ffff:10.0.0.1` is the IPv4-mapped form of `10.0.0.1`, with a 96-bit prefix before the address.
         Ok(match (address.to_canonical(), bits.checked_sub(96)) {
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn networks_are_read_and_hold_what_begins_so() {
+    fn subnets_parse_and_match_by_prefix() {
         for wrong in [
             "",
             "x",
@@ -69,7 +69,7 @@ mod tests {
             "10.0.0.0/8/8",
             "10.0.0",
         ] {
-            assert_eq!(wrong.parse::<Subnet>(), Err(WrongSubnet), "{wrong:?}");
+            assert_eq!(wrong.parse::<Subnet>(), Err(InvalidSubnet), "{wrong:?}");
         }
         let all: Subnet = "0.0.0.0/0".parse().expect("a network");
         assert!(all.contains(IpAddr::from([1, 2, 3, 4])) && !all.contains(IpAddr::from([0; 16])));

@@ -35,7 +35,7 @@ pub struct AttributeLimits {
 }
 
 /// The limits that Nacos applies to a publish.
-pub const PUBLISHED: AttributeLimits = AttributeLimits {
+pub const PUBLISH_LIMITS: AttributeLimits = AttributeLimits {
     tags: 5,
     tag: 64,
     description: 128,
@@ -47,7 +47,7 @@ pub const PUBLISHED: AttributeLimits = AttributeLimits {
 };
 
 /// Limits for copies. Nacos does not validate imports, so its configs can have any value that fits into its tables.
-pub const COPIED: AttributeLimits = AttributeLimits {
+pub const COPY_LIMITS: AttributeLimits = AttributeLimits {
     tags: 1_024,
     tag: 128,
     description: 256,
@@ -84,7 +84,7 @@ pub fn allow_any_characters() {
 
 /// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name used there.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Invalid {
+pub enum ValidationError {
     /// A name exceeds the maximum length.
     #[error("Param '{name}' is illegal, the param length should not exceed {max}.")]
     NameTooLong {
@@ -139,11 +139,11 @@ pub enum Invalid {
 ///
 /// # Errors
 /// The reason why the namespace ID is invalid.
-pub fn namespace_id(text: &str) -> Result<(), Invalid> {
+pub fn namespace_id(text: &str) -> Result<(), ValidationError> {
     let name = "namespaceId/tenant";
     length(name, text, NAMESPACE_ID_MAX)?;
     // Corresponds to a full match of `^[\w-]+` in Java, where `\w` only matches ASCII.
-    usual_characters(name, text, |character| {
+    characters_unless_relaxed(name, text, |character| {
         character.is_ascii_alphanumeric() || matches!(character, '_' | '-')
     })
 }
@@ -152,7 +152,7 @@ pub fn namespace_id(text: &str) -> Result<(), Invalid> {
 ///
 /// # Errors
 /// The reason why the name is invalid.
-pub fn namespace_name(text: &str) -> Result<(), Invalid> {
+pub fn namespace_name(text: &str) -> Result<(), ValidationError> {
     let name = "namespaceShowName";
     length(name, text, NAMESPACE_NAME_MAX)?;
     characters(name, text, |character| !"@#$%^&*".contains(character))
@@ -162,38 +162,38 @@ pub fn namespace_name(text: &str) -> Result<(), Invalid> {
 ///
 /// # Errors
 /// The reason why the Data ID is invalid.
-pub fn data_id(text: &str) -> Result<(), Invalid> {
+pub fn data_id(text: &str) -> Result<(), ValidationError> {
     length("dataId", text, DATA_ID_MAX)?;
-    usual_characters("dataId", text, is_name_character)
+    characters_unless_relaxed("dataId", text, is_name_character)
 }
 
 /// Checks the characters and length of a group, which may be blank.
 ///
 /// # Errors
 /// The reason why the group is invalid.
-pub fn group(text: &str) -> Result<(), Invalid> {
+pub fn group(text: &str) -> Result<(), ValidationError> {
     length("group", text, GROUP_MAX)?;
-    usual_characters("group", text, is_name_character)
+    characters_unless_relaxed("group", text, is_name_character)
 }
 
 /// Checks a service name without its group.
 ///
 /// # Errors
 /// The reason why the service name is invalid.
-pub fn service_name(text: &str) -> Result<(), Invalid> {
+pub fn service_name(text: &str) -> Result<(), ValidationError> {
     let name = "serviceName";
     length(name, text, SERVICE_NAME_MAX)?;
     if text.starts_with('@') || text.contains("@@") {
-        return Err(Invalid::IllegalCharacters { name });
+        return Err(ValidationError::IllegalCharacters { name });
     }
-    usual_characters(name, text, is_visible)
+    characters_unless_relaxed(name, text, is_visible)
 }
 
 /// Checks cluster names: one, or several separated by commas.
 ///
 /// # Errors
 /// The error for the first invalid cluster name.
-pub fn clusters(text: &str) -> Result<(), Invalid> {
+pub fn clusters(text: &str) -> Result<(), ValidationError> {
     text.split(',').try_for_each(|cluster| {
         length("cluster", cluster, CLUSTER_NAME_MAX)?;
         characters("cluster", cluster, |character| {
@@ -206,7 +206,7 @@ pub fn clusters(text: &str) -> Result<(), Invalid> {
 ///
 /// # Errors
 /// The reason why the address is invalid.
-pub fn ip(text: &str) -> Result<(), Invalid> {
+pub fn ip(text: &str) -> Result<(), ValidationError> {
     length("ip", text, IP_MAX)?;
     characters("ip", text, is_visible)
 }
@@ -217,7 +217,7 @@ pub fn ip(text: &str) -> Result<(), Invalid> {
 ///
 /// # Errors
 /// The reason why the address is invalid.
-pub fn host(text: &str) -> Result<(), Invalid> {
+pub fn host(text: &str) -> Result<(), ValidationError> {
     let name = "ip";
     if text.contains(':') {
         // An IPv6 address may be in brackets and have a zone.
@@ -225,14 +225,14 @@ pub fn host(text: &str) -> Result<(), Invalid> {
         let inner = inner.unwrap_or(text);
         let (address, zone) = inner.split_once('%').unwrap_or((inner, ""));
         return match address.parse::<std::net::Ipv6Addr>() {
-            Ok(_) => characters(name, zone, is_of_host),
-            Err(_) => Err(Invalid::IllegalCharacters { name }),
+            Ok(_) => characters(name, zone, is_host_character),
+            Err(_) => Err(ValidationError::IllegalCharacters { name }),
         };
     }
-    characters(name, text, is_of_host)
+    characters(name, text, is_host_character)
 }
 
-fn is_of_host(character: char) -> bool {
+fn is_host_character(character: char) -> bool {
     character.is_alphanumeric() || matches!(character, '.' | '-' | '_')
 }
 
@@ -240,10 +240,13 @@ fn is_of_host(character: char) -> bool {
 ///
 /// # Errors
 /// The metadata is too large.
-pub fn metadata<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>, max: usize) -> Result<(), Invalid> {
+pub fn metadata<'a>(
+    pairs: impl Iterator<Item = (&'a str, &'a str)>,
+    max: usize,
+) -> Result<(), ValidationError> {
     let sizes = pairs.map(|(name, value)| name.chars().count() + value.chars().count());
     if sizes.sum::<usize>() > max {
-        return Err(Invalid::NameTooLong {
+        return Err(ValidationError::NameTooLong {
             name: "Metadata",
             max,
         });
@@ -256,10 +259,10 @@ pub fn metadata<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>, max: usize)
 ///
 /// # Errors
 /// The Data ID or the group is blank.
-pub fn key(data_id: &str, group: &str) -> Result<(), Invalid> {
+pub fn key(data_id: &str, group: &str) -> Result<(), ValidationError> {
     for (name, value) in [("dataId", data_id), ("group", group)] {
         if value.trim().is_empty() || !value.chars().all(is_name_character) {
-            return Err(Invalid::InvalidName {
+            return Err(ValidationError::InvalidName {
                 name,
                 value: value.into(),
             });
@@ -272,12 +275,12 @@ pub fn key(data_id: &str, group: &str) -> Result<(), Invalid> {
 ///
 /// # Errors
 /// The reason why the tag is invalid.
-pub fn tag(text: &str) -> Result<(), Invalid> {
+pub fn tag(text: &str) -> Result<(), ValidationError> {
     if text.trim().is_empty() {
         return Ok(());
     }
     if !text.chars().all(is_name_character) {
-        return Err(Invalid::InvalidName {
+        return Err(ValidationError::InvalidName {
             name: "tag",
             value: text.into(),
         });
@@ -289,13 +292,13 @@ pub fn tag(text: &str) -> Result<(), Invalid> {
 ///
 /// # Errors
 /// The reason why the content is invalid.
-pub fn content(text: &str) -> Result<(), Invalid> {
+pub fn content(text: &str) -> Result<(), ValidationError> {
     if text.trim().is_empty() {
-        return Err(Invalid::BlankContent { content: text.into() });
+        return Err(ValidationError::BlankContent { content: text.into() });
     }
     // A string has at least as many bytes as characters, so most contents need no counting.
     if text.len() > CONTENT_MAX && text.chars().count() > CONTENT_MAX {
-        return Err(Invalid::ContentTooLong { max: CONTENT_MAX });
+        return Err(ValidationError::ContentTooLong { max: CONTENT_MAX });
     }
     Ok(())
 }
@@ -325,7 +328,7 @@ pub struct Attributes<'a> {
 ///
 /// # Errors
 /// The error for the first invalid attribute.
-pub fn attributes(given: &Attributes<'_>, limits: &AttributeLimits) -> Result<(), Invalid> {
+pub fn attributes(given: &Attributes<'_>, limits: &AttributeLimits) -> Result<(), ValidationError> {
     let Attributes {
         config_tags,
         description,
@@ -339,7 +342,7 @@ pub fn attributes(given: &Attributes<'_>, limits: &AttributeLimits) -> Result<()
     if !config_tags.is_empty() {
         for (position, tag) in config_tags.split(',').enumerate() {
             if position >= limits.tags {
-                return Err(Invalid::TooManyTags { max: limits.tags });
+                return Err(ValidationError::TooManyTags { max: limits.tags });
             }
             text_length("tag", tag, limits.tag)?;
         }
@@ -363,17 +366,17 @@ fn is_visible(character: char) -> bool {
     !character.is_whitespace() && !character.is_control() && !('\u{4e00}'..='\u{9fa5}').contains(&character)
 }
 
-fn length(name: &'static str, text: &str, max: usize) -> Result<(), Invalid> {
+fn length(name: &'static str, text: &str, max: usize) -> Result<(), ValidationError> {
     if is_longer(text, max) {
-        Err(Invalid::NameTooLong { name, max })
+        Err(ValidationError::NameTooLong { name, max })
     } else {
         Ok(())
     }
 }
 
-fn text_length(name: &'static str, text: &str, max: usize) -> Result<(), Invalid> {
+fn text_length(name: &'static str, text: &str, max: usize) -> Result<(), ValidationError> {
     if is_longer(text, max) {
-        Err(Invalid::TextTooLong { name, max })
+        Err(ValidationError::TextTooLong { name, max })
     } else {
         Ok(())
     }
@@ -384,7 +387,11 @@ fn is_longer(text: &str, max: usize) -> bool {
 }
 
 /// Like [`characters`]. After [`allow_any_characters`], all characters except control characters are allowed.
-fn usual_characters(name: &'static str, text: &str, allowed: impl Fn(char) -> bool) -> Result<(), Invalid> {
+fn characters_unless_relaxed(
+    name: &'static str,
+    text: &str,
+    allowed: impl Fn(char) -> bool,
+) -> Result<(), ValidationError> {
     if CHARACTERS_ARE_CHECKED.load(Relaxed) {
         characters(name, text, allowed)
     } else {
@@ -392,11 +399,11 @@ fn usual_characters(name: &'static str, text: &str, allowed: impl Fn(char) -> bo
     }
 }
 
-fn characters(name: &'static str, text: &str, allowed: impl Fn(char) -> bool) -> Result<(), Invalid> {
+fn characters(name: &'static str, text: &str, allowed: impl Fn(char) -> bool) -> Result<(), ValidationError> {
     if text.chars().all(allowed) {
         Ok(())
     } else {
-        Err(Invalid::IllegalCharacters { name })
+        Err(ValidationError::IllegalCharacters { name })
     }
 }
 
@@ -406,7 +413,7 @@ mod tests {
 
     /// The messages were recorded from Nacos 2.5.1.
     #[test]
-    fn messages_are_those_of_the_java_server() {
+    fn messages_match_java_server() {
         let cases = [
             (
                 data_id("a b"),
@@ -437,7 +444,7 @@ mod tests {
                         description: &"d".repeat(129),
                         ..Attributes::default()
                     },
-                    &PUBLISHED,
+                    &PUBLISH_LIMITS,
                 ),
                 "too long desc, over 128",
             ),
@@ -447,7 +454,7 @@ mod tests {
                         config_tags: "a,b,c,d,e,f",
                         ..Attributes::default()
                     },
-                    &PUBLISHED,
+                    &PUBLISH_LIMITS,
                 ),
                 "too much config_tags, over 5",
             ),
@@ -457,7 +464,7 @@ mod tests {
                         config_tags: &"t".repeat(65),
                         ..Attributes::default()
                     },
-                    &PUBLISHED,
+                    &PUBLISH_LIMITS,
                 ),
                 "too long tag, over 64",
             ),
@@ -471,8 +478,8 @@ mod tests {
     }
 
     #[test]
-    fn names_of_naming() {
-        let illegal = |name| Err(Invalid::IllegalCharacters { name });
+    fn service_and_cluster_names_are_validated() {
+        let illegal = |name| Err(ValidationError::IllegalCharacters { name });
         assert_eq!(
             service_name("com.acme.Api:1.0:$x/名".trim_end_matches('名')),
             Ok(())
@@ -536,16 +543,16 @@ mod tests {
         assert_eq!(tag(""), Ok(()));
         assert_eq!(
             data_id("中文"),
-            Err(Invalid::IllegalCharacters { name: "dataId" })
+            Err(ValidationError::IllegalCharacters { name: "dataId" })
         );
-        let description = "é".repeat(PUBLISHED.description);
+        let description = "é".repeat(PUBLISH_LIMITS.description);
         assert_eq!(
             attributes(
                 &Attributes {
                     description: &description,
                     ..Attributes::default()
                 },
-                &PUBLISHED
+                &PUBLISH_LIMITS
             ),
             Ok(())
         );

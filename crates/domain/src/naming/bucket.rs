@@ -12,18 +12,18 @@ use crate::model::Endpoint;
 use super::changes::bucket_of;
 use super::record::{Origin, Record, RecordKey, Revision};
 use super::registry::Registry;
-use super::replica::{BatchRefused, Delta};
+use super::replica::{BatchRejected, Delta};
 use super::service::{Entry, Service};
 
 /// Maximum number of records in a page. With the longest names and the largest allowed metadata, a page takes about 3
 /// MiB, so a bucket of any size can be transferred.
-pub const PAGE_COUNT: usize = 256;
+pub const PAGE_RECORDS_MAX: usize = 256;
 /// Page size in use. Tests use a small one so that the simulation needs several pages.
-const PAGE: usize = if cfg!(test) { 3 } else { PAGE_COUNT };
+const PAGE_SIZE: usize = if cfg!(test) { 3 } else { PAGE_RECORDS_MAX };
 
 /// One page of the records of an origin in one bucket of services.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Bucket {
+pub struct BucketPage {
     /// The node that owns the records.
     pub origin: Origin,
     /// Number of the bucket, below [`BUCKETS`](super::BUCKETS).
@@ -38,7 +38,7 @@ pub struct Bucket {
     pub deltas: Vec<Delta>,
 }
 
-impl Bucket {
+impl BucketPage {
     /// Returns the cursor for requesting the next page; `None` on the last page.
     pub fn next_after(&self) -> Option<&RecordKey> {
         self.deltas.last().filter(|_| self.more).map(|delta| &delta.key)
@@ -53,20 +53,20 @@ impl Bucket {
 
 impl Registry {
     /// Reads a page of the records of an origin (this node or another) in a bucket.
-    pub fn bucket(&self, origin: Origin, bucket: usize, after: Option<&RecordKey>) -> Bucket {
+    pub fn bucket(&self, origin: Origin, bucket: usize, after: Option<&RecordKey>) -> BucketPage {
         let mut deltas = Vec::new();
         let mut more = false;
         self.walk(origin, bucket, after, |key, record| {
-            more = deltas.len() == PAGE;
+            more = deltas.len() == PAGE_SIZE;
             if !more {
                 deltas.push(self.delta(key, record.revision, Some(record)));
             }
             !more
         });
-        Bucket {
+        BucketPage {
             origin,
             bucket,
-            through: self.known(origin),
+            through: self.floor_of(origin),
             after: after.cloned(),
             more,
             deltas,
@@ -78,8 +78,8 @@ impl Registry {
     ///
     /// # Errors
     /// The origin is this node; nothing is changed.
-    pub fn replace(&mut self, now_ms: u64, bucket: Bucket) -> Result<(), BatchRefused> {
-        self.admit(bucket.origin)?;
+    pub fn replace(&mut self, now_ms: u64, bucket: BucketPage) -> Result<(), BatchRejected> {
+        self.check_remote_origin(bucket.origin)?;
         let origin = bucket.origin;
         let listed: HashSet<&RecordKey> = bucket.deltas.iter().map(|delta| &delta.key).collect();
         let mut stale = Vec::new();
@@ -91,14 +91,14 @@ impl Registry {
             covered
         });
         for key in stale {
-            self.remove_copy(now_ms, origin, &key);
+            self.remove_replica(now_ms, origin, &key);
         }
-        let floor = self.known(origin);
+        let floor = self.floor_of(origin);
         for delta in bucket.deltas {
             if bucket_of(&delta.key.service) != bucket.bucket {
                 continue;
             }
-            self.write_copy(now_ms, origin, delta, |known, change| match known {
+            self.write_replica(now_ms, origin, delta, |known, change| match known {
                 Some(known) => known <= change,
                 // A record that is missing locally has since been removed, unless its change is newer than the latest
                 // known revision of the origin, or the page is at least that recent.
@@ -110,7 +110,7 @@ impl Registry {
     }
 
     /// Keys of all records of an origin in a bucket.
-    pub(super) fn copied(&self, origin: Origin, bucket: usize) -> Vec<RecordKey> {
+    pub(super) fn record_keys_in_bucket(&self, origin: Origin, bucket: usize) -> Vec<RecordKey> {
         let mut keys = Vec::new();
         self.walk(origin, bucket, None, |key, _| {
             keys.push(key);

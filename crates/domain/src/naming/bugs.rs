@@ -66,24 +66,24 @@ impl Bug {
 
 #[cfg(test)]
 std::thread_local! {
-    static MADE: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+    static ENABLED_BUG: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
 /// Enables a bug in this thread; `None` disables it.
 #[cfg(test)]
-pub(crate) fn make(bug: Option<Bug>) {
-    MADE.set(bug);
+pub(crate) fn set_enabled_bug(bug: Option<Bug>) {
+    ENABLED_BUG.set(bug);
 }
 
 /// True if a test has enabled this bug in this thread.
 #[cfg(test)]
-pub(crate) fn has(bug: Bug) -> bool {
-    MADE.get() == Some(bug)
+pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
+    ENABLED_BUG.get() == Some(bug)
 }
 
 /// False in any server except one that was built with this bug.
 #[cfg(not(test))]
-pub(crate) fn has(bug: Bug) -> bool {
+pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
     use crate::seeded;
     match bug {
         Bug::DisconnectTakesAll => seeded::has(seeded::Bug::OneTakesAll),

@@ -7,10 +7,10 @@ use super::record::{RecordKey, Revision};
 
 /// Maximum number of retained removals. Beyond that, the oldest are discarded, and a peer that has not received them is
 /// sent entire buckets instead.
-const GONE_MAX: usize = 100_000;
+const RETAINED_REMOVALS_MAX: usize = 100_000;
 
 /// Maximum number of acknowledged removals to discard in one step.
-const FORGET_COUNT: usize = 2_000;
+const PRUNE_BATCH_SIZE: usize = 2_000;
 
 /// Number of buckets in a digest. About 2 KB are enough to compare a million records.
 pub const BUCKETS: usize = 256;
@@ -45,7 +45,7 @@ impl Changes {
     }
 
     /// Adds the change that wrote a record and drops the previous one, `before`.
-    pub(super) fn written(&mut self, record: RecordId, before: Option<Revision>) -> Revision {
+    pub(super) fn record_write(&mut self, record: RecordId, before: Option<Revision>) -> Revision {
         if let Some(before) = before {
             self.by_revision.remove(&before);
         }
@@ -56,22 +56,27 @@ impl Changes {
     }
 
     /// Adds the removal of a record and drops its previous change, `before`.
-    pub(super) fn removed(&mut self, key: RecordKey, before: Revision) {
+    pub(super) fn record_removal(&mut self, key: RecordKey, before: Revision) {
         self.by_revision.remove(&before);
         self.newest.0 += 1;
         self.by_revision
             .insert(self.newest, RecordChange::Gone(Box::new(key)));
         self.gone.insert(self.newest);
-        if self.gone.len() > GONE_MAX
+        if self.gone.len() > RETAINED_REMOVALS_MAX
             && let Some(oldest) = self.gone.first().copied()
         {
             self.forget(oldest);
         }
     }
 
-    /// Discards removals that every peer has acknowledged, up to [`FORGET_COUNT`] per call.
-    pub(super) fn confirmed(&mut self, by_all: Revision) {
-        let confirmed: Vec<_> = self.gone.range(..=by_all).take(FORGET_COUNT).copied().collect();
+    /// Discards removals that every peer has acknowledged, up to [`PRUNE_BATCH_SIZE`] per call.
+    pub(super) fn prune_acknowledged(&mut self, by_all: Revision) {
+        let confirmed: Vec<_> = self
+            .gone
+            .range(..=by_all)
+            .take(PRUNE_BATCH_SIZE)
+            .copied()
+            .collect();
         for revision in confirmed {
             self.forget(revision);
         }
@@ -84,7 +89,10 @@ impl Changes {
     }
 
     /// Returns the changes after `known`, in order; `None` if any later removal has been discarded.
-    pub(super) fn behind(&self, known: Revision) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
+    pub(super) fn changes_after(
+        &self,
+        known: Revision,
+    ) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
         let after = Revision(known.0.saturating_add(1));
         (known >= self.forgotten).then(|| {
             let range = self.by_revision.range(after..);
@@ -132,7 +140,7 @@ impl Digest {
     }
 
     /// Buckets whose sums differ from those of another digest.
-    pub fn differing(&self, sums: &[u64; BUCKETS]) -> Vec<usize> {
+    pub fn mismatched_buckets(&self, sums: &[u64; BUCKETS]) -> Vec<usize> {
         let pairs = self.0.iter().zip(sums).enumerate();
         pairs
             .filter(|(_, (ours, theirs))| ours != theirs)
@@ -162,13 +170,13 @@ mod tests {
     }
 
     #[test]
-    fn each_record_stands_at_its_newest_change() {
+    fn record_is_indexed_by_newest_change() {
         let mut changes = Changes::default();
-        let first = changes.written(RecordId(1), None);
-        changes.written(RecordId(2), None);
-        let again = changes.written(RecordId(1), Some(first));
-        changes.removed(key(1), again);
-        let all: Vec<_> = changes.behind(Revision(0)).unwrap().collect();
+        let first = changes.record_write(RecordId(1), None);
+        changes.record_write(RecordId(2), None);
+        let again = changes.record_write(RecordId(1), Some(first));
+        changes.record_removal(key(1), again);
+        let all: Vec<_> = changes.changes_after(Revision(0)).unwrap().collect();
         assert_eq!(
             all,
             [
@@ -176,24 +184,24 @@ mod tests {
                 (Revision(4), &RecordChange::Gone(Box::new(key(1))))
             ]
         );
-        assert_eq!(changes.behind(Revision(2)).unwrap().count(), 1);
-        changes.confirmed(Revision(4));
+        assert_eq!(changes.changes_after(Revision(2)).unwrap().count(), 1);
+        changes.prune_acknowledged(Revision(4));
         assert!(
-            changes.behind(Revision(2)).is_none(),
+            changes.changes_after(Revision(2)).is_none(),
             "who missed it hears everything"
         );
-        assert_eq!(changes.behind(Revision(4)).unwrap().count(), 0);
+        assert_eq!(changes.changes_after(Revision(4)).unwrap().count(), 0);
     }
 
     #[test]
     fn removals_are_bounded() {
         let mut changes = Changes::default();
-        for _ in 0..GONE_MAX + 5 {
-            let revision = changes.written(RecordId(1), None);
-            changes.removed(key(1), revision);
+        for _ in 0..RETAINED_REMOVALS_MAX + 5 {
+            let revision = changes.record_write(RecordId(1), None);
+            changes.record_removal(key(1), revision);
         }
-        assert_eq!(changes.by_revision.len(), GONE_MAX);
-        assert!(changes.behind(Revision(9)).is_none());
-        assert!(changes.behind(Revision(10)).is_some());
+        assert_eq!(changes.by_revision.len(), RETAINED_REMOVALS_MAX);
+        assert!(changes.changes_after(Revision(9)).is_none());
+        assert!(changes.changes_after(Revision(10)).is_some());
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 const HEADERS_MAX: usize = 16;
 const TEXT_BYTES_MAX: usize = 2_048;
 /// Headers that cannot be configured, because the health check sets them itself or they affect the request framing.
-const OWN_HEADERS: [&str; 7] = [
+const RESERVED_HEADERS: [&str; 7] = [
     "host",
     "connection",
     "content-length",
@@ -46,7 +46,7 @@ pub struct HttpCheck {
 
 /// Why the JSON of a health checker was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum WrongChecker {
+pub enum InvalidChecker {
     /// The text is not a JSON object.
     #[error("the healthChecker is not a JSON object")]
     Json,
@@ -63,9 +63,9 @@ impl Checker {
     ///
     /// # Errors
     /// The text is not a valid health checker.
-    pub fn parse(json: &str) -> Result<Checker, WrongChecker> {
-        let value: Value = serde_json::from_str(json).map_err(|_cause| WrongChecker::Json)?;
-        let object = value.as_object().ok_or(WrongChecker::Json)?;
+    pub fn parse(json: &str) -> Result<Checker, InvalidChecker> {
+        let value: Value = serde_json::from_str(json).map_err(|_cause| InvalidChecker::Json)?;
+        let object = value.as_object().ok_or(InvalidChecker::Json)?;
         let text = |name: &str| object.get(name).and_then(Value::as_str).unwrap_or_default();
         let kind = text("type");
         match kind.to_ascii_uppercase().as_str() {
@@ -75,7 +75,7 @@ impl Checker {
             "HTTP" => {
                 let (path, headers) = (text("path").trim(), text("headers"));
                 if path.len() + headers.len() > TEXT_BYTES_MAX {
-                    return Err(WrongChecker::Part("length"));
+                    return Err(InvalidChecker::Part("length"));
                 }
                 Ok(Checker::Http(HttpCheck {
                     path: http_path(path)?,
@@ -83,7 +83,7 @@ impl Checker {
                     expected: http_expected(object.get("expectedResponseCode"))?,
                 }))
             }
-            _ => Err(WrongChecker::Type(kind.chars().take(32).collect())),
+            _ => Err(InvalidChecker::Type(kind.chars().take(32).collect())),
         }
     }
 }
@@ -91,7 +91,7 @@ impl Checker {
 impl Checker {
     /// Whether the path in the JSON of a health checker is a URL (`http://host/x`, `//host/x`). That is a mistake,
     /// because the check always connects to the instance.
-    pub fn names_a_host(json: &str) -> bool {
+    pub fn path_is_url(json: &str) -> bool {
         let json: Value = serde_json::from_str(json).unwrap_or_default();
         let path = json
             .get("path")
@@ -107,9 +107,9 @@ impl Checker {
     }
 }
 
-fn http_path(path: &str) -> Result<Box<str>, WrongChecker> {
+fn http_path(path: &str) -> Result<Box<str>, InvalidChecker> {
     if !path.bytes().all(|byte| byte.is_ascii_graphic()) || path.contains('#') {
-        return Err(WrongChecker::Part("path"));
+        return Err(InvalidChecker::Part("path"));
     }
     if path.starts_with('/') {
         Ok(path.into())
@@ -119,8 +119,8 @@ fn http_path(path: &str) -> Result<Box<str>, WrongChecker> {
 }
 
 /// Parses headers in the format of Nacos: `name:value|name:value`.
-fn http_headers(headers: &str) -> Result<Headers, WrongChecker> {
-    let wrong = WrongChecker::Part("headers");
+fn http_headers(headers: &str) -> Result<Headers, InvalidChecker> {
+    let wrong = InvalidChecker::Part("headers");
     let mut read = Vec::new();
     for header in headers.split('|').filter(|header| !header.trim().is_empty()) {
         let (name, value) = header.split_once(':').ok_or_else(|| wrong.clone())?;
@@ -129,7 +129,7 @@ fn http_headers(headers: &str) -> Result<Headers, WrongChecker> {
         let possible = !name.is_empty()
             && name.bytes().all(token)
             && value.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ')
-            && !OWN_HEADERS.contains(&name.to_ascii_lowercase().as_str());
+            && !RESERVED_HEADERS.contains(&name.to_ascii_lowercase().as_str());
         if !possible || read.len() >= HEADERS_MAX {
             return Err(wrong);
         }
@@ -138,14 +138,14 @@ fn http_headers(headers: &str) -> Result<Headers, WrongChecker> {
     Ok(read)
 }
 
-fn http_expected(code: Option<&Value>) -> Result<u16, WrongChecker> {
+fn http_expected(code: Option<&Value>) -> Result<u16, InvalidChecker> {
     let code = match code {
         None | Some(Value::Null) => return Ok(200),
         Some(Value::String(text)) => text.trim().parse().ok(),
         Some(number) => number.as_u64().and_then(|number| u16::try_from(number).ok()),
     };
     code.filter(|code| (100..600).contains(code))
-        .ok_or(WrongChecker::Part("expected code"))
+        .ok_or(InvalidChecker::Part("expected code"))
 }
 
 #[cfg(test)]
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_four_types_are_read() {
+    fn all_checker_types_parse() {
         assert_eq!(Checker::parse("{\"type\":\"TCP\"}"), Ok(Checker::Tcp));
         assert_eq!(Checker::parse("{\"type\":\"none\",\"x\":1}"), Ok(Checker::None));
         let mysql = "{\"type\":\"MYSQL\",\"user\":\"u\",\"pwd\":\"p\",\"cmd\":\"select 1\"}";
@@ -176,13 +176,13 @@ mod tests {
     /// The path and headers are written to a socket verbatim. A line break in them would let any user who configures a
     /// check inject headers or a second request.
     #[test]
-    fn nothing_that_would_be_another_request_is_taken() {
+    fn request_injection_is_rejected() {
         let with = |path: &str, headers: &str| {
             let json = serde_json::json!({"type": "HTTP", "path": path, "headers": headers});
             Checker::parse(&json.to_string())
         };
         for path in ["/a b", "/a\r\nx: y", "/a\nb", "/\u{e9}", "/a#b", "/a\0"] {
-            assert_eq!(with(path, ""), Err(WrongChecker::Part("path")), "{path:?}");
+            assert_eq!(with(path, ""), Err(InvalidChecker::Part("path")), "{path:?}");
         }
         for headers in [
             "a",
@@ -196,7 +196,7 @@ mod tests {
         ] {
             assert_eq!(
                 with("/", headers),
-                Err(WrongChecker::Part("headers")),
+                Err(InvalidChecker::Part("headers")),
                 "{headers:?}"
             );
         }
@@ -206,10 +206,10 @@ mod tests {
     }
 
     #[test]
-    fn a_url_is_not_a_path() {
+    fn url_as_path_is_detected() {
         let names_a_host = |path: &str| {
             let json = serde_json::json!({"type": "HTTP", "path": path});
-            Checker::names_a_host(&json.to_string())
+            Checker::path_is_url(&json.to_string())
         };
         for path in ["http://h/x", "HTTPS://h", "//h/x", " //h"] {
             assert!(names_a_host(path), "{path}");
@@ -225,16 +225,16 @@ mod tests {
         ] {
             assert!(!names_a_host(path), "{path}");
         }
-        assert!(!Checker::names_a_host("nope") && !Checker::names_a_host("{\"type\":\"TCP\"}"));
+        assert!(!Checker::path_is_url("nope") && !Checker::path_is_url("{\"type\":\"TCP\"}"));
     }
 
     #[test]
-    fn nonsense_is_told() {
+    fn invalid_checker_returns_error() {
         for json in ["", "nope", "[]", "1"] {
-            assert_eq!(Checker::parse(json), Err(WrongChecker::Json), "{json:?}");
+            assert_eq!(Checker::parse(json), Err(InvalidChecker::Json), "{json:?}");
         }
-        assert_eq!(Checker::parse("{}"), Err(WrongChecker::Type(String::new())));
+        assert_eq!(Checker::parse("{}"), Err(InvalidChecker::Type(String::new())));
         let code = "{\"type\":\"HTTP\",\"expectedResponseCode\":99999}";
-        assert_eq!(Checker::parse(code), Err(WrongChecker::Part("expected code")));
+        assert_eq!(Checker::parse(code), Err(InvalidChecker::Part("expected code")));
     }
 }

@@ -17,8 +17,8 @@ use crate::model::ServiceKey;
 use crate::model::dns::{self, Namespaces};
 
 pub(super) use self::index::DnsIndex;
-use self::index::{Form, Meaning, Unfit};
-pub use self::targets::{DnsService, Host, Placed, Target, Targets, part_for};
+use self::index::{ExclusionReason, NameForm, Resolution};
+pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_order_for};
 use super::registry::Registry;
 
 /// The prefix of a service name in an SRV query (RFC 2782), and the prefix of the intermediate name.
@@ -45,7 +45,7 @@ pub enum DnsEntry {
 
 /// The reason why a service has no DNS name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unreachable {
+pub enum DnsNameError {
     /// The namespace is not served over DNS.
     Namespace,
     /// The name, group or namespace contains a character that is invalid in DNS, or a label that is empty or too long.
@@ -65,7 +65,7 @@ pub enum Unreachable {
 impl Registry {
     /// Enables DNS names for the current and future services of these namespaces. Later calls have no effect. Without
     /// this call, no names exist and the registry does not maintain the index.
-    pub fn keep_dns_names(&mut self, namespaces: &Namespaces) {
+    pub fn enable_dns_names(&mut self, namespaces: &Namespaces) {
         if self.listed.dns.is_some() {
             return;
         }
@@ -104,17 +104,17 @@ impl Registry {
 
     fn literal_entry(&mut self, name: &str) -> DnsEntry {
         let (services, index) = (&self.services, self.listed.dns.as_deref_mut());
-        let Some(index) = index.filter(|_| dns::below_addresses(name).is_none()) else {
+        let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
             return DnsEntry::Missing;
         };
         let (mut is_above, mut is_disputed) = (false, false);
-        for form in Form::ALL {
-            let (meaning, has_below) = index.meaning(name, form, services);
+        for form in NameForm::ALL {
+            let (meaning, has_below) = index.resolve(name, form, services);
             is_above |= has_below;
             match meaning {
-                Meaning::Service(service) if !is_disputed => return DnsEntry::Service(service),
-                Meaning::Disputed => is_disputed = true,
-                Meaning::Service(_) | Meaning::Nobody => {}
+                Resolution::Service(service) if !is_disputed => return DnsEntry::Service(service),
+                Resolution::Disputed => is_disputed = true,
+                Resolution::Service(_) | Resolution::Nobody => {}
             }
         }
         if is_above {
@@ -128,29 +128,32 @@ impl Registry {
     ///
     /// # Errors
     /// The service has no such name; the error gives the reason.
-    pub fn dns_name(&self, key: &ServiceKey, length_max: usize) -> Result<String, Unreachable> {
-        let index = self.listed.dns.as_deref().ok_or(Unreachable::Namespace)?;
-        index.admits(key).map_err(|unfit| match unfit {
-            Unfit::Namespace => Unreachable::Namespace,
-            Unfit::Characters => Unreachable::Characters,
-            Unfit::Reserved => Unreachable::Reserved,
+    pub fn dns_name(&self, key: &ServiceKey, length_max: usize) -> Result<String, DnsNameError> {
+        let index = self.listed.dns.as_deref().ok_or(DnsNameError::Namespace)?;
+        index.check_indexable(key).map_err(|unfit| match unfit {
+            ExclusionReason::Namespace => DnsNameError::Namespace,
+            ExclusionReason::Characters => DnsNameError::Characters,
+            ExclusionReason::Reserved => DnsNameError::Reserved,
         })?;
         if !self.is_listed(key) {
-            return Err(Unreachable::Unknown);
+            return Err(DnsNameError::Unknown);
         }
-        let names = Form::ALL.into_iter().rev().filter_map(|form| form.name_of(key));
-        let mut why = Unreachable::Length;
+        let names = NameForm::ALL
+            .into_iter()
+            .rev()
+            .filter_map(|form| form.name_of(key));
+        let mut why = DnsNameError::Length;
         for name in names.filter(|name| name.len() <= length_max) {
-            let is_reserved = dns::below_addresses(&name).is_some();
+            let is_reserved = dns::strip_address_suffix(&name).is_some();
             let ports_of = name.strip_prefix(SERVICE_AND_PROTOCOL);
             let other = ports_of.and_then(|rest| index.owner(rest));
             why = match other.or_else(|| index.owner(&name)) {
-                _ if is_reserved => Unreachable::Reserved,
+                _ if is_reserved => DnsNameError::Reserved,
                 Some(owner) if owner == key => return Ok(name),
                 Some(owner) if !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()) => {
-                    Unreachable::Taken(owner.clone())
+                    DnsNameError::Taken(owner.clone())
                 }
-                _ => Unreachable::Case,
+                _ => DnsNameError::Case,
             };
         }
         Err(why)
@@ -160,9 +163,11 @@ impl Registry {
     /// The default group is written as `default-group`, unless that name resolves to another service.
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
         let index = self.listed.dns.as_deref()?;
-        let full = Form::Full.name_of(key).filter(|name| name.len() <= length_max)?;
+        let full = NameForm::Full
+            .name_of(key)
+            .filter(|name| name.len() <= length_max)?;
         if index.owner(&full) != Some(key)
-            || dns::below_addresses(&full).is_some()
+            || dns::strip_address_suffix(&full).is_some()
             || full.starts_with(SERVICE_AND_PROTOCOL)
         {
             return None;
@@ -174,20 +179,23 @@ impl Registry {
     }
 
     /// Returns the service that shadows the shortest name of this one, if it differs in more than case.
-    pub fn dns_shadow(&self, key: &ServiceKey) -> Option<&ServiceKey> {
+    pub fn dns_shadowed_by(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
             .listed
             .dns
             .as_deref()
-            .filter(|index| index.admits(key).is_ok())?;
-        let shortest = Form::ALL.into_iter().rev().find_map(|form| form.name_of(key))?;
+            .filter(|index| index.check_indexable(key).is_ok())?;
+        let shortest = NameForm::ALL
+            .into_iter()
+            .rev()
+            .find_map(|form| form.name_of(key))?;
         index
             .owner(&shortest)
             .filter(|owner| !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }
 
     /// The other services whose names differ from that of this one only in case.
-    pub fn dns_rivals<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
+    pub fn dns_case_conflicts<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
         let same = self.listed.dns.iter().flat_map(|index| index.with_name_of(key));
         same.filter(move |other| *other != key && other.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }

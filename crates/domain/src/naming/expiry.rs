@@ -1,6 +1,6 @@
 //! Expiry of instances, tombstones and empty services.
 
-use super::bugs::{Bug, has};
+use super::bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKETS;
 use super::record::{Body, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer};
@@ -9,22 +9,22 @@ use super::service::Entry;
 /// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its record by a long time.
 pub(super) const TIMER_MAX_MS: u64 = 60_000;
 /// How long an implicitly created service may have no instances before it is removed, in milliseconds.
-const EMPTY_SERVICE_MS: u64 = 60_000;
+const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
-const TOMBSTONE_AGAIN_MS: u64 = 5_000;
+const TOMBSTONE_RECHECK_MS: u64 = 5_000;
 /// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its record changes.
-const DEADLINES_COUNT: usize = 1_000;
+const DEADLINES_PER_TICK: usize = 1_000;
 /// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
 pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
 
 impl Record {
     /// How long after its last activity a heartbeat-based record or a tombstone needs no check, in milliseconds.
-    pub(super) fn rests_ms(&self) -> u64 {
+    pub(super) fn check_delay_ms(&self) -> u64 {
         match &self.body {
             Body::Live {
                 instance,
                 healthy: true,
-            } => instance.beat_timeout_ms().min(instance.delete_timeout_ms()),
+            } => instance.heartbeat_timeout_ms().min(instance.delete_timeout_ms()),
             Body::Live { instance, .. } => instance.delete_timeout_ms(),
             Body::Tombstone { keep_ms } => *keep_ms,
         }
@@ -42,19 +42,19 @@ impl Registry {
     /// Marks instances without heartbeats as unhealthy, removes them later, and drops old tombstones. Must be called
     /// about every 100 ms. Returns true if more work is due, in which case it should be called again soon.
     pub fn tick(&mut self, now_ms: u64) -> bool {
-        self.give_up_kept(now_ms);
-        let due = self.timers.take_due(now_ms, DEADLINES_COUNT);
-        let more = due.len() == DEADLINES_COUNT;
+        self.expire_adopted(now_ms);
+        let due = self.timers.take_due(now_ms, DEADLINES_PER_TICK);
+        let more = due.len() == DEADLINES_PER_TICK;
         for timer in due {
-            self.ring(now_ms, timer);
+            self.fire_timer(now_ms, timer);
         }
         more
     }
 
     /// Removes the expired empty services of one bucket.
     pub fn sweep_bucket(&mut self, now_ms: u64, bucket: usize) {
-        if let Some(before) = now_ms.checked_sub(EMPTY_SERVICE_MS) {
-            self.forget_empty(bucket, before);
+        if let Some(before) = now_ms.checked_sub(EMPTY_SERVICE_TTL_MS) {
+            self.remove_empty_services(bucket, before);
         }
     }
 
@@ -85,7 +85,7 @@ impl Registry {
 
     /// Returns the start time for the deadlines of a record: its last activity, or the last
     /// [`Registry::renew_deadlines`].
-    fn counts_from_ms(&self, entry: &Entry, record: &Record) -> u64 {
+    fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winner().is_some_and(Record::is_live);
         match renewed {
             true => record.heard_ms.max(self.renewed_ms),
@@ -93,7 +93,7 @@ impl Registry {
         }
     }
 
-    fn ring(&mut self, now_ms: u64, timer: Timer) {
+    fn fire_timer(&mut self, now_ms: u64, timer: Timer) {
         let Timer { record: id, at_ms } = timer;
         let Some(RecordKey {
             service, endpoint, ..
@@ -110,13 +110,13 @@ impl Registry {
         if record.timer_ms != at_ms {
             return;
         }
-        let from_ms = self.counts_from_ms(entry, record);
-        let again_ms = match self.verdict(now_ms, from_ms, record) {
+        let from_ms = self.deadline_start_ms(entry, record);
+        let again_ms = match self.expiry_action(now_ms, from_ms, record) {
             ExpiryAction::Later(at_ms) => at_ms,
             ExpiryAction::Gone => return self.remove_own(now_ms, &service, &endpoint, &Owner::Beats),
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
-                if has(Bug::TimerDrawsStamp) {
+                if is_bug_enabled(Bug::TimerDrawsStamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }
                 let Body::Live { instance, .. } = body else { return };
@@ -146,8 +146,8 @@ impl Registry {
     }
 
     /// Returns the expiry action for a record whose deadlines start at `from_ms`.
-    fn verdict(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
-        let due_ms = from_ms + record.rests_ms();
+    fn expiry_action(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
+        let due_ms = from_ms + record.check_delay_ms();
         if due_ms > now_ms {
             return ExpiryAction::Later(due_ms);
         }
@@ -160,9 +160,9 @@ impl Registry {
             Body::Tombstone { .. }
                 if record.revision > self.confirmed_by_all
                     && now_ms < record.heard_ms + TOMBSTONE_MAX_MS
-                    && !has(Bug::TombstoneForgotten) =>
+                    && !is_bug_enabled(Bug::TombstoneForgotten) =>
             {
-                ExpiryAction::Later(now_ms + TOMBSTONE_AGAIN_MS)
+                ExpiryAction::Later(now_ms + TOMBSTONE_RECHECK_MS)
             }
             Body::Tombstone { .. } => ExpiryAction::Gone,
         }

@@ -11,7 +11,7 @@ use super::service::{Entry, InstanceView};
 
 /// Health details of an instance as known to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HealthFacts {
+pub struct HealthDetails {
     /// True if the instance may get traffic.
     pub healthy: bool,
     /// Monotonic time of the last health change, in milliseconds. `None` if this node learned of the instance after
@@ -24,12 +24,12 @@ pub struct HealthFacts {
 
 impl Registry {
     /// Returns the health details of an instance; `None` if it does not exist.
-    pub fn health_facts(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthFacts> {
+    pub fn health_details(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthDetails> {
         let seen = self.instance(service, endpoint)?;
         let entry = self.entry(service, endpoint)?;
         let is_beaten = |record: &&Record| record.origin == self.me && record.owner == Owner::Beats;
         let beaten = entry.winner().filter(|_| seen.ephemeral).filter(is_beaten);
-        Some(HealthFacts {
+        Some(HealthDetails {
             healthy: seen.healthy,
             since_ms: entry.health_since_ms.map(NonZeroU64::get),
             beat_ms: beaten.map(|record| record.heard_ms),
@@ -46,7 +46,7 @@ impl Registry {
 
 impl Entry {
     /// Records the time if an update changed the health of the instance.
-    pub(super) fn note_health(
+    pub(super) fn record_health_change(
         &mut self,
         now_ms: u64,
         before: Option<&InstanceView>,
@@ -54,13 +54,13 @@ impl Entry {
     ) {
         match (before, after) {
             (Some(before), Some(after)) if before.healthy == after.healthy => {}
-            (None, Some(_)) if self.is_copied() => self.health_since_ms = None,
+            (None, Some(_)) if self.is_from_peer() => self.health_since_ms = None,
             _ => self.health_since_ms = NonZeroU64::new(now_ms),
         }
     }
 
     /// Whether the instance was replicated from another node, in which case it may have been registered long ago.
-    fn is_copied(&self) -> bool {
+    fn is_from_peer(&self) -> bool {
         match self.winner() {
             Some(winner) => winner.id == RecordId::NONE,
             None => self.persistent.is_none() && self.copy.is_some(),
@@ -75,7 +75,8 @@ mod tests {
     use super::*;
     use crate::model::NamespaceId;
     use crate::naming::{
-        BEAT_TIMEOUT_MS, Beat, Instance, Origin, Persistent, Replicated, Revision, StampClock,
+        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, Replicated, Revision, StampClock,
+        StoredInstance,
     };
 
     fn registry(node: u64) -> Registry {
@@ -90,13 +91,13 @@ mod tests {
         Endpoint::new("10.0.0.1", 80, "")
     }
 
-    fn facts(registry: &Registry) -> HealthFacts {
-        let facts = registry.health_facts(&service(), &endpoint());
+    fn details_of(registry: &Registry) -> HealthDetails {
+        let facts = registry.health_details(&service(), &endpoint());
         facts.expect("an instance")
     }
 
     #[test]
-    fn the_node_that_gets_the_beats_knows_the_last_one_and_others_what_they_saw() {
+    fn only_receiving_node_knows_last_heartbeat() {
         let (mut here, mut there) = (registry(1), registry(2));
         let taken = here.register(
             10,
@@ -110,26 +111,26 @@ mod tests {
         let mut replicate = |here: &Registry, now_ms: u64| {
             let batch = here.batch(Revision::default(), 9).expect("all changes");
             there.apply(now_ms, batch).expect("they follow");
-            facts(&there)
+            details_of(&there)
         };
         assert_eq!(replicate(&here, 12).since_ms, None, "it may be older");
-        let beat = here.beat(5_010, &service(), &endpoint(), None);
-        assert!(matches!(beat, Beat::Taken { .. }));
-        let beaten = HealthFacts {
+        let beat = here.heartbeat(5_010, &service(), &endpoint(), None);
+        assert!(matches!(beat, HeartbeatResult::Taken { .. }));
+        let beaten = HealthDetails {
             healthy: true,
             since_ms: Some(10),
             beat_ms: Some(5_010),
         };
-        assert_eq!(facts(&here), beaten);
-        let late_ms = 5_010 + BEAT_TIMEOUT_MS;
+        assert_eq!(details_of(&here), beaten);
+        let late_ms = 5_010 + HEARTBEAT_TIMEOUT_MS;
         here.tick(late_ms);
-        let failing = HealthFacts {
+        let failing = HealthDetails {
             healthy: false,
             since_ms: Some(late_ms),
             beat_ms: Some(5_010),
         };
-        assert_eq!(facts(&here), failing);
-        let copied = HealthFacts {
+        assert_eq!(details_of(&here), failing);
+        let copied = HealthDetails {
             since_ms: Some(late_ms + 3),
             beat_ms: None,
             ..failing
@@ -138,25 +139,29 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_from_the_state_has_an_unknown_past() {
+    fn instance_loaded_from_state_has_no_health_history() {
         let instance = |healthy| Replicated::Instance {
             service: service(),
             endpoint: endpoint(),
-            set: Some(Persistent {
+            set: Some(StoredInstance {
                 instance: Arc::default(),
                 healthy,
             }),
         };
         let mut registry = registry(1);
-        registry.feed_all(5, [instance(true)]);
-        assert_eq!(facts(&registry).since_ms, None);
-        registry.feed(7, &instance(false));
-        registry.feed(8, &instance(false));
-        assert_eq!(facts(&registry).since_ms, Some(7));
-        registry.feed_all(9, [instance(false)]);
-        assert_eq!(facts(&registry).since_ms, Some(7), "nothing has changed");
-        registry.feed_all(10, [instance(true)]);
-        assert_eq!(facts(&registry).since_ms, None, "it has changed at some time");
-        assert_eq!(facts(&registry).beat_ms, None);
+        registry.replace_replicated(5, [instance(true)]);
+        assert_eq!(details_of(&registry).since_ms, None);
+        registry.apply_replicated(7, &instance(false));
+        registry.apply_replicated(8, &instance(false));
+        assert_eq!(details_of(&registry).since_ms, Some(7));
+        registry.replace_replicated(9, [instance(false)]);
+        assert_eq!(details_of(&registry).since_ms, Some(7), "nothing has changed");
+        registry.replace_replicated(10, [instance(true)]);
+        assert_eq!(
+            details_of(&registry).since_ms,
+            None,
+            "it has changed at some time"
+        );
+        assert_eq!(details_of(&registry).beat_ms, None);
     }
 }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 /// Default heartbeat interval of an instance, in milliseconds.
-pub const BEAT_INTERVAL_MS: u64 = 5_000;
+pub const HEARTBEAT_INTERVAL_MS: u64 = 5_000;
 /// Default time without heartbeats after which an instance is unhealthy, in milliseconds.
-pub const BEAT_TIMEOUT_MS: u64 = 15_000;
+pub const HEARTBEAT_TIMEOUT_MS: u64 = 15_000;
 /// Default time without heartbeats after which an instance is removed, in milliseconds.
 pub const DELETE_TIMEOUT_MS: u64 = 30_000;
 /// Upper limit for client-set heartbeat intervals and timeouts, in milliseconds: one day. Otherwise a dead instance
@@ -15,9 +15,9 @@ const PRESERVED_MAX_MS: u64 = 24 * 3_600 * 1_000;
 /// Metadata keys that change the behaviour of the server (contract of Nacos 1.x to 3.x).
 pub mod preserved {
     /// Heartbeat interval of the client, in milliseconds.
-    pub const BEAT_INTERVAL: &str = "preserved.heart.beat.interval";
+    pub const HEARTBEAT_INTERVAL: &str = "preserved.heart.beat.interval";
     /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
-    pub const BEAT_TIMEOUT: &str = "preserved.heart.beat.timeout";
+    pub const HEARTBEAT_TIMEOUT: &str = "preserved.heart.beat.timeout";
     /// Time without heartbeats after which the instance is removed, in milliseconds.
     pub const DELETE_TIMEOUT: &str = "preserved.ip.delete.timeout";
     /// How the instance ID is generated: `simple` or `snowflake`.
@@ -103,19 +103,19 @@ impl Default for Instance {
 
 impl Instance {
     /// Whether the instance receives no traffic, regardless of its health.
-    pub fn is_out(&self) -> bool {
+    pub fn is_offline(&self) -> bool {
         !self.enabled || self.weight <= 0.0
     }
 
     /// The heartbeat interval requested by the client, in milliseconds; `None` for the server default.
-    pub fn beat_interval_ms(&self) -> Option<u64> {
-        self.metadata.millis(preserved::BEAT_INTERVAL)
+    pub fn heartbeat_interval_ms(&self) -> Option<u64> {
+        self.metadata.millis(preserved::HEARTBEAT_INTERVAL)
     }
 
     /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
-    pub fn beat_timeout_ms(&self) -> u64 {
-        let asked = self.metadata.millis(preserved::BEAT_TIMEOUT);
-        asked.unwrap_or(BEAT_TIMEOUT_MS)
+    pub fn heartbeat_timeout_ms(&self) -> u64 {
+        let asked = self.metadata.millis(preserved::HEARTBEAT_TIMEOUT);
+        asked.unwrap_or(HEARTBEAT_TIMEOUT_MS)
     }
 
     /// Time without heartbeats after which the instance is removed, in milliseconds.
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metadata_is_sorted_and_the_last_value_counts() {
+    fn metadata_is_sorted_and_last_value_wins() {
         let metadata: Metadata = [("b", "1"), ("a", "2"), ("b", "3")].into_iter().collect();
         assert_eq!(metadata.iter().collect::<Vec<_>>(), [("a", "2"), ("b", "3")]);
         assert_eq!((metadata.get("b"), metadata.get("c")), (Some("3"), None));
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn preserved_times_are_obeyed_when_they_are_times() {
+    fn preserved_timeouts_apply_only_if_valid() {
         let with = |pairs: &[(&str, &str)]| Instance {
             metadata: pairs.iter().copied().collect(),
             ..Instance::default()
@@ -149,26 +149,26 @@ mod tests {
         let plain = Instance::default();
         assert_eq!(
             (
-                plain.beat_timeout_ms(),
+                plain.heartbeat_timeout_ms(),
                 plain.delete_timeout_ms(),
-                plain.beat_interval_ms()
+                plain.heartbeat_interval_ms()
             ),
             (15_000, 30_000, None)
         );
         let asked = with(&[
-            (preserved::BEAT_TIMEOUT, "3000"),
+            (preserved::HEARTBEAT_TIMEOUT, "3000"),
             (preserved::DELETE_TIMEOUT, " 6000 "),
         ]);
         assert_eq!(
-            (asked.beat_timeout_ms(), asked.delete_timeout_ms()),
+            (asked.heartbeat_timeout_ms(), asked.delete_timeout_ms()),
             (3_000, 6_000)
         );
         let wrong = with(&[
-            (preserved::BEAT_TIMEOUT, "-1"),
+            (preserved::HEARTBEAT_TIMEOUT, "-1"),
             (preserved::DELETE_TIMEOUT, "soon"),
         ]);
         assert_eq!(
-            (wrong.beat_timeout_ms(), wrong.delete_timeout_ms()),
+            (wrong.heartbeat_timeout_ms(), wrong.delete_timeout_ms()),
             (15_000, 30_000)
         );
         let for_ever = with(&[(preserved::DELETE_TIMEOUT, "99999999999999")]);

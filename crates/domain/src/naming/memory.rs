@@ -28,14 +28,14 @@ impl Registry {
 
     /// Returns how many more records without metadata this node may write: as many as fit within the memory limit, or
     /// as many as it needs to own `own_min` records, whichever is greater.
-    pub fn room(&self, own_min: usize) -> usize {
+    pub fn remaining_capacity(&self, own_min: usize) -> usize {
         let by_memory = self.bytes_max.saturating_sub(self.bytes()) / RECORD_BYTES;
         by_memory.max(own_min.saturating_sub(self.own_records()))
     }
 
-    /// Returns [`Registry::room`] in bytes.
-    pub fn room_bytes(&self, own_min: usize) -> usize {
-        self.room(own_min) * RECORD_BYTES
+    /// Returns [`Registry::remaining_capacity`] in bytes.
+    pub fn remaining_capacity_bytes(&self, own_min: usize) -> usize {
+        self.remaining_capacity(own_min) * RECORD_BYTES
     }
 }
 

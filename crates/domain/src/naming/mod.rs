@@ -8,7 +8,7 @@
 //!   stamps from different nodes are comparable.
 //! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
 //!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
-//!   sent all records of that bucket ([`Bucket`]).
+//!   sent all records of that bucket ([`BucketPage`]).
 //! - [`Registry`] contains the records of this node and replicas of those of all other nodes. Its inputs are client
 //!   requests, the time, changes from peers, and the replicated state (persistent instances and operator settings:
 //!   [`Overlay`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each reader.
@@ -20,49 +20,51 @@ mod bucket;
 pub(crate) mod bugs;
 mod changes;
 mod checker;
+mod cross_cluster;
 mod dns;
 mod expiry;
-mod followed;
+mod grpc_deregister;
 mod health;
 mod instance;
 mod memory;
 mod overlay;
 mod own;
 mod own_keys;
-mod places;
 mod publishers;
+mod reconnecting;
 mod record;
 mod registry;
 mod replica;
 mod replicated;
-mod returning;
 mod service;
 mod service_table;
 mod stamp;
+mod synced;
 mod view;
 mod wheel;
-mod withdraw;
 
-pub use bucket::{Bucket, PAGE_COUNT};
+pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
 pub use changes::{BUCKETS, Digest, bucket_of};
-pub use checker::{Checker, HttpCheck, WrongChecker};
-pub use dns::{DnsEntry, DnsService, Host, Placed, Target, Targets, Unreachable, part_for};
-pub use followed::Sides;
-#[cfg(test)]
-pub(crate) use followed::beside_copy;
-pub use health::HealthFacts;
-pub use instance::{BEAT_INTERVAL_MS, BEAT_TIMEOUT_MS, DELETE_TIMEOUT_MS, Instance, Metadata, preserved};
+pub use checker::{Checker, HttpCheck, InvalidChecker};
+pub use dns::{DnsEntry, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_order_for};
+pub use health::HealthDetails;
+pub use instance::{
+    DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
+};
 pub use overlay::{
     ClusterMetadata, InstanceOverride, MetadataPatch, Overlay, OverridePatch, ServiceMetadata,
 };
 pub use publishers::Publisher;
 pub use record::{Body, Origin, Owner, Record, RecordKey, Revision};
-pub use registry::{Beat, Kind, Registration, Registry, RegistryEvent, WrongKind};
-pub use replica::{Batch, BatchRefused, Delta, Dropped};
-pub use replicated::{Replicated, ServiceRefusal};
-pub use service::{InstanceView, Persistent};
-pub use stamp::{Clocks, Stamp, StampClock, Times};
-pub use view::{Filter, Tally, View, Whole};
+pub use registry::{HeartbeatResult, Kind, Registration, Registry, RegistryEvent, WrongKind};
+pub use replica::{Batch, BatchRejected, Delta, DropProgress};
+pub use replicated::{Replicated, ServiceRejection};
+pub use service::{InstanceView, StoredInstance};
+pub use stamp::{Clocks, LogicalTimes, Stamp, StampClock};
+pub use synced::LocalInstances;
+#[cfg(test)]
+pub(crate) use synced::merged_with_copy;
+pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]
 mod tests;

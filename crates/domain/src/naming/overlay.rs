@@ -58,18 +58,18 @@ pub struct InstanceOverride {
 
 impl InstanceOverride {
     /// The instance as readers see it, with these settings applied.
-    pub fn over(&self, instance: &Arc<Instance>) -> Arc<Instance> {
+    pub fn apply_to(&self, instance: &Arc<Instance>) -> Arc<Instance> {
         if *self == InstanceOverride::default() {
             return Arc::clone(instance);
         }
         Arc::new(Instance {
             weight: self.weight.unwrap_or(instance.weight),
             enabled: self.enabled.unwrap_or(instance.enabled),
-            metadata: self.metadata_over(&instance.metadata),
+            metadata: self.merged_metadata(&instance.metadata),
         })
     }
 
-    fn metadata_over(&self, clients: &Metadata) -> Metadata {
+    fn merged_metadata(&self, clients: &Metadata) -> Metadata {
         if self.metadata.is_empty() && self.hidden.is_empty() {
             return clients.clone();
         }
@@ -165,13 +165,13 @@ mod tests {
     }
 
     #[test]
-    fn metadata_covers_the_clients_name_by_name() {
+    fn metadata_overrides_client_values_per_key() {
         let instance = Arc::new(Instance {
             metadata: [("a", "1"), ("b", "2")].into_iter().collect(),
             ..Instance::default()
         });
         let seen = |set: &InstanceOverride| {
-            let over = set.over(&instance);
+            let over = set.apply_to(&instance);
             over.metadata
                 .iter()
                 .map(|(name, value)| format!("{name}={value}"))
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_patch_leaves_what_it_does_not_name() {
+    fn patch_preserves_unspecified_fields() {
         let set = InstanceOverride::default().patched(&OverridePatch {
             weight: Some(3.0),
             enabled: Some(false),

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, has};
+use super::bugs::{Bug, is_bug_enabled};
 use super::changes::bucket_of;
 use super::expiry::TIMER_MAX_MS;
 use super::record::{Body, Owner, Record, RecordKey};
-use super::registry::{Registry, Shown, Timer};
+use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
 use super::stamp::Stamp;
-use super::wheel::Wheel;
+use super::wheel::TimerWheel;
 
 impl Registry {
     /// Number of records of this node, including tombstones.
@@ -20,7 +20,7 @@ impl Registry {
     }
 
     /// Number of instances that a connection has registered.
-    pub fn kept(&self, connection: &str) -> usize {
+    pub fn instance_count_of_connection(&self, connection: &str) -> usize {
         self.connections.get(connection).map_or(0, BTreeSet::len)
     }
 
@@ -34,7 +34,7 @@ impl Registry {
 
     /// Instances of a service that a connection has registered, sorted. The cost depends on the smaller of two numbers:
     /// the instances of the connection and those of the service.
-    pub(super) fn kept_by(&self, connection: &str, service: &ServiceKey) -> Vec<Endpoint> {
+    pub(super) fn instances_of_connection(&self, connection: &str, service: &ServiceKey) -> Vec<Endpoint> {
         let Some(kept) = self.connections.get(connection) else {
             return Vec::new();
         };
@@ -86,7 +86,9 @@ impl Registry {
                 owner: owner.clone(),
             }),
         };
-        let revision = self.changes.written(id, before.map(|record| record.revision));
+        let revision = self
+            .changes
+            .record_write(id, before.map(|record| record.revision));
         // If the stamp is unchanged, a timer caused this write, so it does not count as client activity.
         let heard_ms = match before {
             Some(record) if record.stamp == stamp => record.heard_ms,
@@ -110,20 +112,20 @@ impl Registry {
         }
         self.digest.toggle(bucket, record.digest(key, endpoint));
         match owner {
-            Owner::Beats => arm(&mut self.timers, now_ms, &mut record),
+            Owner::Beats => arm_timer(&mut self.timers, now_ms, &mut record),
             Owner::Connection(connection) => match self.connections.get_mut(connection) {
                 Some(kept) => drop(kept.insert(id)),
                 None => drop(self.connections.insert(connection.clone(), BTreeSet::from([id]))),
             },
         }
-        let mut shown = Shown {
+        let mut shown = ViewUpdater {
             listed: &mut self.listed,
             events: &mut self.events,
             clock: &mut self.clocks.lists,
             restamped: (!self.is_alone).then_some(&mut self.restamped),
         };
         shown.edit(now_ms, service, endpoint, stamp, |entry| entry.put(record));
-        self.supersede_kept(now_ms, key, endpoint);
+        self.supersede_retained(now_ms, key, endpoint);
     }
 
     /// Removes a record of this node.
@@ -139,11 +141,11 @@ impl Registry {
         };
         self.tombstones -= usize::from(!record.is_live());
         let bucket = bucket_of(service);
-        if !has(Bug::RemovedStaysInDigest) {
+        if !is_bug_enabled(Bug::RemovedStaysInDigest) {
             self.digest.toggle(bucket, record.digest(service, endpoint));
         }
         if let Some(key) = self.own.remove(record.id) {
-            self.changes.removed(key, record.revision);
+            self.changes.record_removal(key, record.revision);
         }
         if let Owner::Connection(connection) = owner
             && let Some(kept) = self.connections.get_mut(connection)
@@ -153,15 +155,15 @@ impl Registry {
         let me = self.me;
         self.edit(now_ms, service, endpoint, Stamp::default(), |entry| {
             entry.records.retain(|record| {
-                record.origin != me || (record.owner != *owner && !has(Bug::DisconnectTakesAll))
+                record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
             });
         });
     }
 }
 
 /// Sets a timer for the record's next deadline, unless an earlier one is set already.
-fn arm(timers: &mut Wheel<Timer>, now_ms: u64, record: &mut Record) {
-    let at_ms = (record.heard_ms + record.rests_ms()).min(now_ms + TIMER_MAX_MS);
+fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
+    let at_ms = (record.heard_ms + record.check_delay_ms()).min(now_ms + TIMER_MAX_MS);
     if at_ms < record.timer_ms {
         record.timer_ms = at_ms;
         let record = record.id;

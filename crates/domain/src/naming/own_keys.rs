@@ -92,7 +92,7 @@ impl OwnKeys {
 
     /// Returns the number of allocated slots.
     #[cfg(test)]
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn capacity(&self) -> usize {
         self.blocks.iter().map(|block| block.slots.capacity()).sum()
     }
 
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn each_id_names_its_key_until_it_is_removed() {
+    fn id_resolves_to_key_until_removed() {
         let (mut keys, mut random) = (OwnKeys::default(), StdRng::seed_from_u64(1));
         let (mut expected, mut ids) = (BTreeMap::new(), Vec::new());
         for share_added in [0.9, 0.3, 0.7, 0.0] {
@@ -149,7 +149,7 @@ mod tests {
                     .all(|block| block.slots.capacity() <= BLOCK_KEYS)
             );
         }
-        assert_eq!((keys.len(), keys.room()), (0, 0));
+        assert_eq!((keys.len(), keys.capacity()), (0, 0));
         assert_eq!(keys.get(RecordId::NONE), None);
     }
 }

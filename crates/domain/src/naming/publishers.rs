@@ -54,7 +54,7 @@ mod tests {
     use crate::naming::{Instance, Origin, StampClock};
 
     #[test]
-    fn everybody_who_keeps_an_instance_is_told_until_it_is_deregistered() {
+    fn all_publishers_are_listed_until_deregistration() {
         let me = Origin { node: 1, boot: 1 };
         let mut registry = Registry::new(me, StampClock::new(1_000, 0));
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");

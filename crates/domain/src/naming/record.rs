@@ -9,7 +9,7 @@ use super::own_keys::RecordId;
 use super::stamp::Stamp;
 
 /// Initial capacity of the buffer for the digest of a record. Nearly all records fit.
-const DIGESTED_BYTES: usize = 320;
+const DIGEST_BUFFER_BYTES: usize = 320;
 
 /// One run of a node, from one start of its registry to the next. Only that run changes records with this origin, so
 /// each record has a single writer and cannot conflict. A restarted node does not take ownership of the records of its
@@ -102,7 +102,7 @@ impl Record {
     /// Hashes all replicated fields of the record.
     pub fn digest(&self, service: &ServiceKey, endpoint: &Endpoint) -> u64 {
         // Buffer the bytes first, because incremental hashing costs five times as much.
-        let mut bytes = Vec::with_capacity(DIGESTED_BYTES);
+        let mut bytes = Vec::with_capacity(DIGEST_BUFFER_BYTES);
         // Length-prefix each string, so that different lists of strings never produce the same bytes.
         let mut text = |text: &str| {
             bytes.extend_from_slice(&(text.len() as u64).to_le_bytes());
@@ -149,7 +149,7 @@ mod tests {
     use crate::model::NamespaceId;
 
     #[test]
-    fn digests_are_the_same_for_ever() {
+    fn digest_is_stable_across_versions() {
         // Nodes of different versions compare digests, so the value must never change.
         let service = ServiceKey::new(&NamespaceId::new("dev"), "g", "shop");
         let endpoint = Endpoint::new("10.0.0.1", 8_080, "c");

@@ -4,34 +4,34 @@ mod listed;
 mod reads;
 mod writes;
 
-pub(super) use writes::Shown;
+pub(super) use writes::ViewUpdater;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, has};
+use super::bugs::{Bug, is_bug_enabled};
 use super::changes::{Changes, Digest};
 use super::expiry::TOMBSTONE_MAX_MS;
-use super::instance::{BEAT_INTERVAL_MS, DELETE_TIMEOUT_MS, Instance};
+use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
 use super::own_keys::{OwnKeys, RecordId};
+use super::reconnecting::ReconnectTracker;
 use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
-use super::replica::Copies;
-use super::returning::Returning;
+use super::replica::ReplicaState;
 use super::service::Entry;
-use super::service_table::{Seeded, ServiceTable};
+use super::service_table::{SeededHashBuilder, ServiceTable};
 use super::stamp::{Clocks, Stamp};
-use super::wheel::Wheel;
+use super::wheel::TimerWheel;
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
 const TOMBSTONE_EXTRA_MS: u64 = 60_000;
 /// Above this number of tombstones, deregistering an unknown instance writes no tombstone. Otherwise a client could
 /// exhaust memory by deregistering arbitrary names.
-const BLIND_TOMBSTONES_MAX: usize = 10_000;
+const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
 /// How long after a deregistration a full heartbeat does not recreate the instance, in milliseconds. The heartbeat may
 /// have been sent before the deregistration.
-pub(super) const BEAT_HELD_OFF_MS: u64 = 10_000;
+pub(super) const HEARTBEAT_HOLDOFF_MS: u64 = 10_000;
 
 /// An event for other parts of the server; drained with [`Registry::take_events`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub enum RegistryEvent {
     /// A registration has replaced the copy at the same address, or the reverse. Readers see no difference.
     Replaced(ServiceKey),
     /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
-    /// that it is alive, [`Registry::reassert`] registers the instance again.
+    /// that it is alive, [`Registry::reregister_hidden`] registers the instance again.
     Covered(Arc<str>),
 }
 
@@ -101,7 +101,7 @@ pub(super) struct Timer {
 
 /// The result of a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Beat {
+pub enum HeartbeatResult {
     /// The instance is registered.
     Taken {
         /// The heartbeat interval to return to the client, in milliseconds.
@@ -119,15 +119,15 @@ pub struct Registry {
     pub(super) clocks: Clocks,
     pub(super) services: ServiceTable,
     /// Services that appear in lists.
-    pub(super) listed: listed::Listed,
+    pub(super) listed: listed::ServiceIndex,
     /// Records that each connection of this node keeps alive.
-    pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, Seeded>,
+    pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
     /// Keys of this node's records.
     pub(super) own: OwnKeys,
     pub(super) changes: Changes,
     pub(super) digest: Digest,
-    pub(super) copies: BTreeMap<Origin, Copies>,
-    pub(super) timers: Wheel<Timer>,
+    pub(super) copies: BTreeMap<Origin, ReplicaState>,
+    pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
     /// See [`Registry::take_restamped`].
     pub(super) restamped: Vec<ServiceKey>,
@@ -140,7 +140,7 @@ pub struct Registry {
     /// See [`Registry::renew_deadlines`].
     pub(super) renewed_ms: u64,
     /// Clients of lost nodes that are reconnecting.
-    pub(super) returning: Returning,
+    pub(super) returning: ReconnectTracker,
     /// See [`Registry::set_bytes_max`].
     pub(super) bytes_max: usize,
 }
@@ -175,27 +175,27 @@ impl Registry {
             me,
             clocks: clocks.into(),
             services: ServiceTable::default(),
-            listed: listed::Listed::default(),
+            listed: listed::ServiceIndex::default(),
             connections: HashMap::default(),
             own: OwnKeys::default(),
             changes: Changes::default(),
             digest: Digest::default(),
             copies: BTreeMap::new(),
-            timers: Wheel::default(),
+            timers: TimerWheel::default(),
             events: Vec::new(),
             restamped: Vec::new(),
             is_alone: false,
             confirmed_by_all: Revision::default(),
             tombstones: 0,
             renewed_ms: 0,
-            returning: Returning::default(),
+            returning: ReconnectTracker::default(),
             bytes_max: 0,
         }
     }
 
     /// Sets whether this is the only node. Other nodes may have older records of an instance that this node
     /// deregisters, so a multi-node cluster must keep tombstones longer.
-    pub fn set_alone(&mut self, is_alone: bool) {
+    pub fn set_single_node(&mut self, is_alone: bool) {
         self.is_alone = is_alone;
     }
 
@@ -219,7 +219,7 @@ impl Registry {
         instance: Instance,
         healthy: bool,
     ) -> Result<(), WrongKind> {
-        self.register_over(
+        self.register_forwarded(
             now_ms,
             owner,
             service,
@@ -232,7 +232,7 @@ impl Registry {
     ///
     /// # Errors
     /// Same as [`Registry::register`].
-    pub fn register_over(
+    pub fn register_forwarded(
         &mut self,
         now_ms: u64,
         owner: &Owner,
@@ -263,15 +263,17 @@ impl Registry {
             healthy,
         };
         let entry = self.entry(service, endpoint);
-        let highest = entry.map(Entry::highest).unwrap_or_default();
+        let highest = entry.map(Entry::highest_stamp).unwrap_or_default();
         let wins = |record: &&Record| record.origin == self.me && record.owner == *owner;
         let winner = entry.and_then(Entry::winner).filter(wins);
         if winner.is_some_and(|record| record.body == body && record.stamp >= above) {
             // The registration is unchanged, so only update the time of the last activity.
             return self.touch(now_ms, service, endpoint, owner);
         }
-        self.clocks.records.hear(now_ms, Stamp(above.0.saturating_add(1)));
-        let stamp = self.clocks.records.draw(now_ms, highest);
+        self.clocks
+            .records
+            .observe(now_ms, Stamp(above.0.saturating_add(1)));
+        let stamp = self.clocks.records.next_stamp(now_ms, highest);
         self.write_own(now_ms, service, endpoint, owner, stamp, body);
     }
 
@@ -287,13 +289,13 @@ impl Registry {
         set: Vec<(Endpoint, Instance, bool)>,
     ) -> Result<(), WrongKind> {
         self.expect_ephemeral(service, set.iter().map(|(endpoint, ..)| endpoint))?;
-        let mut gone = self.kept_by(connection, service);
+        let mut gone = self.instances_of_connection(connection, service);
         if !gone.is_empty() {
             let kept: BTreeSet<&Endpoint> = set.iter().map(|(endpoint, _, _)| endpoint).collect();
             gone.retain(|before| !kept.contains(before));
         }
         for endpoint in gone {
-            self.withdraw(now_ms, connection, service, &endpoint);
+            self.deregister_grpc(now_ms, connection, service, &endpoint);
         }
         let owner = Owner::Connection(Arc::clone(connection));
         for (endpoint, instance, healthy) in set {
@@ -313,7 +315,7 @@ impl Registry {
             .flatten()
             .filter(|record| record.is_live() && record.origin == me && record.owner != Owner::Beats);
         let own: Vec<Owner> = own.map(|record| record.owner.clone()).collect();
-        let known = self.cover(now_ms, service, endpoint);
+        let known = self.write_tombstone(now_ms, service, endpoint);
         for owner in own {
             self.remove_own(now_ms, service, endpoint, &owner);
         }
@@ -321,14 +323,14 @@ impl Registry {
     }
 
     /// Writes a tombstone that ranks above all records of an instance. Returns the same as [`Registry::deregister`].
-    pub(super) fn cover(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+    pub(super) fn write_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let records = self
             .entry(service, endpoint)
             .map(|entry| entry.records.as_slice());
         let records = records.unwrap_or_default();
         let live: Vec<_> = records.iter().filter(|record| record.is_live()).collect();
         let known = !live.is_empty();
-        if !known && (!records.is_empty() || self.tombstones >= BLIND_TOMBSTONES_MAX) {
+        if !known && (!records.is_empty() || self.tombstones >= UNKNOWN_INSTANCE_TOMBSTONES_MAX) {
             return false;
         }
         let longest = live.iter().filter_map(|record| match &record.body {
@@ -338,31 +340,31 @@ impl Registry {
         let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_EXTRA_MS;
         // On a single node, the tombstone only has to block heartbeats that are already in flight.
         let keep_ms = match self.is_alone {
-            true => BEAT_HELD_OFF_MS,
+            true => HEARTBEAT_HOLDOFF_MS,
             false => keep_ms.min(TOMBSTONE_MAX_MS),
         };
-        if has(Bug::NoTombstone) {
+        if is_bug_enabled(Bug::NoTombstone) {
             self.remove_own(now_ms, service, endpoint, &Owner::Beats);
         } else {
-            let keep_ms = if has(Bug::TombstoneForgotten) {
+            let keep_ms = if is_bug_enabled(Bug::TombstoneForgotten) {
                 2_000
             } else {
                 keep_ms
             };
             let tombstone = Body::Tombstone { keep_ms };
-            self.write_above(now_ms, service, endpoint, &Owner::Beats, tombstone);
+            self.write_winning_record(now_ms, service, endpoint, &Owner::Beats, tombstone);
         }
         known
     }
 
     /// Handles a heartbeat. `full` is the instance described by a full heartbeat; a light heartbeat has no description.
-    pub fn beat(
+    pub fn heartbeat(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         endpoint: &Endpoint,
         full: Option<Instance>,
-    ) -> Beat {
+    ) -> HeartbeatResult {
         let winner = self.entry(service, endpoint).and_then(Entry::winner);
         let (instance, fresh) = match winner {
             Some(Record {
@@ -372,9 +374,9 @@ impl Registry {
                 ..
             }) => {
                 let own = *origin == self.me && *owner == Owner::Beats;
-                let below =
-                    has(Bug::BeatStaysBelow) && self.own_record(service, endpoint, &Owner::Beats).is_some();
-                let fresh = (own || below) && (*healthy || has(Bug::NoRevival));
+                let below = is_bug_enabled(Bug::BeatStaysBelow)
+                    && self.own_record(service, endpoint, &Owner::Beats).is_some();
+                let fresh = (own || below) && (*healthy || is_bug_enabled(Bug::NoRevival));
                 (Arc::clone(instance), fresh)
             }
             Some(Record {
@@ -382,16 +384,18 @@ impl Registry {
                 heard_ms,
                 ..
             }) => match full {
-                None => return Beat::Unknown,
-                Some(instance) if now_ms < heard_ms + BEAT_HELD_OFF_MS => return taken(&instance),
+                None => return HeartbeatResult::Unknown,
+                Some(instance) if now_ms < heard_ms + HEARTBEAT_HOLDOFF_MS => {
+                    return accepted_heartbeat(&instance);
+                }
                 Some(instance) => (Arc::new(instance), false),
             },
             None => match full {
-                None => return Beat::Unknown,
+                None => return HeartbeatResult::Unknown,
                 Some(instance) => (Arc::new(instance), false),
             },
         };
-        let answer = taken(&instance);
+        let answer = accepted_heartbeat(&instance);
         if fresh {
             self.touch(now_ms, service, endpoint, &Owner::Beats);
         } else {
@@ -399,7 +403,7 @@ impl Registry {
                 instance,
                 healthy: true,
             };
-            self.write_above(now_ms, service, endpoint, &Owner::Beats, body);
+            self.write_winning_record(now_ms, service, endpoint, &Owner::Beats, body);
         }
         answer
     }
@@ -433,7 +437,7 @@ impl Registry {
 
     /// Re-registers the instances of a connection that are hidden by tombstones from other nodes. Call this after the
     /// client has proved that it is alive.
-    pub fn reassert(&mut self, now_ms: u64, connection: &Arc<str>) {
+    pub fn reregister_hidden(&mut self, now_ms: u64, connection: &Arc<str>) {
         let owner = Owner::Connection(Arc::clone(connection));
         for id in self.connections.get(connection).cloned().unwrap_or_default() {
             let Some(RecordKey {
@@ -448,14 +452,14 @@ impl Registry {
             }
             if let Some(record) = self.own_record(&service, &endpoint, &owner) {
                 let body = record.body.clone();
-                self.write_above(now_ms, &service, &endpoint, &owner, body);
+                self.write_winning_record(now_ms, &service, &endpoint, &owner, body);
             }
         }
     }
 }
 
-fn taken(instance: &Instance) -> Beat {
-    Beat::Taken {
-        interval_ms: instance.beat_interval_ms().unwrap_or(BEAT_INTERVAL_MS),
+fn accepted_heartbeat(instance: &Instance) -> HeartbeatResult {
+    HeartbeatResult::Taken {
+        interval_ms: instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS),
     }
 }

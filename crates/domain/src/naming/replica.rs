@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, has};
+use super::bugs::{Bug, is_bug_enabled};
 use super::changes::{BUCKETS, Digest, RecordChange, bucket_of};
 use super::own_keys::RecordId;
 use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
@@ -20,7 +20,7 @@ use super::stamp::Stamp;
 
 /// The replication state of another node's records.
 #[derive(Debug, Default)]
-pub(super) struct Copies {
+pub(super) struct ReplicaState {
     pub(super) floor: Revision,
     /// The newest revision of any replicated record. It is above the floor if that change arrived out of order.
     newest: Revision,
@@ -33,7 +33,7 @@ pub(super) struct Copies {
 
 /// Progress of [`Registry::drop_origin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dropped {
+pub enum DropProgress {
     /// All records are removed.
     All,
     /// Records remain; call again soon.
@@ -43,7 +43,7 @@ pub enum Dropped {
 }
 
 /// After removing this many records, a call stops at the end of the current bucket. Each record takes about 3 µs.
-const DROP_COUNT: usize = 1_000;
+const DROP_BATCH_SIZE: usize = 1_000;
 
 /// One change of a record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
@@ -73,7 +73,7 @@ pub struct Batch {
 
 /// The reason why a batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BatchRefused {
+pub enum BatchRejected {
     /// Earlier changes are missing; the sender must start from the floor.
     #[error("changes after revision {} are missing", .floor.0)]
     Gap {
@@ -87,12 +87,12 @@ pub enum BatchRefused {
 
 impl Registry {
     /// Returns the origin of this node.
-    pub fn me(&self) -> Origin {
+    pub fn local_origin(&self) -> Origin {
         self.me
     }
 
     /// Revision of this node's newest change.
-    pub fn newest(&self) -> Revision {
+    pub fn newest_revision(&self) -> Revision {
         self.changes.newest()
     }
 
@@ -101,17 +101,17 @@ impl Registry {
         &self.digest
     }
 
-    /// Returns at most `count_max` changes of this node after `known`. Returns `None` if later removals have been
+    /// Returns at most `count_max` changes of this node after `floor_of`. Returns `None` if later removals have been
     /// discarded, in which case entire buckets must be sent.
     pub fn batch(&self, known: Revision, count_max: usize) -> Option<Batch> {
         let mut through = self.changes.newest();
-        let mut deltas = room(known, through, count_max);
-        for (revision, change) in self.changes.behind(known)? {
+        let mut deltas = preallocate_deltas(known, through, count_max);
+        for (revision, change) in self.changes.changes_after(known)? {
             if deltas.len() == count_max {
                 break;
             }
             let delta = match change {
-                RecordChange::Gone(_) if has(Bug::RemovalsAreNotSent) => continue,
+                RecordChange::Gone(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
                 RecordChange::Gone(key) => self.delta((**key).clone(), revision, None),
                 RecordChange::Written(id) => match self.own.get(*id) {
                     Some(key) => self.own_delta(key, revision),
@@ -134,8 +134,8 @@ impl Registry {
     /// Returns at most `count_max` records that this node last wrote after `from` and up to `through`. Used for the
     /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::batch`], starting at
     /// `through`.
-    pub fn written_batch(&self, from: Revision, mut through: Revision, count_max: usize) -> Batch {
-        let mut deltas = room(from, through, count_max);
+    pub fn initial_sync_batch(&self, from: Revision, mut through: Revision, count_max: usize) -> Batch {
+        let mut deltas = preallocate_deltas(from, through, count_max);
         for (revision, id) in self.changes.written_within(from, through) {
             let Some(key) = self.own.get(id) else { continue };
             deltas.push(self.own_delta(key, revision));
@@ -166,7 +166,7 @@ impl Registry {
     }
 
     /// Returns the revision up to which this node has all changes of an origin.
-    pub fn known(&self, origin: Origin) -> Revision {
+    pub fn floor_of(&self, origin: Origin) -> Revision {
         if origin == self.me {
             return self.changes.newest();
         }
@@ -175,14 +175,14 @@ impl Registry {
     }
 
     /// Returns the newest known revision of an origin, even if earlier ones are missing. Never below
-    /// [`Registry::known`].
+    /// [`Registry::floor_of`].
     pub fn newest_of(&self, origin: Origin) -> Revision {
         let copies = self
             .copies
             .get(&origin)
             .filter(|copies| copies.dropping.is_none());
         let newest = copies.map(|copies| copies.newest).unwrap_or_default();
-        newest.max(self.known(origin))
+        newest.max(self.floor_of(origin))
     }
 
     /// Returns the other origins whose records this node replicates, each with its floor and record count.
@@ -191,7 +191,7 @@ impl Registry {
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
     }
 
-    /// Digest of the records of an origin as of [`Registry::known`].
+    /// Digest of the records of an origin as of [`Registry::floor_of`].
     pub fn digest_of(&self, origin: Origin) -> Option<&Digest> {
         if origin == self.me {
             return Some(&self.digest);
@@ -202,15 +202,15 @@ impl Registry {
     /// Applies changes of another node.
     ///
     /// # Errors
-    /// See [`BatchRefused`]; nothing is changed.
-    pub fn apply(&mut self, now_ms: u64, batch: Batch) -> Result<Revision, BatchRefused> {
-        self.admit(batch.origin)?;
-        let floor = self.known(batch.origin);
+    /// See [`BatchRejected`]; nothing is changed.
+    pub fn apply(&mut self, now_ms: u64, batch: Batch) -> Result<Revision, BatchRejected> {
+        self.check_remote_origin(batch.origin)?;
+        let floor = self.floor_of(batch.origin);
         if batch.from > floor {
-            return Err(BatchRefused::Gap { floor });
+            return Err(BatchRejected::Gap { floor });
         }
         for delta in batch.deltas {
-            self.write_copy(now_ms, batch.origin, delta, |known, change| {
+            self.write_replica(now_ms, batch.origin, delta, |known, change| {
                 change > known.unwrap_or(floor)
             });
         }
@@ -244,15 +244,15 @@ impl Registry {
             return;
         };
         let floor = copies.floor;
-        self.write_copy(now_ms, origin, record, |known, change| {
+        self.write_replica(now_ms, origin, record, |known, change| {
             change > known.unwrap_or(floor)
         });
     }
 
     /// Completes a full sync. Call this after every bucket of an origin was replaced with data that includes the
     /// changes up to `through`.
-    pub fn replaced_all(&mut self, origin: Origin, through: Revision) {
-        if self.admit(origin).is_err() {
+    pub fn finish_full_sync(&mut self, origin: Origin, through: Revision) {
+        if self.check_remote_origin(origin).is_err() {
             return;
         }
         // There is no entry yet if all buckets were empty.
@@ -263,34 +263,34 @@ impl Registry {
 
     /// Removes the records of another origin that has left permanently or has restarted. A tombstone is kept while it
     /// hides a record. Large numbers of records take several calls.
-    pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> Dropped {
+    pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> DropProgress {
         if origin == self.me {
-            return Dropped::All;
+            return DropProgress::All;
         }
         let Some(copies) = self.copies.get_mut(&origin) else {
-            return Dropped::All;
+            return DropProgress::All;
         };
         let (from, floor) = copies.dropping.take().unwrap_or((0, copies.floor));
         copies.floor = Revision::default();
         copies.newest = Revision::default();
         let mut dropped = 0;
         for bucket in from..BUCKETS {
-            if dropped >= DROP_COUNT {
+            if dropped >= DROP_BATCH_SIZE {
                 if let Some(copies) = self.copies.get_mut(&origin) {
                     copies.dropping = Some((bucket, floor));
                 }
-                return Dropped::More;
+                return DropProgress::More;
             }
             dropped += self.drop_bucket(now_ms, origin, bucket);
         }
         match self.copies.get_mut(&origin) {
             Some(copies) if copies.records > 0 => {
                 copies.floor = floor;
-                Dropped::Covering
+                DropProgress::Covering
             }
             _ => {
                 self.copies.remove(&origin);
-                Dropped::All
+                DropProgress::All
             }
         }
     }
@@ -298,11 +298,11 @@ impl Registry {
     /// Removes another origin's records in a bucket, except tombstones that hide a record. Returns how many records
     /// there were.
     fn drop_bucket(&mut self, now_ms: u64, origin: Origin, bucket: usize) -> usize {
-        let keys = self.copied(origin, bucket);
+        let keys = self.record_keys_in_bucket(origin, bucket);
         let count = keys.len();
         for key in keys {
-            if !self.covers_something(origin, &key) {
-                self.remove_copy(now_ms, origin, &key);
+            if !self.hides_live_record(origin, &key) {
+                self.remove_replica(now_ms, origin, &key);
             }
         }
         count
@@ -326,15 +326,15 @@ impl Registry {
     }
 
     /// Raises the stamp of a service to at least the stamp that a peer has served.
-    pub fn raise_to(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
-        self.clocks.lists.hear(now_ms, stamp);
+    pub fn raise_stamp_to(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
+        self.clocks.lists.observe(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service) {
             service.stamp = service.stamp.max(stamp);
         }
     }
 
     /// True for a tombstone that hides a live record.
-    fn covers_something(&self, origin: Origin, key: &RecordKey) -> bool {
+    fn hides_live_record(&self, origin: Origin, key: &RecordKey) -> bool {
         let Some(entry) = self.entry(&key.service, &key.endpoint) else {
             return false;
         };
@@ -345,21 +345,21 @@ impl Registry {
     }
 
     /// Records that every member has acknowledged the changes of this node up to this revision.
-    pub fn confirmed(&mut self, by_all: Revision) {
+    pub fn set_acknowledged_revision(&mut self, by_all: Revision) {
         self.confirmed_by_all = self.confirmed_by_all.max(by_all);
-        self.changes.confirmed(self.confirmed_by_all);
+        self.changes.prune_acknowledged(self.confirmed_by_all);
     }
 
-    pub(super) fn admit(&self, origin: Origin) -> Result<(), BatchRefused> {
+    pub(super) fn check_remote_origin(&self, origin: Origin) -> Result<(), BatchRejected> {
         if origin.node == self.me.node && origin.boot >= self.me.boot {
-            return Err(BatchRefused::Own);
+            return Err(BatchRejected::Own);
         }
         Ok(())
     }
 
     /// Applies a change to the replica of another node's record if `is_news` returns true. `is_news` receives the
     /// revision of the replica, if any, and the revision of the change.
-    pub(super) fn write_copy(
+    pub(super) fn write_replica(
         &mut self,
         now_ms: u64,
         origin: Origin,
@@ -379,10 +379,10 @@ impl Registry {
             return;
         }
         let Some((stamp, body)) = written else {
-            return self.remove_copy(now_ms, origin, &key);
+            return self.remove_replica(now_ms, origin, &key);
         };
         let before = before.map(|record| record.digest(&key.service, &key.endpoint));
-        self.clocks.records.hear(now_ms, stamp);
+        self.clocks.records.observe(now_ms, stamp);
         let covers = matches!(body, Body::Tombstone { .. });
         let record = Record {
             origin,
@@ -406,13 +406,13 @@ impl Registry {
         self.edit(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
             entry.put(record)
         });
-        self.supersede_kept(now_ms, &key.service, &key.endpoint);
+        self.supersede_retained(now_ms, &key.service, &key.endpoint);
         if covers {
             self.emit_covered(&key.service, &key.endpoint);
         }
     }
 
-    pub(super) fn remove_copy(&mut self, now_ms: u64, origin: Origin, key: &RecordKey) {
+    pub(super) fn remove_replica(&mut self, now_ms: u64, origin: Origin, key: &RecordKey) {
         let before = self
             .entry(&key.service, &key.endpoint)
             .and_then(|entry| entry.record(origin, &key.owner))
@@ -455,10 +455,10 @@ fn delta_of(key: RecordKey, revision: Revision, service: Option<&Service>, recor
 }
 
 /// Maximum preallocated capacity. Batches sent to peers never contain more changes.
-const ROOM: usize = 256;
+const PREALLOCATED_DELTAS_MAX: usize = 256;
 
 /// Preallocates space for the changes between two revisions, to avoid repeated reallocation.
-fn room(from: Revision, through: Revision, count_max: usize) -> Vec<Delta> {
-    let most = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(ROOM);
-    Vec::with_capacity(most.min(count_max).min(ROOM))
+fn preallocate_deltas(from: Revision, through: Revision, count_max: usize) -> Vec<Delta> {
+    let most = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(PREALLOCATED_DELTAS_MAX);
+    Vec::with_capacity(most.min(count_max).min(PREALLOCATED_DELTAS_MAX))
 }

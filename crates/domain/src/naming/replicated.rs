@@ -9,7 +9,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::changes::{BUCKETS, bucket_of};
 use super::overlay::{ClusterMetadata, InstanceOverride, Overlay, ServiceMetadata};
 use super::registry::Registry;
-use super::service::Persistent;
+use super::service::StoredInstance;
 use super::stamp::Stamp;
 
 /// The current value of one item of the replicated state; `None` if it was deleted. Applying a value is idempotent, so
@@ -39,7 +39,7 @@ pub enum Replicated {
         /// Address and cluster of the instance.
         endpoint: Endpoint,
         /// Settings of the instance; `None` if it is removed.
-        set: Option<Persistent>,
+        set: Option<StoredInstance>,
     },
     /// A copy of an ephemeral instance that is registered in another registry.
     Copy {
@@ -48,7 +48,7 @@ pub enum Replicated {
         /// Address and cluster of the instance.
         endpoint: Endpoint,
         /// Settings of the instance; `None` if it is removed.
-        set: Option<Persistent>,
+        set: Option<StoredInstance>,
     },
     /// Settings that override what the client registers.
     Override {
@@ -63,7 +63,7 @@ pub enum Replicated {
 
 /// The reason why a change to the replicated state was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum ServiceRefusal {
+pub enum ServiceRejection {
     /// The service exists already.
     #[error("the service already exists")]
     Exists,
@@ -88,7 +88,7 @@ impl Registry {
         now_ms: u64,
         service: &ServiceKey,
         endpoint: &Endpoint,
-        persistent: Option<Persistent>,
+        persistent: Option<StoredInstance>,
     ) {
         if persistent.is_some() || self.services.contains_key(service) {
             self.edit(now_ms, service, endpoint, Stamp::default(), |entry| {
@@ -105,7 +105,7 @@ impl Registry {
             // The service was deleted, so lists must not show it for the usual minute.
             service.was = None;
         }
-        self.overlay_changed(now_ms, service, |overlay| {
+        self.update_overlay(now_ms, service, |overlay| {
             let differs = overlay.service != set;
             overlay.service = set;
             differs
@@ -120,7 +120,7 @@ impl Registry {
         cluster: &Arc<str>,
         set: Option<ClusterMetadata>,
     ) {
-        self.overlay_changed(now_ms, service, |overlay| {
+        self.update_overlay(now_ms, service, |overlay| {
             let differs = overlay.clusters.get(cluster) != set.as_ref();
             match set {
                 Some(set) => overlay.clusters.insert(Arc::clone(cluster), set),
@@ -138,7 +138,7 @@ impl Registry {
         endpoint: &Endpoint,
         set: Option<InstanceOverride>,
     ) {
-        self.overlay_changed(now_ms, service, |overlay| {
+        self.update_overlay(now_ms, service, |overlay| {
             let differs = overlay.instances.get(endpoint) != set.as_ref();
             match set {
                 Some(set) => overlay.instances.insert(endpoint.clone(), set),
@@ -149,15 +149,15 @@ impl Registry {
     }
 
     /// Applies a change to the settings. `change` returns whether it modified anything.
-    fn overlay_changed(&mut self, now_ms: u64, key: &ServiceKey, change: impl FnOnce(&mut Overlay) -> bool) {
+    fn update_overlay(&mut self, now_ms: u64, key: &ServiceKey, change: impl FnOnce(&mut Overlay) -> bool) {
         if change(&mut self.service_mut(now_ms, key).overlay) {
-            self.relist(key);
-            self.changed(now_ms, key, Stamp::default());
+            self.update_index(key);
+            self.notify_changed(now_ms, key, Stamp::default());
         }
     }
 
     /// Applies one value of the replicated state.
-    pub fn feed(&mut self, now_ms: u64, change: &Replicated) {
+    pub fn apply_replicated(&mut self, now_ms: u64, change: &Replicated) {
         match change {
             Replicated::Service { service, set } => self.set_service(now_ms, service, set.clone()),
             Replicated::Cluster {
@@ -185,17 +185,17 @@ impl Registry {
 
     /// Replaces everything that came from the replicated state. Values that are not in `rows` are removed. Readers see
     /// no change in services whose values stay the same.
-    pub fn feed_all(&mut self, now_ms: u64, rows: impl IntoIterator<Item = Replicated>) {
+    pub fn replace_replicated(&mut self, now_ms: u64, rows: impl IntoIterator<Item = Replicated>) {
         for (bucket, rows) in Replicated::by_bucket(rows).into_iter().enumerate() {
-            self.feed_bucket(now_ms, bucket, rows);
+            self.replace_replicated_bucket(now_ms, bucket, rows);
         }
     }
 
-    /// Like [`Registry::feed_all`], for one bucket of [`Replicated::by_bucket`].
-    fn feed_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<Replicated>) {
-        let mut gone = self.replicated(bucket);
+    /// Like [`Registry::replace_replicated`], for one bucket of [`Replicated::by_bucket`].
+    fn replace_replicated_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<Replicated>) {
+        let mut gone = self.replicated_keys(bucket);
         for row in rows {
-            gone.remove(&row.place());
+            gone.remove(&row.replicated_key());
             match &row {
                 Replicated::Instance {
                     service, endpoint, ..
@@ -205,17 +205,17 @@ impl Registry {
                 } => {
                     let health = |registry: &Registry| Some(registry.instance(service, endpoint)?.healthy);
                     let before = health(self);
-                    self.feed(now_ms, &row);
+                    self.apply_replicated(now_ms, &row);
                     if health(self) != before {
                         // The health changed at an unknown time.
                         self.forget_health_since(service, endpoint);
                     }
                 }
-                _ => self.feed(now_ms, &row),
+                _ => self.apply_replicated(now_ms, &row),
             }
         }
         for place in gone {
-            self.feed(now_ms, &place.empty());
+            self.apply_replicated(now_ms, &place.into_deletion());
         }
     }
 
@@ -226,7 +226,7 @@ impl Registry {
     }
 
     /// Keys of all values in a bucket that came from the replicated state.
-    fn replicated(&self, bucket: usize) -> HashSet<ReplicatedKey> {
+    fn replicated_keys(&self, bucket: usize) -> HashSet<ReplicatedKey> {
         let mut places = HashSet::new();
         for service in self.services.in_bucket(bucket) {
             let (key, overlay) = (&service.key, &service.overlay);
@@ -261,7 +261,7 @@ enum ReplicatedKey {
 
 impl ReplicatedKey {
     /// Returns the value that deletes the item with this key.
-    fn empty(self) -> Replicated {
+    fn into_deletion(self) -> Replicated {
         match self {
             ReplicatedKey::Service(service) => Replicated::Service { service, set: None },
             ReplicatedKey::Cluster(service, cluster) => Replicated::Cluster {
@@ -310,7 +310,7 @@ impl Replicated {
         }
     }
 
-    fn place(&self) -> ReplicatedKey {
+    fn replicated_key(&self) -> ReplicatedKey {
         match self {
             Replicated::Service { service, .. } => ReplicatedKey::Service(service.clone()),
             Replicated::Cluster { service, cluster, .. } => {
@@ -344,7 +344,7 @@ mod tests {
     }
 
     fn instance(port: u16, healthy: bool) -> Replicated {
-        let persistent = Persistent {
+        let persistent = StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy,
         };
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn all_values_take_the_place_of_those_before() {
+    fn full_reload_replaces_previous_values() {
         let mut registry = registry();
         for change in [
             settings("s"),
@@ -411,10 +411,10 @@ mod tests {
             instance(2, true),
             override_of(2, 4.0),
         ] {
-            registry.feed(0, &change);
+            registry.apply_replicated(0, &change);
         }
         assert_eq!(hosts(&registry), [(1, 1.0, true), (2, 4.0, true)]);
-        registry.feed_all(1, vec![settings("s"), instance(2, false), instance(3, true)]);
+        registry.replace_replicated(1, vec![settings("s"), instance(2, false), instance(3, true)]);
         assert_eq!(hosts(&registry), [(2, 1.0, false), (3, 1.0, true)]);
         let overlay = registry.overlay(&service("s")).expect("known");
         assert!(overlay.clusters.is_empty() && overlay.instances.is_empty());
@@ -423,9 +423,9 @@ mod tests {
             Some(None)
         );
         drop(registry.take_events());
-        registry.feed_all(2, vec![settings("s"), instance(2, false), instance(3, true)]);
+        registry.replace_replicated(2, vec![settings("s"), instance(2, false), instance(3, true)]);
         assert_eq!(registry.take_events(), [], "the same again is not a change");
-        registry.feed_all(3, Vec::new());
+        registry.replace_replicated(3, Vec::new());
         assert_eq!(hosts(&registry), []);
     }
 }

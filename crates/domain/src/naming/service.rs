@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::followed::beside_copy;
 use super::instance::Instance;
 use super::overlay::Overlay;
 use super::record::{Body, Origin, Owner, Record};
 use super::registry::Kind;
 use super::stamp::Stamp;
+use super::synced::merged_with_copy;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,7 +28,7 @@ pub struct InstanceView {
 
 /// An instance in the replicated state: a persistent one, or the copy of one that is registered in another registry.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Persistent {
+pub struct StoredInstance {
     /// The registered settings.
     pub instance: Arc<Instance>,
     /// Result of the last health check.
@@ -40,11 +40,11 @@ pub struct Persistent {
 pub(crate) struct Entry {
     /// Records of all origins. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
-    pub(super) persistent: Option<Persistent>,
+    pub(super) persistent: Option<StoredInstance>,
     /// A copy of an ephemeral instance from a remote registry (`crate::follow`). It is visible as long as no client has
     /// registered the instance locally.
-    pub(super) copy: Option<Box<Persistent>>,
-    /// See [`HealthFacts::since_ms`](super::health::HealthFacts::since_ms).
+    pub(super) copy: Option<Box<StoredInstance>>,
+    /// See [`HealthDetails::since_ms`](super::health::HealthDetails::since_ms).
     pub(super) health_since_ms: Option<NonZeroU64>,
 }
 
@@ -78,7 +78,7 @@ impl Entry {
     }
 
     /// The highest stamp of all records of the instance.
-    pub(super) fn highest(&self) -> Stamp {
+    pub(super) fn highest_stamp(&self) -> Stamp {
         let stamps = self.records.iter().map(|record| record.stamp);
         stamps.max().unwrap_or_default()
     }
@@ -90,7 +90,7 @@ impl Entry {
 
 /// The visible effect of a change to an entry.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Edited {
+pub(super) struct EditOutcome {
     /// True if readers see a difference.
     pub(super) differs: bool,
     /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
@@ -138,14 +138,19 @@ impl Service {
     }
 
     /// Changes the entry of an instance.
-    pub(super) fn edit(&mut self, endpoint: &Endpoint, now_ms: u64, edit: impl FnOnce(&mut Entry)) -> Edited {
-        let held = self.holds_ephemeral().map(Kind::of);
+    pub(super) fn edit(
+        &mut self,
+        endpoint: &Endpoint,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry),
+    ) -> EditOutcome {
+        let held = self.is_ephemeral().map(Kind::of);
         let Service { entries, overlay, .. } = self;
         let (stood, stands);
         let mut is_deregistered = false;
         let (before, after) = match entries.get_mut(endpoint) {
             Some(entry) => {
-                let before = seen_of(overlay, endpoint, entry);
+                let before = instance_view_of(overlay, endpoint, entry);
                 let said = entry.winner().map(|record| record.stamp);
                 stood = entry.persistent.is_some();
                 edit(entry);
@@ -153,8 +158,8 @@ impl Service {
                 // The tombstone of a deregistration ranks above the record that it hides. An expired record is simply
                 // removed, which may expose an older tombstone.
                 is_deregistered = stood || entry.winner().map(|record| record.stamp) > said;
-                let after = seen_of(overlay, endpoint, entry);
-                entry.note_health(now_ms, before.as_ref(), after.as_ref());
+                let after = instance_view_of(overlay, endpoint, entry);
+                entry.record_health_change(now_ms, before.as_ref(), after.as_ref());
                 if entry.is_empty() {
                     entries.remove(endpoint);
                 }
@@ -164,8 +169,8 @@ impl Service {
                 let mut entry = Entry::default();
                 edit(&mut entry);
                 (stood, stands) = (false, entry.persistent.is_some());
-                let after = seen_of(overlay, endpoint, &entry);
-                entry.note_health(now_ms, None, after.as_ref());
+                let after = instance_view_of(overlay, endpoint, &entry);
+                entry.record_health_change(now_ms, None, after.as_ref());
                 if !entry.is_empty() {
                     entries.insert(endpoint.clone(), entry);
                 }
@@ -185,7 +190,7 @@ impl Service {
                 ..seen
             })
         };
-        Edited {
+        EditOutcome {
             differs: shown(before) != shown(after),
             is_deregistered,
             is_replaced,
@@ -198,15 +203,15 @@ impl Service {
     }
 
     /// An instance as readers see it.
-    pub(super) fn seen(&self, endpoint: &Endpoint) -> Option<InstanceView> {
-        seen_of(&self.overlay, endpoint, self.entries.get(endpoint)?)
+    pub(super) fn instance_view(&self, endpoint: &Endpoint) -> Option<InstanceView> {
+        instance_view_of(&self.overlay, endpoint, self.entries.get(endpoint)?)
     }
 
     /// True if the instances are ephemeral, false if any is persistent, `None` if there are none. See
     /// [`Registry::kind`].
     ///
     /// [`Registry::kind`]: super::registry::Registry::kind
-    pub(super) fn holds_ephemeral(&self) -> Option<bool> {
+    pub(super) fn is_ephemeral(&self) -> Option<bool> {
         (self.live > 0).then_some(self.persistent == 0)
     }
 
@@ -218,14 +223,16 @@ impl Service {
     /// All instances, as readers see them.
     pub(super) fn instances(&self) -> impl Iterator<Item = (&Endpoint, InstanceView)> {
         let entries = self.entries.iter();
-        entries.filter_map(|(endpoint, entry)| Some((endpoint, seen_of(&self.overlay, endpoint, entry)?)))
+        entries.filter_map(|(endpoint, entry)| {
+            Some((endpoint, instance_view_of(&self.overlay, endpoint, entry)?))
+        })
     }
 }
 
-fn seen_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<InstanceView> {
+fn instance_view_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winner().map(|record| &record.body) {
         Some(Body::Live { instance, healthy }) => (
-            beside_copy(instance, entry.copy.as_deref()),
+            merged_with_copy(instance, entry.copy.as_deref()),
             *healthy,
             true,
             false,
@@ -237,7 +244,7 @@ fn seen_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<Inst
         },
     };
     let instance = match overlay.instances.get(endpoint) {
-        Some(set) => set.over(&instance),
+        Some(set) => set.apply_to(&instance),
         None => instance,
     };
     Some(InstanceView {

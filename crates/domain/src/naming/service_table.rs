@@ -13,19 +13,19 @@ use super::changes::{BUCKETS, bucket_of};
 use super::service::Service;
 
 /// A map releases memory when it uses less than this fraction (1/4) of its capacity.
-const ROOM_MAX: usize = 4;
+const SHRINK_FACTOR: usize = 4;
 
 #[derive(Debug)]
 pub(super) struct ServiceTable {
     /// Exactly [`BUCKETS`] maps.
-    buckets: Vec<HashMap<ServiceKey, Service, Seeded>>,
+    buckets: Vec<HashMap<ServiceKey, Service, SeededHashBuilder>>,
     /// All keys in order, for pagination.
     names: BTreeSet<ServiceKey>,
 }
 
 impl Default for ServiceTable {
     fn default() -> ServiceTable {
-        let hashing = Seeded::default();
+        let hashing = SeededHashBuilder::default();
         let empty = || HashMap::with_hasher(hashing);
         ServiceTable {
             buckets: std::iter::repeat_with(empty).take(BUCKETS).collect(),
@@ -88,7 +88,7 @@ impl ServiceTable {
             }
             keep
         });
-        if bucket.len() < bucket.capacity() / ROOM_MAX {
+        if bucket.len() < bucket.capacity() / SHRINK_FACTOR {
             bucket.shrink_to(bucket.len() * 2);
         }
     }
@@ -97,26 +97,26 @@ impl ServiceTable {
 /// Hashes keys with XXH3 and a secret random seed. This costs a fifth as much as the standard library's hasher, and
 /// clients cannot construct colliding names. Used for maps that are read several times per operation.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seeded(u64);
+pub(super) struct SeededHashBuilder(u64);
 
-impl Default for Seeded {
-    fn default() -> Seeded {
-        Seeded(RandomState::new().hash_one(0))
+impl Default for SeededHashBuilder {
+    fn default() -> SeededHashBuilder {
+        SeededHashBuilder(RandomState::new().hash_one(0))
     }
 }
 
-impl BuildHasher for Seeded {
-    type Hasher = Chained;
+impl BuildHasher for SeededHashBuilder {
+    type Hasher = ChainedHasher;
 
-    fn build_hasher(&self) -> Chained {
-        Chained(self.0)
+    fn build_hasher(&self) -> ChainedHasher {
+        ChainedHasher(self.0)
     }
 }
 
 /// A hasher that uses the hash of all previous chunks as the seed for the next one.
-pub(super) struct Chained(u64);
+pub(super) struct ChainedHasher(u64);
 
-impl Hasher for Chained {
+impl Hasher for ChainedHasher {
     fn write(&mut self, bytes: &[u8]) {
         self.0 = xxhash_rust::xxh3::xxh3_64_with_seed(bytes, self.0);
     }
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn buckets_hold_all_and_give_memory_back() {
+    fn buckets_store_all_services_and_release_memory() {
         let mut services = ServiceTable::default();
         for number in 0..10_000 {
             let key = key(number);

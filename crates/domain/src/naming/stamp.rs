@@ -41,14 +41,14 @@ impl StampClock {
     }
 
     /// Allocates a stamp that is above `last` and not below the current time.
-    pub fn draw(&mut self, now_ms: u64, last: Stamp) -> Stamp {
+    pub fn next_stamp(&mut self, now_ms: u64, last: Stamp) -> Stamp {
         let stamp = self.now(now_ms).max(Stamp(last.0.saturating_add(1)));
-        self.hear(now_ms, stamp);
+        self.observe(now_ms, stamp);
         stamp
     }
 
     /// Advances the clock to an observed stamp, so that no lower stamp is allocated afterwards.
-    pub fn hear(&mut self, now_ms: u64, heard: Stamp) {
+    pub fn observe(&mut self, now_ms: u64, heard: Stamp) {
         self.base = self.base.max(heard.0.saturating_sub(now_ms));
     }
 }
@@ -74,23 +74,23 @@ impl From<StampClock> for Clocks {
 
 impl Clocks {
     /// Returns the current time of both clocks.
-    pub fn now(&self, now_ms: u64) -> Times {
-        Times {
+    pub fn now(&self, now_ms: u64) -> LogicalTimes {
+        LogicalTimes {
             lists: self.lists.now(now_ms),
             records: self.records.now(now_ms),
         }
     }
 
     /// Advances both clocks to a peer's times, so that no lower stamp is allocated afterwards.
-    pub fn hear(&mut self, now_ms: u64, heard: Times) {
-        self.lists.hear(now_ms, heard.lists);
-        self.records.hear(now_ms, heard.records);
+    pub fn observe(&mut self, now_ms: u64, heard: LogicalTimes) {
+        self.lists.observe(now_ms, heard.lists);
+        self.records.observe(now_ms, heard.records);
     }
 }
 
 /// The readings of the two logical clocks of a registry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Times {
+pub struct LogicalTimes {
     /// See [`Clocks::lists`].
     pub lists: Stamp,
     /// See [`Clocks::records`]. 0 if the sender runs a version with a single clock.
@@ -102,15 +102,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_rise_whatever_was_heard() {
+    fn stamps_increase_regardless_of_observed_values() {
         let mut clock = StampClock::new(1_000, 50);
         assert_eq!(clock.now(50), Stamp(1_000));
-        assert_eq!(clock.draw(60, Stamp(0)), Stamp(1_010));
-        assert_eq!(clock.draw(60, Stamp(1_010)), Stamp(1_011));
-        clock.hear(61, Stamp(5_000));
-        assert_eq!(clock.draw(61, Stamp(0)), Stamp(5_000));
-        assert_eq!(clock.draw(61, Stamp(5_000)), Stamp(5_001));
-        clock.hear(62, Stamp(3));
+        assert_eq!(clock.next_stamp(60, Stamp(0)), Stamp(1_010));
+        assert_eq!(clock.next_stamp(60, Stamp(1_010)), Stamp(1_011));
+        clock.observe(61, Stamp(5_000));
+        assert_eq!(clock.next_stamp(61, Stamp(0)), Stamp(5_000));
+        assert_eq!(clock.next_stamp(61, Stamp(5_000)), Stamp(5_001));
+        clock.observe(62, Stamp(3));
         assert_eq!(clock.now(62), Stamp(5_002), "never back");
     }
 }

@@ -6,7 +6,7 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 
 use super::*;
 
-mod many;
+mod bulk;
 
 const ME: Origin = Origin { node: 1, boot: 1 };
 const OTHER: Origin = Origin { node: 2, boot: 1 };
@@ -35,7 +35,7 @@ fn instance(weight: f64) -> Instance {
 }
 
 /// Ports and health of the instances that readers see.
-fn seen(registry: &Registry, name: &str) -> Vec<(u16, bool)> {
+fn visible_instances(registry: &Registry, name: &str) -> Vec<(u16, bool)> {
     let view = registry
         .view(&service(name), &Filter::default())
         .unwrap_or_default();
@@ -53,24 +53,24 @@ fn register(registry: &mut Registry, now_ms: u64, owner: &Owner, name: &str, por
 
 /// Sends `to` the changes of `from` that it is missing. Returns true if there were any.
 fn send(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
-    let mut known = to.known(from.me());
+    let mut known = to.floor_of(from.local_origin());
     let mut sent = false;
-    while known < from.newest() {
+    while known < from.newest_revision() {
         let batch = from.batch(known, 2).expect("nothing was forgotten");
         known = to.apply(now_ms, batch).expect("no gap");
         sent = true;
     }
     if sent {
-        assert_eq!(to.digest_of(from.me()), Some(from.own_digest()));
+        assert_eq!(to.digest_of(from.local_origin()), Some(from.own_digest()));
     }
     sent
 }
 
 /// Copies a bucket page by page.
-fn replace_whole(now_ms: u64, from: &Registry, to: &mut Registry, bucket: usize) {
+fn copy_bucket(now_ms: u64, from: &Registry, to: &mut Registry, bucket: usize) {
     let mut after = None;
     loop {
-        let page = from.bucket(from.me(), bucket, after.as_ref());
+        let page = from.bucket(from.local_origin(), bucket, after.as_ref());
         after = page.next_after().cloned();
         to.replace(now_ms, page).expect("another's");
         if after.is_none() {
@@ -79,7 +79,7 @@ fn replace_whole(now_ms: u64, from: &Registry, to: &mut Registry, bucket: usize)
     }
 }
 
-fn changed(registry: &mut Registry) -> usize {
+fn count_change_events(registry: &mut Registry) -> usize {
     let events = registry.take_events();
     let changes = events
         .iter()
@@ -88,7 +88,7 @@ fn changed(registry: &mut Registry) -> usize {
 }
 
 #[test]
-fn an_instance_that_beats_stays_and_one_that_stops_goes() {
+fn instance_expires_only_without_heartbeats() {
     let mut registry = registry(ME);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     register(&mut registry, 0, &Owner::Beats, "s", 2);
@@ -96,8 +96,8 @@ fn an_instance_that_beats_stays_and_one_that_stops_goes() {
         registry.tick(now_ms);
         if now_ms % 5_000 == 0 {
             assert_eq!(
-                registry.beat(now_ms, &service("s"), &at(1), None),
-                Beat::Taken { interval_ms: 5_000 }
+                registry.heartbeat(now_ms, &service("s"), &at(1), None),
+                HeartbeatResult::Taken { interval_ms: 5_000 }
             );
         }
         let second = match now_ms {
@@ -106,32 +106,41 @@ fn an_instance_that_beats_stays_and_one_that_stops_goes() {
             _ => None,
         };
         let expected: Vec<_> = [Some((1, true)), second].into_iter().flatten().collect();
-        assert_eq!(seen(&registry, "s"), expected, "at {now_ms}");
+        assert_eq!(visible_instances(&registry, "s"), expected, "at {now_ms}");
     }
-    assert_eq!(registry.beat(60_000, &service("s"), &at(2), None), Beat::Unknown);
-    let full = registry.beat(60_000, &service("s"), &at(2), Some(instance(2.0)));
-    assert_eq!(full, Beat::Taken { interval_ms: 5_000 });
-    assert_eq!(seen(&registry, "s"), [(1, true), (2, true)]);
+    assert_eq!(
+        registry.heartbeat(60_000, &service("s"), &at(2), None),
+        HeartbeatResult::Unknown
+    );
+    let full = registry.heartbeat(60_000, &service("s"), &at(2), Some(instance(2.0)));
+    assert_eq!(full, HeartbeatResult::Taken { interval_ms: 5_000 });
+    assert_eq!(visible_instances(&registry, "s"), [(1, true), (2, true)]);
 }
 
 #[test]
-fn a_beat_revives_and_only_what_readers_see_is_told() {
+fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
     let mut registry = registry(ME);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
-    assert_eq!(changed(&mut registry), 1);
+    assert_eq!(count_change_events(&mut registry), 1);
     register(&mut registry, 10, &Owner::Beats, "s", 1);
-    assert_eq!(changed(&mut registry), 0, "a redo is not a change");
-    let newest = registry.newest();
-    registry.beat(1_000, &service("s"), &at(1), None);
-    assert_eq!(registry.newest(), newest, "a beat is not replicated");
+    assert_eq!(count_change_events(&mut registry), 0, "a redo is not a change");
+    let newest = registry.newest_revision();
+    registry.heartbeat(1_000, &service("s"), &at(1), None);
+    assert_eq!(registry.newest_revision(), newest, "a beat is not replicated");
     registry.tick(16_100);
     assert_eq!(
-        (changed(&mut registry), seen(&registry, "s")),
+        (
+            count_change_events(&mut registry),
+            visible_instances(&registry, "s")
+        ),
         (1, vec![(1, false)])
     );
-    registry.beat(17_000, &service("s"), &at(1), None);
+    registry.heartbeat(17_000, &service("s"), &at(1), None);
     assert_eq!(
-        (changed(&mut registry), seen(&registry, "s")),
+        (
+            count_change_events(&mut registry),
+            visible_instances(&registry, "s")
+        ),
         (1, vec![(1, true)])
     );
 }
@@ -148,7 +157,7 @@ fn vanished(registry: &mut Registry) -> Vec<bool> {
 }
 
 #[test]
-fn every_node_knows_whether_the_last_instance_was_deregistered() {
+fn every_node_knows_if_last_instance_was_deregistered() {
     let (mut one, mut other) = (registry(ME), registry(OTHER));
     let mut both = |now_ms, change: &mut dyn FnMut(&mut Registry)| {
         change(&mut one);
@@ -162,7 +171,10 @@ fn every_node_knows_whether_the_last_instance_was_deregistered() {
 
     let beats = both(0, &mut |one| register(one, 0, &Owner::Beats, "s", 1));
     assert_eq!(beats, none);
-    assert_eq!(both(1, &mut |one| one.leave(1, &service("s"), &at(1))), told);
+    assert_eq!(
+        both(1, &mut |one| one.deregister_http(1, &service("s"), &at(1))),
+        told
+    );
     both(2, &mut |one| register(one, 2, &Owner::Beats, "t", 1));
     let silent = both(31_000, &mut |one| {
         one.tick(31_000);
@@ -171,7 +183,7 @@ fn every_node_knows_whether_the_last_instance_was_deregistered() {
 
     both(31_001, &mut |one| register(one, 31_001, &connected, "u", 1));
     let withdrawn = both(31_002, &mut |one| {
-        one.withdraw(31_002, &id, &service("u"), &at(1))
+        one.deregister_grpc(31_002, &id, &service("u"), &at(1))
     });
     assert_eq!(withdrawn, told);
     // The tombstone of the deregistration still exists when the connection closes.
@@ -186,7 +198,7 @@ fn stamp(registry: &Registry, name: &str) -> Stamp {
 }
 
 #[test]
-fn stamps_of_a_service_rise_with_every_change() {
+fn service_stamp_increases_with_every_change() {
     let mut registry = registry(ME);
     let mut last = Stamp::default();
     for round in 0..50 {
@@ -195,16 +207,16 @@ fn stamps_of_a_service_rise_with_every_change() {
         assert!(stamp > last, "{stamp:?} after {last:?} in the same millisecond");
         last = stamp;
     }
-    assert!(registry.raise(0, &service("s")) > last);
+    assert!(registry.raise_stamp(0, &service("s")) > last);
 }
 
 #[test]
-fn who_takes_a_change_shows_a_higher_stamp_than_its_sender() {
+fn receiver_of_change_has_higher_stamp_than_sender() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut b, 0, &Owner::Beats, "s", 2);
     register(&mut a, 9, &Owner::Beats, "s", 1);
     send(9, &a, &mut b);
-    assert_ne!(seen(&a, "s"), seen(&b, "s"));
+    assert_ne!(visible_instances(&a, "s"), visible_instances(&b, "s"));
     assert!(
         stamp(&b, "s") > stamp(&a, "s"),
         "a client that comes from there must not take this for older"
@@ -219,14 +231,17 @@ fn two_connections_may_own_one_instance() {
     registry.take_events();
     registry.disconnect(10, &Arc::from("old"));
     assert_eq!(
-        (changed(&mut registry), seen(&registry, "s")),
+        (
+            count_change_events(&mut registry),
+            visible_instances(&registry, "s")
+        ),
         (0, vec![(1, true)])
     );
     registry.disconnect(20, &Arc::from("new"));
-    assert_eq!(seen(&registry, "s"), []);
+    assert_eq!(visible_instances(&registry, "s"), []);
 }
 
-fn covered(registry: &mut Registry) -> Vec<String> {
+fn hidden_connections(registry: &mut Registry) -> Vec<String> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
@@ -237,31 +252,37 @@ fn covered(registry: &mut Registry) -> Vec<String> {
 }
 
 #[test]
-fn what_is_withdrawn_stays_away_though_an_older_word_is_still_on_its_way() {
+fn delayed_record_does_not_restore_withdrawn_instance() {
     let (mut other, mut registry) = (registry(OTHER), registry(ME));
     register(&mut other, 0, &connection("old"), "s", 1);
     register(&mut registry, 10, &connection("new"), "s", 1);
-    registry.withdraw(20, &Arc::from("new"), &service("s"), &at(1));
-    assert_eq!(seen(&registry, "s"), []);
+    registry.deregister_grpc(20, &Arc::from("new"), &service("s"), &at(1));
+    assert_eq!(visible_instances(&registry, "s"), []);
     send(30, &other, &mut registry);
-    assert_eq!(seen(&registry, "s"), []);
+    assert_eq!(visible_instances(&registry, "s"), []);
     send(30, &registry, &mut other);
-    assert_eq!(seen(&other, "s"), []);
+    assert_eq!(visible_instances(&other, "s"), []);
 }
 
 #[test]
-fn who_withdraws_speaks_for_itself_and_others_are_asked() {
+fn withdrawal_affects_own_connection_and_probes_others() {
     let mut registry = registry(ME);
     register(&mut registry, 0, &connection("old"), "s", 1);
     register(&mut registry, 5, &connection("new"), "s", 1);
     registry.take_events();
-    registry.withdraw(10, &"new".into(), &service("s"), &at(1));
-    assert_eq!(seen(&registry, "s"), [(1, true)]);
-    assert_eq!(covered(&mut registry), ["old"]);
+    registry.deregister_grpc(10, &"new".into(), &service("s"), &at(1));
+    assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
+    assert_eq!(hidden_connections(&mut registry), ["old"]);
     // The connection has already withdrawn its only instance, so nothing changes.
-    registry.withdraw(11, &"new".into(), &service("s"), &at(2));
-    registry.withdraw(11, &"old".into(), &service("s"), &at(1));
-    assert_eq!((seen(&registry, "s"), covered(&mut registry)), (vec![], vec![]));
+    registry.deregister_grpc(11, &"new".into(), &service("s"), &at(2));
+    registry.deregister_grpc(11, &"old".into(), &service("s"), &at(1));
+    assert_eq!(
+        (
+            visible_instances(&registry, "s"),
+            hidden_connections(&mut registry)
+        ),
+        (vec![], vec![])
+    );
     assert_eq!(
         registry.own_records(),
         1,
@@ -270,7 +291,7 @@ fn who_withdraws_speaks_for_itself_and_others_are_asked() {
 }
 
 #[test]
-fn what_an_older_connection_elsewhere_keeps_is_covered_and_what_a_newer_one_keeps_is_not() {
+fn withdrawal_hides_only_older_remote_connections() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut a, 0, &connection("first"), "s", 1);
     send(1, &a, &mut b);
@@ -280,35 +301,41 @@ fn what_an_older_connection_elsewhere_keeps_is_covered_and_what_a_newer_one_keep
     let mut c = registry(Origin { node: 3, boot: 1 });
     send(3, &a, &mut c);
     send(3, &b, &mut c);
-    a.withdraw(4, &"first".into(), &service("s"), &at(1));
-    assert_eq!(seen(&a, "s"), [(1, true)]);
+    a.deregister_grpc(4, &"first".into(), &service("s"), &at(1));
+    assert_eq!(visible_instances(&a, "s"), [(1, true)]);
     assert_eq!(a.own_records(), 0);
     // Same case, but the first node was killed before it could send a change, so its replicated record must be hidden.
-    b.withdraw(5, &"second".into(), &service("s"), &at(1));
+    b.deregister_grpc(5, &"second".into(), &service("s"), &at(1));
     send(6, &b, &mut c);
-    assert_eq!((seen(&b, "s"), seen(&c, "s")), (vec![], vec![]));
+    assert_eq!(
+        (visible_instances(&b, "s"), visible_instances(&c, "s")),
+        (vec![], vec![])
+    );
 }
 
 #[test]
-fn who_knows_of_nothing_may_withdraw_what_a_lost_connection_left() {
+fn new_connection_can_withdraw_instance_of_lost_connection() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut a, 0, &connection("lost"), "s", 1);
     send(1, &a, &mut b);
-    b.withdraw(2, &"fresh".into(), &service("s"), &at(1));
-    assert_eq!(seen(&b, "s"), []);
+    b.deregister_grpc(2, &"fresh".into(), &service("s"), &at(1));
+    assert_eq!(visible_instances(&b, "s"), []);
     a.take_events();
     send(3, &b, &mut a);
     assert_eq!(
-        (seen(&a, "s"), covered(&mut a)),
+        (visible_instances(&a, "s"), hidden_connections(&mut a)),
         (vec![], vec!["lost".to_owned()])
     );
-    a.reassert(4, &"lost".into());
+    a.reregister_hidden(4, &"lost".into());
     send(5, &a, &mut b);
-    assert_eq!((seen(&a, "s"), seen(&b, "s")), (vec![(1, true)], vec![(1, true)]));
+    assert_eq!(
+        (visible_instances(&a, "s"), visible_instances(&b, "s")),
+        (vec![(1, true)], vec![(1, true)])
+    );
 }
 
 #[test]
-fn a_set_replaces_what_the_connection_kept_before() {
+fn batch_registration_replaces_previous_instances() {
     let mut registry = registry(ME);
     let id: Arc<str> = "c".into();
     let set = |ports: &[u16]| {
@@ -323,11 +350,11 @@ fn a_set_replaces_what_the_connection_kept_before() {
     registry
         .register_set(1, &id, &service("s"), set(&[2, 3]))
         .unwrap();
-    assert_eq!(seen(&registry, "s"), [(2, true), (3, true)]);
+    assert_eq!(visible_instances(&registry, "s"), [(2, true), (3, true)]);
 }
 
 #[test]
-fn what_was_deregistered_does_not_come_back_by_what_was_under_way() {
+fn in_flight_messages_do_not_restore_deregistered_instance() {
     let mut registry = registry(ME);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     assert!(registry.deregister(1_000, &service("s"), &at(1)));
@@ -335,38 +362,45 @@ fn what_was_deregistered_does_not_come_back_by_what_was_under_way() {
         !registry.deregister(1_000, &service("s"), &at(1)),
         "known as gone"
     );
-    assert_eq!(registry.beat(1_001, &service("s"), &at(1), None), Beat::Unknown);
-    let beat = registry.beat(10_999, &service("s"), &at(1), Some(instance(1.0)));
     assert_eq!(
-        (beat, seen(&registry, "s")),
-        (Beat::Taken { interval_ms: 5_000 }, vec![])
+        registry.heartbeat(1_001, &service("s"), &at(1), None),
+        HeartbeatResult::Unknown
     );
-    registry.beat(11_000, &service("s"), &at(1), Some(instance(1.0)));
-    assert_eq!(seen(&registry, "s"), [(1, true)]);
+    let beat = registry.heartbeat(10_999, &service("s"), &at(1), Some(instance(1.0)));
+    assert_eq!(
+        (beat, visible_instances(&registry, "s")),
+        (HeartbeatResult::Taken { interval_ms: 5_000 }, vec![])
+    );
+    registry.heartbeat(11_000, &service("s"), &at(1), Some(instance(1.0)));
+    assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
     registry.deregister(12_000, &service("s"), &at(1));
     register(&mut registry, 12_001, &Owner::Beats, "s", 1);
-    assert_eq!(seen(&registry, "s"), [(1, true)], "a register counts at once");
+    assert_eq!(
+        visible_instances(&registry, "s"),
+        [(1, true)],
+        "a register counts at once"
+    );
 }
 
 #[test]
-fn a_tombstone_goes_when_its_time_is_over_and_everybody_knows() {
+fn tombstone_is_dropped_when_expired_and_acknowledged() {
     let mut registry = registry(ME);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     registry.deregister(0, &service("s"), &at(1));
-    let tombstone = registry.newest();
+    let tombstone = registry.newest_revision();
     registry.tick(95_000);
-    assert_eq!(registry.newest(), tombstone, "nobody has confirmed it");
-    registry.confirmed(tombstone);
+    assert_eq!(registry.newest_revision(), tombstone, "nobody has confirmed it");
+    registry.set_acknowledged_revision(tombstone);
     registry.tick(100_000);
-    assert!(registry.newest() > tombstone);
-    assert!(registry.knows(&service("s")));
+    assert!(registry.newest_revision() > tombstone);
+    assert!(registry.has_service(&service("s")));
     registry.sweep(160_000);
-    assert!(!registry.knows(&service("s")));
+    assert!(!registry.has_service(&service("s")));
     assert_eq!(registry.services(None).count(), 0);
 }
 
 #[test]
-fn timers_do_not_pile_up() {
+fn timers_do_not_accumulate() {
     let mut registry = registry(ME);
     for now_ms in 0..1_000 {
         register(&mut registry, now_ms, &Owner::Beats, "s", 1);
@@ -380,25 +414,25 @@ fn timers_do_not_pile_up() {
 }
 
 #[test]
-fn nodes_see_the_same_and_the_latest_act_counts() {
+fn nodes_converge_and_latest_operation_wins() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut a, 0, &Owner::Beats, "s", 1);
     send(1, &a, &mut b);
-    assert_eq!(seen(&b, "s"), [(1, true)]);
+    assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     // The client now sends its heartbeats to the other node.
-    b.beat(2_000, &service("s"), &at(1), None);
+    b.heartbeat(2_000, &service("s"), &at(1), None);
     send(2_001, &b, &mut a);
     // The record of the first node is hidden and expires there.
     for now_ms in (0..40_000).step_by(100) {
         a.tick(now_ms);
         if now_ms % 5_000 == 0 {
-            b.beat(2_000 + now_ms, &service("s"), &at(1), None);
+            b.heartbeat(2_000 + now_ms, &service("s"), &at(1), None);
         }
         b.tick(now_ms);
         send(now_ms, &a, &mut b);
         send(now_ms, &b, &mut a);
-        assert_eq!(seen(&a, "s"), [(1, true)]);
-        assert_eq!(seen(&b, "s"), [(1, true)]);
+        assert_eq!(visible_instances(&a, "s"), [(1, true)]);
+        assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     }
     assert_eq!(
         a.own_digest().sums().iter().sum::<u64>(),
@@ -407,11 +441,14 @@ fn nodes_see_the_same_and_the_latest_act_counts() {
     );
     assert!(b.deregister(42_000, &service("s"), &at(1)));
     send(42_001, &b, &mut a);
-    assert_eq!((seen(&a, "s"), seen(&b, "s")), (vec![], vec![]));
+    assert_eq!(
+        (visible_instances(&a, "s"), visible_instances(&b, "s")),
+        (vec![], vec![])
+    );
 }
 
 #[test]
-fn nothing_late_brings_anything_back() {
+fn late_messages_do_not_restore_removed_records() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut a, 0, &connection("c"), "s", 1);
     let late = a.batch(Revision(0), 10).unwrap();
@@ -419,14 +456,14 @@ fn nothing_late_brings_anything_back() {
     a.disconnect(1, &Arc::from("c"));
     send(2, &a, &mut b);
     b.apply(3, late).expect("taken, and nothing in it is new");
-    assert_eq!(seen(&b, "s"), []);
+    assert_eq!(visible_instances(&b, "s"), []);
     b.replace(4, late_bucket)
         .expect("taken, and nothing in it is new");
-    assert_eq!(seen(&b, "s"), []);
+    assert_eq!(visible_instances(&b, "s"), []);
 }
 
 #[test]
-fn a_gap_is_refused_and_buckets_repair_what_was_forgotten() {
+fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     for port in 1..=3 {
         register(&mut a, 0, &connection("c"), "s", port);
@@ -434,56 +471,59 @@ fn a_gap_is_refused_and_buckets_repair_what_was_forgotten() {
     let mut gap = a.batch(Revision(2), 10).unwrap();
     assert_eq!(
         b.apply(0, gap.clone()),
-        Err(BatchRefused::Gap { floor: Revision(0) })
+        Err(BatchRejected::Gap { floor: Revision(0) })
     );
     send(0, &a, &mut b);
     a.deregister(1, &service("s"), &at(2));
-    a.confirmed(a.newest());
+    a.set_acknowledged_revision(a.newest_revision());
     assert_eq!(
         a.batch(Revision(3), 10),
         None,
         "a removal behind it was forgotten"
     );
-    let differing = a.own_digest().differing(b.digest_of(ME).unwrap().sums());
+    let differing = a.own_digest().mismatched_buckets(b.digest_of(ME).unwrap().sums());
     assert_eq!(differing, [bucket_of(&service("s"))]);
     for bucket in differing {
-        replace_whole(2, &a, &mut b, bucket);
+        copy_bucket(2, &a, &mut b, bucket);
     }
-    b.replaced_all(ME, a.newest());
+    b.finish_full_sync(ME, a.newest_revision());
     assert_eq!(b.digest_of(ME).unwrap(), a.own_digest());
-    assert_eq!(seen(&b, "s"), [(1, true), (3, true)]);
+    assert_eq!(visible_instances(&b, "s"), [(1, true), (3, true)]);
     gap.origin = OTHER;
-    assert_eq!(b.apply(0, gap), Err(BatchRefused::Own));
+    assert_eq!(b.apply(0, gap), Err(BatchRejected::Own));
 }
 
 #[test]
-fn a_living_connection_answers_a_tombstone_from_elsewhere() {
+fn live_connection_overrides_remote_tombstone() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut a, 0, &connection("c"), "s", 1);
     send(1, &a, &mut b);
     b.deregister(2, &service("s"), &at(1));
     send(3, &b, &mut a);
-    assert_eq!(seen(&a, "s"), []);
+    assert_eq!(visible_instances(&a, "s"), []);
     assert!(a.take_events().contains(&RegistryEvent::Covered("c".into())));
-    a.reassert(4, &Arc::from("c"));
+    a.reregister_hidden(4, &Arc::from("c"));
     send(5, &a, &mut b);
-    assert_eq!((seen(&a, "s"), seen(&b, "s")), (vec![(1, true)], vec![(1, true)]));
+    assert_eq!(
+        (visible_instances(&a, "s"), visible_instances(&b, "s")),
+        (vec![(1, true)], vec![(1, true)])
+    );
 }
 
 #[test]
-fn an_origin_that_is_gone_leaves_nothing() {
+fn dropped_origin_leaves_no_state() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);
     send(1, &a, &mut b);
     assert_eq!(b.origins().collect::<Vec<_>>(), [(ME, Revision(1), 1)]);
     b.drop_origin(2, ME);
-    assert_eq!(seen(&b, "s"), [(2, true)]);
+    assert_eq!(visible_instances(&b, "s"), [(2, true)]);
     assert_eq!(b.origins().count(), 0);
 }
 
 #[test]
-fn operators_words_stand_over_those_of_clients() {
+fn operator_overrides_take_precedence_over_clients() {
     let mut registry = registry(ME);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     let off = InstanceOverride {
@@ -491,20 +531,24 @@ fn operators_words_stand_over_those_of_clients() {
         ..InstanceOverride::default()
     };
     registry.set_override(1, &service("s"), &at(1), Some(off));
-    assert_eq!(seen(&registry, "s"), []);
+    assert_eq!(visible_instances(&registry, "s"), []);
     register(&mut registry, 2, &Owner::Beats, "s", 1);
-    assert_eq!(seen(&registry, "s"), [], "a register does not wipe it");
+    assert_eq!(
+        visible_instances(&registry, "s"),
+        [],
+        "a register does not wipe it"
+    );
     let all = Filter {
         with_disabled: true,
         ..Filter::default()
     };
     assert_eq!(registry.view(&service("s"), &all).unwrap().hosts.len(), 1);
     registry.set_override(3, &service("s"), &at(1), None);
-    assert_eq!(seen(&registry, "s"), [(1, true)]);
+    assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
 }
 
 #[test]
-fn few_healthy_ones_make_all_look_healthy_where_a_threshold_says_so() {
+fn protection_threshold_reports_all_instances_healthy() {
     let mut registry = registry(ME);
     for port in 1..=4 {
         let healthy = port == 1;
@@ -514,7 +558,7 @@ fn few_healthy_ones_make_all_look_healthy_where_a_threshold_says_so() {
             .unwrap();
     }
     assert_eq!(
-        seen(&registry, "s")
+        visible_instances(&registry, "s")
             .iter()
             .filter(|(_, healthy)| *healthy)
             .count(),
@@ -547,16 +591,16 @@ fn few_healthy_ones_make_all_look_healthy_where_a_threshold_says_so() {
 }
 
 #[test]
-fn a_service_holds_one_kind() {
+fn service_accepts_one_instance_kind() {
     let mut registry = registry(ME);
-    let persistent = Persistent {
+    let persistent = StoredInstance {
         instance: Arc::new(instance(1.0)),
         healthy: true,
     };
     registry.set_persistent(0, &service("p"), &at(1), Some(persistent));
     let refused = registry.register(1, &Owner::Beats, &service("p"), &at(2), instance(1.0), true);
     assert_eq!(refused.unwrap_err().holds, Kind::Persistent);
-    assert_eq!(seen(&registry, "p"), [(1, true)]);
+    assert_eq!(visible_instances(&registry, "p"), [(1, true)]);
     registry.set_persistent(2, &service("p"), &at(1), None);
     assert_eq!(registry.kind(&service("p")), None);
     register(&mut registry, 3, &Owner::Beats, "p", 2);
@@ -566,9 +610,9 @@ fn a_service_holds_one_kind() {
 /// A registration is validated only against the local state of its node, so two nodes may accept different kinds
 /// concurrently.
 #[test]
-fn a_service_that_got_both_kinds_at_once_counts_as_persistent_and_loses_nobody() {
+fn service_with_both_kinds_is_persistent_and_keeps_all_instances() {
     let (mut a, mut b) = (registry(ME), registry(OTHER));
-    let persistent = Persistent {
+    let persistent = StoredInstance {
         instance: Arc::new(instance(1.0)),
         healthy: true,
     };
@@ -579,7 +623,7 @@ fn a_service_that_got_both_kinds_at_once_counts_as_persistent_and_loses_nobody()
     }
     send(1, &a, &mut b);
     for node in [&mut a, &mut b] {
-        assert_eq!(seen(node, "s"), [(1, true), (5, true), (9, true)]);
+        assert_eq!(visible_instances(node, "s"), [(1, true), (5, true), (9, true)]);
         assert_eq!(node.kind(&service("s")), Some(Kind::Persistent));
         // An existing instance may be updated on any node, but no new one is accepted.
         for (port, may) in [(5, true), (6, false), (1, false)] {
@@ -606,7 +650,7 @@ fn a_service_that_got_both_kinds_at_once_counts_as_persistent_and_loses_nobody()
     a.disconnect(3, &"d".into());
     b.disconnect(3, &"d".into());
     send(4, &a, &mut b);
-    assert_eq!(seen(&b, "s"), [(1, true), (9, true)]);
+    assert_eq!(visible_instances(&b, "s"), [(1, true), (9, true)]);
     assert!(
         b.register(5, &connection("e"), &service("s"), &at(5), instance(1.0), true)
             .is_err()

@@ -19,7 +19,7 @@ pub struct Filter {
 }
 
 impl Filter {
-    fn takes(&self, endpoint: &Endpoint, seen: &InstanceView) -> bool {
+    fn matches(&self, endpoint: &Endpoint, seen: &InstanceView) -> bool {
         let cluster = self.clusters.trim().is_empty()
             || self
                 .clusters
@@ -42,17 +42,17 @@ pub struct View {
 }
 
 impl Service {
-    /// See [`Whole::view`].
+    /// See [`ServiceSnapshot::view`].
     pub(super) fn view(&self, filter: &Filter) -> View {
         let seen = self.instances();
-        let taken = seen.filter(|(endpoint, seen)| filter.takes(endpoint, seen));
+        let taken = seen.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
         let hosts = taken.map(|(endpoint, seen)| (endpoint.clone(), seen)).collect();
-        protected(self.stamp, self.protect_threshold(), hosts)
+        apply_protection_threshold(self.stamp, self.protect_threshold(), hosts)
     }
 
-    pub(super) fn whole(&self) -> Whole {
+    pub(super) fn snapshot(&self) -> ServiceSnapshot {
         let seen = self.instances();
-        Whole {
+        ServiceSnapshot {
             stamp: self.stamp,
             hosts: seen.map(|(endpoint, seen)| (endpoint.clone(), seen)).collect(),
             threshold: self.protect_threshold(),
@@ -68,21 +68,21 @@ impl Service {
 /// A snapshot of all visible instances of a service. Creating it copies a few reference-counted pointers per instance.
 /// Filtering and rendering cost a hundred times as much, and can then be done without access to the registry.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Whole {
+pub struct ServiceSnapshot {
     stamp: Stamp,
     /// Sorted by endpoint.
     hosts: Vec<(Endpoint, InstanceView)>,
     threshold: f64,
 }
 
-impl Whole {
+impl ServiceSnapshot {
     /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to the
     /// remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`). In contrast
     /// to Nacos, a threshold of 0 never protects, so that a service whose instances are all unhealthy is shown as such.
     pub fn view(&self, filter: &Filter) -> View {
         let taken = self.hosts.iter();
-        let taken = taken.filter(|(endpoint, seen)| filter.takes(endpoint, seen));
-        protected(self.stamp, self.threshold, taken.cloned().collect())
+        let taken = taken.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
+        apply_protection_threshold(self.stamp, self.threshold, taken.cloned().collect())
     }
 
     /// Number of instances.
@@ -101,7 +101,11 @@ impl Whole {
     }
 }
 
-fn protected(stamp: Stamp, threshold: f64, mut hosts: Vec<(Endpoint, InstanceView)>) -> View {
+fn apply_protection_threshold(
+    stamp: Stamp,
+    threshold: f64,
+    mut hosts: Vec<(Endpoint, InstanceView)>,
+) -> View {
     let healthy = hosts.iter().filter(|(_, seen)| seen.healthy).count();
     let share = healthy as f64 / hosts.len() as f64;
     let reach_protection = threshold > 0.0 && !hosts.is_empty() && share <= threshold;
@@ -119,7 +123,7 @@ fn protected(stamp: Stamp, threshold: f64, mut hosts: Vec<(Endpoint, InstanceVie
 
 /// The instance and cluster counts shown in service lists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct ServiceCounts {
     /// Number of instances.
     pub instances: usize,
     /// Number of healthy instances.
@@ -132,7 +136,7 @@ pub struct Tally {
     pub clusters: usize,
 }
 
-impl Tally {
+impl ServiceCounts {
     /// Returns the number of unhealthy instances that were not taken offline.
     pub fn failing(&self) -> usize {
         self.instances - self.serving - self.out
@@ -140,8 +144,8 @@ impl Tally {
 }
 
 impl Service {
-    pub(super) fn tally(&self) -> Tally {
-        let mut tally = Tally::default();
+    pub(super) fn service_counts(&self) -> ServiceCounts {
+        let mut tally = ServiceCounts::default();
         let mut clusters: Vec<Arc<str>> = Vec::new();
         for (endpoint, seen) in self.instances() {
             tally.instances += 1;

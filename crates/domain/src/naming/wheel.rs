@@ -11,19 +11,19 @@ const SLOT_MS: u64 = 100;
 /// Postponing a deadline does not update its timer. Instead, the caller detects that the old timer fired too early and
 /// sets a new one.
 #[derive(Debug)]
-pub(super) struct Wheel<T> {
+pub(super) struct TimerWheel<T> {
     slots: BTreeMap<u64, Vec<T>>,
 }
 
-impl<T> Default for Wheel<T> {
-    fn default() -> Wheel<T> {
-        Wheel {
+impl<T> Default for TimerWheel<T> {
+    fn default() -> TimerWheel<T> {
+        TimerWheel {
             slots: BTreeMap::new(),
         }
     }
 }
 
-impl<T> Wheel<T> {
+impl<T> TimerWheel<T> {
     /// Sets a timer for `item` that fires at `at_ms`.
     pub(super) fn set(&mut self, at_ms: u64, item: T) {
         self.slots.entry(at_ms.div_ceil(SLOT_MS)).or_default().push(item);
@@ -52,8 +52,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_comes_early_and_nothing_later_than_a_slot() {
-        let mut wheel = Wheel::default();
+    fn timers_fire_within_one_slot_after_deadline() {
+        let mut wheel = TimerWheel::default();
         for at in [0, 1, 99, 100, 101, 250, 30_000] {
             wheel.set(at, at);
         }
@@ -69,8 +69,8 @@ mod tests {
     }
 
     #[test]
-    fn of_many_that_are_due_some_are_taken_at_a_time() {
-        let mut wheel = Wheel::default();
+    fn due_timers_are_returned_in_batches() {
+        let mut wheel = TimerWheel::default();
         for at in [100, 100, 100, 200, 200, 900] {
             wheel.set(at, at);
         }

@@ -57,7 +57,10 @@ impl Limit {
     /// A warning if the user of this limit does not exist or is an administrator. The limit then has no effect.
     pub fn warning(&self, directory: &Directory) -> Option<&'static str> {
         let user = self.user.as_str();
-        let is_token = directory.token(user).or(directory.token_named(user)).is_some();
+        let is_token = directory
+            .token(user)
+            .or(directory.token_by_user_name(user))
+            .is_some();
         if user.is_empty() || is_token {
             return None;
         }
@@ -69,12 +72,12 @@ impl Limit {
     }
 
     /// Whether this limit applies to the user or API token with this name.
-    pub(super) fn holds_for(&self, user: &str) -> bool {
+    pub(super) fn applies_to(&self, user: &str) -> bool {
         self.user.is_empty() || self.user == user || self.user == token_name_of(user)
     }
 
     /// Returns whether the limit has expired.
-    pub fn has_ended(&self, wall_ms: i64) -> bool {
+    pub fn has_expired(&self, wall_ms: i64) -> bool {
         self.until_ms.is_some_and(|until_ms| until_ms <= wall_ms)
     }
 

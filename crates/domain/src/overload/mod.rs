@@ -1,31 +1,31 @@
 //! Admission control: decides which requests are delayed while a node is overloaded, or while an operator limits a
 //! client.
 //!
-//! [`Gate`] does no I/O: it takes a request and the time, and returns a [`Verdict`]. Requests are delayed first and
+//! [`AdmissionController`] does no I/O: it takes a request and the time, and returns a [`AdmissionDecision`]. Requests are delayed first and
 //! rejected only as a last resort, because SDKs retry a rejected request immediately.
 //!
 //! - `shares`: throttles the busiest clients until the node keeps up again. It needs no configuration.
 //! - `limit`: the limits that operators set.
-//! - `pace`: the per-client rate limiter that both use.
+//! - `rate_limiter`: the per-client rate limiter that both use.
 //! - `proxies`: distinguishes a proxy restart from the shutdown of the applications behind it.
 
+mod fair_share;
 mod limit;
-mod pace;
 mod proxies;
-mod shares;
+mod rate_limiter;
 
 use std::collections::HashMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
+pub use fair_share::LoadLevel;
 pub use limit::{LIMITS_MAX, Limit};
-pub use proxies::Proxies;
-pub use shares::Strain;
+pub use proxies::ProxyFailureDetector;
 
 use crate::model::Subnet;
-use pace::Pace;
-use shares::Shares;
+use fair_share::FairShareThrottle;
+use rate_limiter::GcraLimiter;
 
 /// Maximum time that a request is delayed. SDKs time out after 3 s.
 pub const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -65,46 +65,46 @@ pub struct Request<'a> {
 
 /// Reason why a request does not start immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum ThrottleReason {
     /// The node is under pressure, and the client has used up its quota.
     Pressure,
     /// The request exceeds the limit with this number.
     Limit(u32),
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for ThrottleReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::Pressure => f.write_str("pressure"),
-            Reason::Limit(number) => write!(f, "limit {number}"),
+            ThrottleReason::Pressure => f.write_str("pressure"),
+            ThrottleReason::Limit(number) => write!(f, "limit {number}"),
         }
     }
 }
 
 /// The admission decision for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AdmissionDecision {
     /// The request starts immediately.
     Go,
     /// The request starts immediately, but exceeds the observe-only limit with this number.
     Observed(u32),
     /// The request starts after this delay, which is at most [`WAIT_MAX`].
-    Wait(Duration, Reason),
+    Wait(Duration, ThrottleReason),
     /// The delay would be too long. The request is rejected, and its client is not charged.
-    Refuse(Reason),
+    Refuse(ThrottleReason),
 }
 
 /// The quotas and limits of one node. All times are monotonic, relative to an arbitrary fixed instant.
 #[derive(Debug, Default)]
-pub struct Gate {
-    shares: Shares,
+pub struct AdmissionController {
+    shares: FairShareThrottle,
     /// The limits with their numbers and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
     /// For each limit and client: the rate limiters for all requests and for writes.
-    paces: HashMap<(u32, Client), [Pace; 2]>,
+    paces: HashMap<(u32, Client), [GcraLimiter; 2]>,
 }
 
-impl Gate {
+impl AdmissionController {
     /// True while the node is under pressure.
     pub fn has_pressure(&self) -> bool {
         self.shares.has_pressure()
@@ -128,38 +128,38 @@ impl Gate {
     }
 
     /// Records a load measurement, and evicts idle clients. Must be called every 50 to 100 ms.
-    pub fn tick(&mut self, now: Duration, strain: Strain) {
+    pub fn tick(&mut self, now: Duration, strain: LoadLevel) {
         self.shares.tick(now, strain);
         self.paces
-            .retain(|_, paces| !paces.iter().all(|pace| pace.is_rested(now)));
+            .retain(|_, paces| !paces.iter().all(|pace| pace.is_idle(now)));
     }
 
     /// Decides on a request that arrives now, and charges its client unless the request is rejected.
-    pub fn decide(&mut self, request: &Request<'_>, now: Duration) -> Verdict {
+    pub fn decide(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
         let by_share = self.shares.wait(request, now);
-        let (mut longest, mut observed) = ((by_share, Reason::Pressure), None);
-        self.each_pace(request, |number, limit, pace, rate| {
+        let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
+        self.for_each_rate_limiter(request, |number, limit, pace, rate| {
             let wait = pace.wait(now, 1, rate, LIMIT_BURST);
             if limit.observes && !wait.is_zero() {
                 observed = Some(number);
             } else if wait > longest.0 {
-                longest = (wait, Reason::Limit(number));
+                longest = (wait, ThrottleReason::Limit(number));
             }
         });
         let (wait, reason) = longest;
         if wait > WAIT_MAX {
-            return Verdict::Refuse(reason);
+            return AdmissionDecision::Refuse(reason);
         }
         self.shares.charge(request.client, cost(request), now);
-        self.each_pace(request, |_, limit, pace, rate| {
+        self.for_each_rate_limiter(request, |_, limit, pace, rate| {
             // Requests above an observe-only limit are not throttled, so their debt would grow without bound.
             if !limit.observes || pace.wait(now, 1, rate, LIMIT_BURST).is_zero() {
                 pace.charge(now, 1, rate);
             }
         });
         match wait.is_zero() {
-            true => observed.map_or(Verdict::Go, Verdict::Observed),
-            false => Verdict::Wait(wait, reason),
+            true => observed.map_or(AdmissionDecision::Go, AdmissionDecision::Observed),
+            false => AdmissionDecision::Wait(wait, reason),
         }
     }
 
@@ -169,28 +169,32 @@ impl Gate {
     }
 
     /// Decides on the `count`th connection of an address. Connections are never delayed.
-    pub fn decide_connection(&self, address: IpAddr, count: usize) -> Verdict {
-        let mut verdict = Verdict::Go;
+    pub fn decide_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
+        let mut verdict = AdmissionDecision::Go;
         for (number, network, limit) in &self.limits {
             let is_beyond = limit.connections.is_some_and(|max| count > max as usize);
             if is_beyond && network.is_some_and(|network| network.contains(address)) {
                 if !limit.observes {
-                    return Verdict::Refuse(Reason::Limit(*number));
+                    return AdmissionDecision::Refuse(ThrottleReason::Limit(*number));
                 }
-                verdict = Verdict::Observed(*number);
+                verdict = AdmissionDecision::Observed(*number);
             }
         }
         verdict
     }
 
     /// Calls `look` for each rate of each limit that applies to the request.
-    fn each_pace(&mut self, request: &Request<'_>, mut look: impl FnMut(u32, &Limit, &mut Pace, f64)) {
+    fn for_each_rate_limiter(
+        &mut self,
+        request: &Request<'_>,
+        mut look: impl FnMut(u32, &Limit, &mut GcraLimiter, f64),
+    ) {
         if request.is_administrator {
             return;
         }
         for (number, network, limit) in &self.limits {
             let is_meant = network.is_none_or(|network| network.contains(request.client.address))
-                && limit.holds_for(request.user);
+                && limit.applies_to(request.user);
             let key = (*number, request.client);
             if !is_meant || (self.paces.len() >= CLIENTS_MAX && !self.paces.contains_key(&key)) {
                 continue;

@@ -2,7 +2,7 @@
 //!
 //! Both close connections without a deregistration. So the instances of such a connection are held for [`WINDOW`]. If
 //! more than half of the proxy's connections close within that time, the proxy has failed, and the instances are
-//! retained for [`KEPT`].
+//! retained for [`RETENTION`].
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -13,16 +13,16 @@ use std::time::Duration;
 const WINDOW: Duration = Duration::from_secs(2);
 /// Fewer closed connections than this count as a proxy failure only if no other connection remains, as in a small
 /// deployment.
-const ENDED_MIN: usize = 50;
+const CLOSED_CONNECTIONS_MIN: usize = 50;
 /// Maximum time for which instances are retained after a proxy failure.
-const KEPT: Duration = Duration::from_secs(60);
+const RETENTION: Duration = Duration::from_secs(60);
 /// Maximum time that one step advances. While the process is paused, clients have no chance to reconnect.
 const STEP_MAX: Duration = Duration::from_millis(500);
 
 /// Tracks the connections from configured proxies. Its size is bounded by the open and recently closed connections.
 #[derive(Debug, Default)]
-pub struct Proxies {
-    /// Running time of the process, as accumulated by [`Proxies::advance`].
+pub struct ProxyFailureDetector {
+    /// Running time of the process, as accumulated by [`ProxyFailureDetector::advance`].
     now: Duration,
     proxies: HashMap<IpAddr, Proxy>,
 }
@@ -38,7 +38,7 @@ struct Proxy {
     kept: VecDeque<(Duration, Arc<str>)>,
 }
 
-impl Proxies {
+impl ProxyFailureDetector {
     /// Records a new connection from a proxy.
     pub fn opened(&mut self, proxy: IpAddr) {
         self.proxies.entry(proxy).or_default().open += 1;
@@ -52,7 +52,7 @@ impl Proxies {
         proxy.ended.push_back(self.now);
         proxy.held.push_back((self.now, connection));
         let (ended, open) = (proxy.ended.len(), proxy.open);
-        if (ended >= ENDED_MIN && ended > open) || (ended > 1 && open == 0) {
+        if (ended >= CLOSED_CONNECTIONS_MIN && ended > open) || (ended > 1 && open == 0) {
             proxy.kept.append(&mut proxy.held);
         }
     }
@@ -64,7 +64,7 @@ impl Proxies {
         self.proxies.retain(|_, proxy| {
             let old = proxy.ended.partition_point(|at| *at + WINDOW <= now);
             proxy.ended.drain(..old);
-            for (connections, time) in [(&mut proxy.held, WINDOW), (&mut proxy.kept, KEPT)] {
+            for (connections, time) in [(&mut proxy.held, WINDOW), (&mut proxy.kept, RETENTION)] {
                 let old = connections.partition_point(|(at, _)| *at + time <= now);
                 over.extend(connections.drain(..old).map(|(_, connection)| connection));
             }
@@ -74,7 +74,7 @@ impl Proxies {
     }
 
     /// Stops retaining instances. Returns the connections whose instances must be removed now.
-    pub fn give_up(&mut self) -> Vec<Arc<str>> {
+    pub fn release_all(&mut self) -> Vec<Arc<str>> {
         let kept = self.proxies.values_mut().flat_map(|proxy| proxy.kept.drain(..));
         kept.map(|(_, connection)| connection).collect()
     }

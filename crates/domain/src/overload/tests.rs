@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::shares::SHARE_MIN;
+use super::fair_share::QUOTA_MIN;
 use super::*;
 
 const TICK: Duration = Duration::from_millis(50);
@@ -28,8 +28,8 @@ fn read(number: u32) -> Request<'static> {
     }
 }
 
-fn limited(limit: Limit) -> Gate {
-    let mut gate = Gate::default();
+fn limited(limit: Limit) -> AdmissionController {
+    let mut gate = AdmissionController::default();
     gate.set_limits(vec![(1, limit)]);
     gate
 }
@@ -46,11 +46,11 @@ fn of_network(requests: u32) -> Limit {
 /// rate. Returns, for each client, the number of requests that did not start immediately, and the admitted rate in the
 /// last second.
 fn run(
-    gate: &mut Gate,
+    gate: &mut AdmissionController,
     from_s: u64,
     to_s: u64,
     rates: &[u32],
-    strain: impl Fn(u32) -> Strain,
+    strain: impl Fn(u32) -> LoadLevel,
 ) -> (Vec<u32>, u32) {
     let (mut delayed, mut starts) = (vec![0; rates.len()], HashMap::<u128, u32>::new());
     for tick in from_s * 20..to_s * 20 {
@@ -59,11 +59,13 @@ fn run(
             for step in 0..rate / 20 {
                 let at = now + TICK * step / (rate / 20);
                 let verdict = gate.decide(&read(number), at);
-                delayed[number as usize] += u32::from(verdict != Verdict::Go);
+                delayed[number as usize] += u32::from(verdict != AdmissionDecision::Go);
                 match verdict {
-                    Verdict::Go => *starts.entry(at.as_millis() / 50).or_default() += 1,
-                    Verdict::Wait(wait, _) => *starts.entry((at + wait).as_millis() / 50).or_default() += 1,
-                    Verdict::Observed(_) | Verdict::Refuse(_) => {}
+                    AdmissionDecision::Go => *starts.entry(at.as_millis() / 50).or_default() += 1,
+                    AdmissionDecision::Wait(wait, _) => {
+                        *starts.entry((at + wait).as_millis() / 50).or_default() += 1
+                    }
+                    AdmissionDecision::Observed(_) | AdmissionDecision::Refuse(_) => {}
                 }
             }
         }
@@ -77,26 +79,26 @@ fn run(
 }
 
 #[test]
-fn on_a_slow_machine_a_lone_client_and_equal_ones_are_never_delayed() {
+fn slow_machine_never_delays_single_or_equal_clients() {
     for rates in [&[8_000][..], &[3_000, 3_000, 3_000], &[2_000, 3_000], &[20, 480]] {
-        let mut gate = Gate::default();
-        let (delayed, _) = run(&mut gate, 0, 5, rates, |_| Strain::Over);
+        let mut gate = AdmissionController::default();
+        let (delayed, _) = run(&mut gate, 0, 5, rates, |_| LoadLevel::Over);
         assert!(gate.has_pressure());
         assert!(delayed.iter().all(|count| *count == 0), "{rates:?}: {delayed:?}");
     }
 }
 
 #[test]
-fn a_thousand_applications_behind_one_address_are_not_slowed_on_an_idle_node() {
-    let mut gate = Gate::default();
-    let (delayed, _) = run(&mut gate, 0, 3, &[20_000, 20], |_| Strain::Busy);
+fn idle_node_does_not_throttle_shared_address() {
+    let mut gate = AdmissionController::default();
+    let (delayed, _) = run(&mut gate, 0, 3, &[20_000, 20], |_| LoadLevel::Busy);
     assert_eq!((delayed, gate.is_needed()), (vec![0, 0], false));
 }
 
 #[test]
-fn a_flood_is_slowed_down_and_nobody_else() {
-    let mut gate = Gate::default();
-    let (delayed, started) = run(&mut gate, 0, 6, &[8_000, 20, 200], |_| Strain::Over);
+fn only_flooding_client_is_throttled() {
+    let mut gate = AdmissionController::default();
+    let (delayed, started) = run(&mut gate, 0, 6, &[8_000, 20, 200], |_| LoadLevel::Over);
     assert!(delayed[0] > 0 && delayed[1..] == [0, 0], "{delayed:?}");
     assert!((700..4_000).contains(&started), "{started}");
 }
@@ -104,9 +106,9 @@ fn a_flood_is_slowed_down_and_nobody_else() {
 /// A node with one queue processes 15,000 steps per second. A flooding client keeps 2,000 requests in flight. Each
 /// takes one step, and half a step more if it was delayed.
 #[test]
-fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
+fn queue_drains_and_stays_short_during_flood() {
     const STEP: Duration = Duration::from_micros(66);
-    let mut gate = Gate::default();
+    let mut gate = AdmissionController::default();
     let mut ready: BinaryHeap<_> = (0..2_000).map(|_| Reverse((ms(0), false))).collect();
     let (mut now, mut due, mut worked, mut served) = (ms(0), TICK, ms(0), 0);
     while let Some(Reverse((since, has_waited))) = ready.pop().filter(|_| now < ms(30_000)) {
@@ -115,20 +117,20 @@ fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
         if now >= due {
             assert!(now < ms(700) || queued < ms(12), "{queued:?} at {now:?}");
             let strain = match queued.as_millis() {
-                20.. => Strain::Over,
-                5.. => Strain::Tight,
-                _ if worked < TICK / 5 => Strain::Idle,
-                _ => Strain::Busy,
+                20.. => LoadLevel::Over,
+                5.. => LoadLevel::Tight,
+                _ if worked < TICK / 5 => LoadLevel::Idle,
+                _ => LoadLevel::Busy,
             };
             gate.tick(now, strain);
-            assert_eq!(gate.decide(&read(2), now), Verdict::Go);
+            assert_eq!(gate.decide(&read(2), now), AdmissionDecision::Go);
             (due, worked) = (now + TICK, ms(0));
         }
         let takes = if has_waited { STEP / 2 } else { STEP };
         (now, worked) = (now + takes, worked + takes);
         let verdict = (!has_waited).then(|| gate.decide(&read(1), now));
         ready.push(Reverse(match verdict {
-            Some(Verdict::Wait(wait, _)) => (now + wait, true),
+            Some(AdmissionDecision::Wait(wait, _)) => (now + wait, true),
             _ => {
                 served += 1;
                 (now, false)
@@ -140,82 +142,96 @@ fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
 
 /// Delayed requests cause no load, so they cannot sustain the pressure.
 #[test]
-fn pressure_ends_when_the_node_keeps_up_although_the_flood_goes_on() {
-    let mut gate = Gate::default();
-    run(&mut gate, 0, 4, &[4_000, 20], |_| Strain::Over);
-    let strain = |rate| if rate < 3_000 { Strain::Idle } else { Strain::Busy };
+fn pressure_ends_once_node_keeps_up_with_flood() {
+    let mut gate = AdmissionController::default();
+    run(&mut gate, 0, 4, &[4_000, 20], |_| LoadLevel::Over);
+    let strain = |rate| {
+        if rate < 3_000 {
+            LoadLevel::Idle
+        } else {
+            LoadLevel::Busy
+        }
+    };
     run(&mut gate, 4, 25, &[4_000, 20], strain);
     assert!(!gate.is_needed());
     assert_eq!(gate.shares.clients(), 0);
 }
 
 #[test]
-fn a_process_that_has_stood_still_is_not_under_pressure() {
-    let mut gate = Gate::default();
-    gate.tick(ms(100), Strain::Idle);
-    gate.tick(ms(90_000), Strain::Over);
+fn process_pause_causes_no_pressure() {
+    let mut gate = AdmissionController::default();
+    gate.tick(ms(100), LoadLevel::Idle);
+    gate.tick(ms(90_000), LoadLevel::Over);
     assert!(!gate.has_pressure());
 }
 
 /// Each subscription is sent after the response to the previous one, next to a quiet client on a node that never
 /// recovers.
 #[test]
-fn a_gateway_that_subscribes_to_ten_thousand_services_finishes() {
-    let (mut gate, mut now, mut ticked) = (Gate::default(), Duration::ZERO, Duration::ZERO);
+fn gateway_completes_ten_thousand_subscriptions() {
+    let (mut gate, mut now, mut ticked) = (AdmissionController::default(), Duration::ZERO, Duration::ZERO);
     for _ in 0..10_000 {
         now += Duration::from_micros(200);
         match gate.decide(&read(1), now) {
-            Verdict::Wait(wait, _) => now += wait,
-            verdict => assert_eq!(verdict, Verdict::Go),
+            AdmissionDecision::Wait(wait, _) => now += wait,
+            verdict => assert_eq!(verdict, AdmissionDecision::Go),
         }
         if now >= ticked + TICK {
             ticked = now;
-            gate.tick(now, Strain::Over);
+            gate.tick(now, LoadLevel::Over);
             gate.decide(&read(2), now);
         }
     }
     assert!(now > ms(4_000), "it was never slowed down");
-    assert!(now.as_secs_f64() <= 10_000.0 / SHARE_MIN, "{now:?}");
+    assert!(now.as_secs_f64() <= 10_000.0 / QUOTA_MIN, "{now:?}");
 }
 
 #[test]
-fn counters_do_not_grow_with_the_number_of_addresses() {
+fn tracked_clients_are_bounded() {
     let mut gate = limited(of_network(10));
-    run(&mut gate, 0, 1, &[], |_| Strain::Over);
+    run(&mut gate, 0, 1, &[], |_| LoadLevel::Over);
     for number in 0..2 * CLIENTS_MAX as u32 {
-        assert_eq!(gate.decide(&read(number), ms(1_000)), Verdict::Go);
+        assert_eq!(gate.decide(&read(number), ms(1_000)), AdmissionDecision::Go);
     }
     assert_eq!(
         (gate.shares.clients(), gate.paces.len()),
         (CLIENTS_MAX, CLIENTS_MAX)
     );
-    gate.tick(ms(1_100), Strain::Over);
+    gate.tick(ms(1_100), LoadLevel::Over);
     assert_eq!((gate.shares.clients(), gate.paces.len()), (0, 0));
 }
 
 #[test]
-fn a_limit_lets_a_burst_pass_then_delays_and_then_refuses() {
+fn limit_allows_burst_then_delays_then_rejects() {
     let mut gate = limited(of_network(2));
     let verdicts: Vec<_> = (0..26).map(|_| gate.decide(&read(1), ms(0))).collect();
-    let waits = [500, 1_000, 1_500, 2_000].map(|wait| Verdict::Wait(ms(wait), Reason::Limit(1)));
-    assert_eq!(verdicts[..20], [Verdict::Go; 20]);
+    let waits =
+        [500, 1_000, 1_500, 2_000].map(|wait| AdmissionDecision::Wait(ms(wait), ThrottleReason::Limit(1)));
+    assert_eq!(verdicts[..20], [AdmissionDecision::Go; 20]);
     assert_eq!(verdicts[20..24], waits);
-    assert_eq!(verdicts[24..], [Verdict::Refuse(Reason::Limit(1)); 2]);
+    assert_eq!(
+        verdicts[24..],
+        [AdmissionDecision::Refuse(ThrottleReason::Limit(1)); 2]
+    );
     assert_eq!(
         gate.decide(&read(2), ms(0)),
-        Verdict::Go,
+        AdmissionDecision::Go,
         "each address has its own"
     );
-    assert_eq!(gate.decide(&read(1 << 24), ms(0)), Verdict::Go, "another network");
+    assert_eq!(
+        gate.decide(&read(1 << 24), ms(0)),
+        AdmissionDecision::Go,
+        "another network"
+    );
     assert_eq!(
         gate.decide(&read(1), ms(2_500)),
-        Verdict::Go,
+        AdmissionDecision::Go,
         "refusals cost nothing"
     );
 }
 
 #[test]
-fn a_limit_holds_for_its_user_and_kind_and_never_for_administrators() {
+fn limit_matches_user_and_kind_but_not_administrators() {
     let mut gate = limited(Limit {
         user: "shop".to_owned(),
         writes: Some(0),
@@ -230,48 +246,55 @@ fn a_limit_holds_for_its_user_and_kind_and_never_for_administrators() {
         };
         gate.decide(&request, ms(0))
     };
-    assert_eq!(decide("shop", true, false), Verdict::Refuse(Reason::Limit(1)));
+    assert_eq!(
+        decide("shop", true, false),
+        AdmissionDecision::Refuse(ThrottleReason::Limit(1))
+    );
     assert_eq!(
         decide("token shop", true, false),
-        Verdict::Refuse(Reason::Limit(1))
+        AdmissionDecision::Refuse(ThrottleReason::Limit(1))
     );
     for others in [("shop", false, false), ("pay", true, false), ("shop", true, true)] {
-        assert_eq!(decide(others.0, others.1, others.2), Verdict::Go, "{others:?}");
+        assert_eq!(
+            decide(others.0, others.1, others.2),
+            AdmissionDecision::Go,
+            "{others:?}"
+        );
     }
 }
 
 #[test]
-fn an_administrator_passes_beside_a_flood_from_his_address_but_cannot_flood() {
-    let mut gate = Gate::default();
-    run(&mut gate, 0, 3, &[8_000, 20], |_| Strain::Over);
+fn administrator_bypasses_quota_but_cannot_flood() {
+    let mut gate = AdmissionController::default();
+    run(&mut gate, 0, 3, &[8_000, 20], |_| LoadLevel::Over);
     let request = Request {
         is_administrator: true,
         ..read(0)
     };
-    let passed = (0..100).filter(|_| gate.decide(&request, ms(3_000)) == Verdict::Go);
+    let passed = (0..100).filter(|_| gate.decide(&request, ms(3_000)) == AdmissionDecision::Go);
     assert_eq!(passed.count(), 64);
 }
 
 #[test]
-fn an_observing_limit_only_counts() {
+fn observe_only_limit_never_throttles() {
     let mut gate = limited(Limit {
         observes: true,
         connections: Some(3),
         ..of_network(1)
     });
     let verdicts: Vec<_> = (0..100).map(|_| gate.decide(&read(1), ms(0))).collect();
-    assert_eq!(verdicts[..10], [Verdict::Go; 10]);
-    assert_eq!(verdicts[10..], [Verdict::Observed(1); 90]);
-    assert_eq!(gate.decide(&read(1), ms(1_000)), Verdict::Go);
+    assert_eq!(verdicts[..10], [AdmissionDecision::Go; 10]);
+    assert_eq!(verdicts[10..], [AdmissionDecision::Observed(1); 90]);
+    assert_eq!(gate.decide(&read(1), ms(1_000)), AdmissionDecision::Go);
     let address = read(1).client.address;
-    assert_eq!(gate.decide_connection(address, 3), Verdict::Go);
-    assert_eq!(gate.decide_connection(address, 4), Verdict::Observed(1));
+    assert_eq!(gate.decide_connection(address, 3), AdmissionDecision::Go);
+    assert_eq!(gate.decide_connection(address, 4), AdmissionDecision::Observed(1));
 }
 
 /// Random clients send their next request when the previous one has started or was rejected, under random load and
 /// limits. No delay exceeds the maximum, a rejection changes nothing, and no client starves.
 #[test]
-fn no_client_waits_for_ever() {
+fn no_client_starves() {
     for seed in 0..20 {
         let mut dice = StdRng::seed_from_u64(seed);
         let mut gate = limited(Limit {
@@ -287,7 +310,7 @@ fn no_client_waits_for_ever() {
                 ticked = now;
                 gate.tick(
                     now,
-                    [Strain::Over, Strain::Over, Strain::Busy][dice.random_range(0..3)],
+                    [LoadLevel::Over, LoadLevel::Over, LoadLevel::Busy][dice.random_range(0..3)],
                 );
             }
             let request = Request {
@@ -295,14 +318,18 @@ fn no_client_waits_for_ever() {
                 ..read(number)
             };
             let wait = match gate.decide(&request, now) {
-                Verdict::Refuse(reason) => {
-                    assert_eq!(gate.decide(&request, now), Verdict::Refuse(reason), "seed {seed}");
+                AdmissionDecision::Refuse(reason) => {
+                    assert_eq!(
+                        gate.decide(&request, now),
+                        AdmissionDecision::Refuse(reason),
+                        "seed {seed}"
+                    );
                     WAIT_MAX
                 }
                 verdict => {
                     served[number as usize] = now;
                     gate.charge(request.client, 1 << dice.random_range(0..4), now);
-                    if let Verdict::Wait(wait, _) = verdict {
+                    if let AdmissionDecision::Wait(wait, _) = verdict {
                         wait
                     } else {
                         ms(0)
@@ -320,20 +347,20 @@ fn no_client_waits_for_ever() {
 }
 
 /// A proxy with `open` connections, of which `lost` close without a deregistration and `left` with one.
-fn proxy(open: usize, lost: usize, left: usize) -> Proxies {
-    let (mut proxies, address) = (Proxies::default(), read(1).client.address);
+fn proxy(open: usize, lost: usize, left: usize) -> ProxyFailureDetector {
+    let (mut proxies, address) = (ProxyFailureDetector::default(), read(1).client.address);
     (0..open).for_each(|_| proxies.opened(address));
     (0..lost).for_each(|number| proxies.ended(address, Some(number.to_string().into())));
     (0..left).for_each(|_| proxies.ended(address, None));
     proxies
 }
 
-fn removed_within(proxies: &mut Proxies, seconds: u32) -> usize {
+fn removed_within(proxies: &mut ProxyFailureDetector, seconds: u32) -> usize {
     (0..seconds * 10).map(|_| proxies.advance(ms(100)).len()).sum()
 }
 
 #[test]
-fn instances_are_kept_only_if_most_connections_of_a_proxy_end_together() {
+fn instances_are_retained_only_on_mass_proxy_disconnect() {
     for (open, lost, left) in [(50, 49, 0), (1, 1, 0), (100, 50, 0), (100, 1, 99)] {
         let mut proxies = proxy(open, lost, left);
         assert_eq!(removed_within(&mut proxies, 1), 0);
@@ -344,12 +371,12 @@ fn instances_are_kept_only_if_most_connections_of_a_proxy_end_together() {
     assert_eq!((proxies.kept().count(), proxies.failed().count()), (51, 1));
     assert_eq!(removed_within(&mut proxies, 1), 51);
     assert_eq!(proxies.failed().count(), 0);
-    assert_eq!(proxy(60, 60, 0).give_up().len(), 60);
+    assert_eq!(proxy(60, 60, 0).release_all().len(), 60);
     assert_eq!(proxy(2, 2, 0).kept().count(), 2, "a small site");
 }
 
 #[test]
-fn a_process_that_has_stood_still_does_not_expire_what_it_keeps() {
+fn process_pause_does_not_expire_retained_instances() {
     let mut proxies = proxy(60, 60, 0);
     assert!(proxies.advance(ms(600_000)).is_empty());
     assert_eq!(removed_within(&mut proxies, 59), 0);

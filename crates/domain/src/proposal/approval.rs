@@ -9,7 +9,7 @@ use crate::model::NamespaceId;
 
 /// Time after a login for which the roles of an external account stay valid for later checks, in milliseconds. Part of
 /// the log format.
-pub const COMPANY_ROLES_MS: i64 = 30 * 86_400_000;
+pub const EXTERNAL_ROLES_TTL_MS: i64 = 30 * 86_400_000;
 
 /// The required and received approvals of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct Approvals {
 
 impl Approvals {
     /// The approvals of a finished proposal. The current rules do not apply to it.
-    pub fn of_ended(proposal: &Proposal) -> Approvals {
+    pub fn of_finished(proposal: &Proposal) -> Approvals {
         let given = u32::try_from(proposal.approvals.len()).unwrap_or(u32::MAX);
         Approvals { needed: given, given }
     }
@@ -35,7 +35,7 @@ impl Approvals {
 
 /// Users and permissions at the time of a check.
 #[derive(Clone, Copy, Debug)]
-pub struct People<'a> {
+pub struct ApprovalContext<'a> {
     /// Users, tokens, roles and permissions.
     pub directory: &'a Directory,
     /// Time of the check, as Unix time in milliseconds.
@@ -44,7 +44,7 @@ pub struct People<'a> {
     pub has_ids: bool,
 }
 
-impl People<'_> {
+impl ApprovalContext<'_> {
     /// The ID of an account, as stored in a proposal; `None` below feature level 4.
     pub fn account(self, name: &str) -> Option<u64> {
         self.has_ids.then(|| self.directory.account_id(name))
@@ -52,7 +52,7 @@ impl People<'_> {
 
     /// Whether a name still belongs to the account that acted under it, which had this ID and existed at this log
     /// index.
-    fn is_still(self, name: &str, id: Option<u64>, index: u64) -> bool {
+    fn is_same_account(self, name: &str, id: Option<u64>, index: u64) -> bool {
         let existed = self.directory.user(name).is_none_or(|user| user.created <= index);
         !self.has_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
     }
@@ -60,72 +60,76 @@ impl People<'_> {
 
 impl Proposal {
     /// The approvals that the current rules require, and those that are currently valid.
-    pub fn approvals_at(&self, rules: &Rules, people: People<'_>) -> Approvals {
+    pub fn approvals_at(&self, rules: &Rules, people: ApprovalContext<'_>) -> Approvals {
         let asked = match &self.rules {
-            Some(wanted) => rules.needed_to_set(&NamespaceId::new(&wanted.namespace_id), &wanted.rules),
+            Some(wanted) => {
+                rules.approvals_needed_to_set(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+            }
             None => {
                 let needed = self.configs.iter().map(|one| one.needed(rules));
                 needed.max().unwrap_or_default()
             }
         };
         // Only accounts that are older than the proposal can approve it.
-        let counts = |user: &&String| people.is_still(user, None, self.id) && self.may_later(user, people);
+        let counts = |user: &&String| {
+            people.is_same_account(user, None, self.id) && self.is_still_permitted(user, people)
+        };
         let given = self.approvals.iter().filter(counts).count();
         Approvals {
-            needed: asked + u32::from(asked > 0 && !self.is_by_users(people)),
+            needed: asked + u32::from(asked > 0 && !self.is_edited_only_by_users(people)),
             given: u32::try_from(given).unwrap_or(u32::MAX),
         }
     }
 
     /// Whether all editors are users. Otherwise one additional approval is required: a token or the local machine does
     /// not identify the person behind it, who may be one of the approvers.
-    fn is_by_users(&self, people: People<'_>) -> bool {
+    fn is_edited_only_by_users(&self, people: ApprovalContext<'_>) -> bool {
         self.editors.iter().all(|name| {
             people.directory.user(name).is_some()
-                && people.is_still(name, self.accounts.get(name).copied(), self.revision)
+                && people.is_same_account(name, self.accounts.get(name).copied(), self.revision)
         })
     }
 
     /// Whether the account with this name opened the proposal.
-    pub fn is_by(&self, name: &str, people: People<'_>) -> bool {
-        self.author == name && people.is_still(name, self.accounts.get(name).copied(), self.id)
+    pub fn is_opened_by(&self, name: &str, people: ApprovalContext<'_>) -> bool {
+        self.author == name && people.is_same_account(name, self.accounts.get(name).copied(), self.id)
     }
 
     /// Whether the user who scheduled the proposal may publish it.
-    pub fn may_be_published_in_time(&self, people: People<'_>) -> bool {
+    pub fn scheduler_may_publish(&self, people: ApprovalContext<'_>) -> bool {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
-            people.is_still(&schedule.user, schedule.account, self.revision)
-                && self.may_later(&schedule.user, people)
+            people.is_same_account(&schedule.user, schedule.account, self.revision)
+                && self.is_still_permitted(&schedule.user, people)
         })
     }
 
     /// Whether a user or API token that acts now has write permission for everything that the proposal changes.
-    pub fn may_be_published_by(&self, name: &str, people: People<'_>) -> bool {
+    pub fn may_be_published_by(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.is_permitted(name, people, |_| true)
     }
 
     /// The same permission check for a user who acted earlier. A user who approved or scheduled this revision was
     /// logged in after it was created. Below feature level 4, neither the revision time nor each login was stored, so
     /// such a revision has no time limit.
-    fn may_later(&self, name: &str, people: People<'_>) -> bool {
+    fn is_still_permitted(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.is_permitted(name, people, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);
-            self.revised_ms == 0 || people.now_ms.saturating_sub(seen_ms) <= COMPANY_ROLES_MS
+            self.revised_ms == 0 || people.now_ms.saturating_sub(seen_ms) <= EXTERNAL_ROLES_TTL_MS
         })
     }
 
     /// `is_recent` returns whether the roles from an external login are still valid.
-    fn is_permitted(&self, name: &str, people: People<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
+    fn is_permitted(&self, name: &str, people: ApprovalContext<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
         let directory = people.directory;
         let is_old = |user: &User| {
             user.company
                 .as_ref()
                 .is_some_and(|company| !is_recent(company.login_ms))
         };
-        let roles: Vec<&str> = match (directory.user(name), directory.token_named(name)) {
+        let roles: Vec<&str> = match (directory.user(name), directory.token_by_user_name(name)) {
             (Some(user), _) if !user.is_active() => return false,
-            (Some(user), _) if is_old(user) => directory.given_roles(name).collect(),
+            (Some(user), _) if is_old(user) => directory.bound_roles(name).collect(),
             (Some(_), _) => directory.roles_of(name).collect(),
             (None, Some(token)) if people.now_ms < token.expires_ms => vec![&token.role],
             (None, _) => return false,
@@ -133,7 +137,9 @@ impl Proposal {
         match &self.rules {
             Some(_) => roles.contains(&ADMINISTRATOR),
             None => self.configs.iter().all(|one| {
-                one.as_permission(|target| directory.permits(roles.iter().copied(), target, Action::Write))
+                one.with_permission_resource(|target| {
+                    directory.permits(roles.iter().copied(), target, Action::Write)
+                })
             }),
         }
     }

@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use super::Live;
-use crate::config::{GrayRule, Publish, Variant};
+use super::PublishedVersion;
+use crate::config::{GrayRule, Publish, VersionSelector};
 use crate::model::Attributes;
 
 /// The attributes of a config and the rule of a gray version, keyed by publish parameter name.
-pub(super) type Values = [(&'static str, String); 11];
+pub(super) type AttributeValues = [(&'static str, String); 11];
 
 /// The attributes that a proposal sets on a config, named like the publish parameters. An omitted application name or
 /// omitted tags are unchanged. Other omitted attributes are removed.
@@ -64,7 +64,7 @@ pub struct AttributeChange {
 }
 
 /// The attributes that a publish would change now, including the rule of a gray version.
-pub(super) fn changes(live: Option<&Live>, publish: &Publish) -> Vec<AttributeChange> {
+pub(super) fn changes(live: Option<&PublishedVersion>, publish: &Publish) -> Vec<AttributeChange> {
     let mut before = live
         .into_iter()
         .flat_map(|live| &live.values)
@@ -83,12 +83,12 @@ pub(super) fn changes(live: Option<&Live>, publish: &Publish) -> Vec<AttributeCh
 
 fn rule_of(publish: &Publish) -> Option<&GrayRule> {
     match &publish.variant {
-        Variant::Formal => None,
-        Variant::Gray { rule, .. } => Some(rule),
+        VersionSelector::Formal => None,
+        VersionSelector::Gray { rule, .. } => Some(rule),
     }
 }
 
-pub(super) fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> Values {
+pub(super) fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
     // Without `..`, so that a new attribute cannot be forgotten.
     let Attributes {
         kind,

@@ -6,24 +6,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Phase, Proposal, ProposalRefusal};
+use super::{Phase, Proposal, ProposalError};
 
 /// Maximum number of proposals that are not published, rejected or withdrawn.
 pub const OPEN_MAX: usize = 1_000;
 /// Maximum number of open proposals of one author.
 pub const OPEN_OF_AUTHOR_MAX: usize = 50;
 /// Number of finished proposals that are retained.
-pub const ENDED_MAX: usize = 1_000;
+pub const FINISHED_PROPOSALS_MAX: usize = 1_000;
 /// Maximum total size of the content that finished proposals retain, in bytes.
-pub const KEPT_BYTES_MAX: u64 = 256 << 20;
+pub const RETAINED_BYTES_MAX: u64 = 256 << 20;
 /// Maximum size of the content that the finished proposals of one author retain, in bytes.
-pub const KEPT_BYTES_OF_AUTHOR_MAX: u64 = 32 << 20;
+pub const RETAINED_BYTES_PER_AUTHOR_MAX: u64 = 32 << 20;
 
 /// Name and account ID. The ID is 0 without an account, and for proposals from before feature level 4.
 type Author = (Arc<str>, u64);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Known {
+struct ProposalSummary {
     author: Author,
     is_open: bool,
     due_ms: Option<i64>,
@@ -32,13 +32,13 @@ struct Known {
 
 /// All proposals by ID, without their details.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Ledger(BTreeMap<u64, Known>);
+pub struct ProposalIndex(BTreeMap<u64, ProposalSummary>);
 
-impl Ledger {
+impl ProposalIndex {
     /// Records the current state of a proposal.
     pub fn note(&mut self, proposal: &Proposal) {
         let account = proposal.accounts.get(&proposal.author).copied();
-        let known = Known {
+        let known = ProposalSummary {
             author: (proposal.author.as_str().into(), account.unwrap_or_default()),
             is_open: proposal.phase == Phase::Open,
             due_ms: proposal.due_ms(),
@@ -53,7 +53,7 @@ impl Ledger {
     }
 
     /// Scheduled times and IDs of the scheduled proposals, in publishing order.
-    pub fn timetable(&self) -> Vec<(i64, u64)> {
+    pub fn scheduled(&self) -> Vec<(i64, u64)> {
         let timed = self.0.iter().filter_map(|(id, known)| Some((known.due_ms?, *id)));
         let mut timed: Vec<_> = timed.collect();
         timed.sort_unstable();
@@ -64,36 +64,36 @@ impl Ledger {
     ///
     /// # Errors
     /// A limit is reached.
-    pub fn check_room(&self, name: &str, account: Option<u64>) -> Result<(), ProposalRefusal> {
+    pub fn check_open_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
         let open = self.counts(|known| known.is_open);
         let Some(account) = account else {
             let has_room = open.values().sum::<usize>() < OPEN_MAX;
-            return has_room.then_some(()).ok_or(ProposalRefusal::TooMany);
+            return has_room.then_some(()).ok_or(ProposalError::TooMany);
         };
         let own = open.get(&(Arc::from(name), account));
         if own.is_some_and(|own| *own >= OPEN_OF_AUTHOR_MAX) {
-            return Err(ProposalRefusal::TooManyOwn);
+            return Err(ProposalError::TooManyOwn);
         }
         // Proposals that an author opened before the per-author limit existed do not block other authors.
         let counted = open.values().map(|count| OPEN_OF_AUTHOR_MAX.min(*count));
         let has_room = counted.sum::<usize>() < OPEN_MAX;
-        has_room.then_some(()).ok_or(ProposalRefusal::TooManyOpen)
+        has_room.then_some(()).ok_or(ProposalError::TooManyOpen)
     }
 
     /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that its author
     /// can read the outcome. With `by_author`, the oldest proposal of the author with the most is chosen, so that no
     /// author can evict those of others.
-    pub fn surplus(&self, newest: u64, by_author: bool) -> Option<u64> {
+    pub fn next_to_evict(&self, newest: u64, by_author: bool) -> Option<u64> {
         let others = || {
             self.0
                 .iter()
                 .filter(|(id, known)| !known.is_open && **id != newest)
         };
-        if others().count() < ENDED_MAX {
+        if others().count() < FINISHED_PROPOSALS_MAX {
             return None;
         }
         let counts = self.counts(|known| !known.is_open);
-        let count = |known: &Known| counts.get(&known.author).filter(|_| by_author).copied();
+        let count = |known: &ProposalSummary| counts.get(&known.author).filter(|_| by_author).copied();
         let most = others().map(|(_, known)| count(known)).max()?;
         others()
             .find(|(_, known)| count(known) == most)
@@ -102,19 +102,21 @@ impl Ledger {
 
     /// The next proposal whose content must be dropped, now that `newest` has finished. The content of `newest` is
     /// dropped last.
-    pub fn surplus_texts(&self, newest: u64) -> Option<u64> {
+    pub fn next_content_to_drop(&self, newest: u64) -> Option<u64> {
         let author = &self.0.get(&newest)?.author;
         let oldest_beyond = |bytes_max: u64, of: Option<&Author>| {
-            let keeps = |known: &Known| known.kept_bytes > 0 && of.is_none_or(|of| *of == known.author);
+            let keeps =
+                |known: &ProposalSummary| known.kept_bytes > 0 && of.is_none_or(|of| *of == known.author);
             let kept = || self.0.iter().filter(|(_, known)| keeps(known));
             let bytes: u64 = kept().map(|(_, known)| known.kept_bytes).sum();
             let oldest = kept().map(|(id, _)| *id).min_by_key(|id| (*id == newest, *id));
             oldest.filter(|_| bytes > bytes_max)
         };
-        oldest_beyond(KEPT_BYTES_OF_AUTHOR_MAX, Some(author)).or_else(|| oldest_beyond(KEPT_BYTES_MAX, None))
+        oldest_beyond(RETAINED_BYTES_PER_AUTHOR_MAX, Some(author))
+            .or_else(|| oldest_beyond(RETAINED_BYTES_MAX, None))
     }
 
-    fn counts(&self, is_counted: impl Fn(&Known) -> bool) -> BTreeMap<Author, usize> {
+    fn counts(&self, is_counted: impl Fn(&ProposalSummary) -> bool) -> BTreeMap<Author, usize> {
         let mut counts = BTreeMap::new();
         for known in self.0.values().filter(|known| is_counted(known)) {
             *counts.entry(known.author.clone()).or_default() += 1;
@@ -127,7 +129,7 @@ impl Ledger {
 mod tests {
     use super::*;
 
-    fn note(ledger: &mut Ledger, id: u64, author: &str, phase: Phase, kept_bytes: u64) {
+    fn note(ledger: &mut ProposalIndex, id: u64, author: &str, phase: Phase, kept_bytes: u64) {
         ledger.note(&Proposal {
             id,
             author: author.to_owned(),
@@ -138,34 +140,40 @@ mod tests {
     }
 
     #[test]
-    fn one_author_cannot_use_up_what_all_share() {
-        let (mut open, mut ended) = (Ledger::default(), Ledger::default());
+    fn one_author_cannot_exhaust_shared_limits() {
+        let (mut open, mut ended) = (ProposalIndex::default(), ProposalIndex::default());
         note(&mut ended, 0, "ann", Phase::Rejected, 0);
         for id in 1..=1_000 {
             note(&mut open, id, "job", Phase::Open, 0);
             note(&mut ended, id, "job", Phase::Withdrawn, 0);
         }
-        assert_eq!(open.check_room("ann", None), Err(ProposalRefusal::TooMany));
-        assert_eq!(open.check_room("ann", Some(7)), Ok(()));
-        assert_eq!(open.check_room("job", Some(0)), Err(ProposalRefusal::TooManyOwn));
+        assert_eq!(open.check_open_limit("ann", None), Err(ProposalError::TooMany));
+        assert_eq!(open.check_open_limit("ann", Some(7)), Ok(()));
+        assert_eq!(
+            open.check_open_limit("job", Some(0)),
+            Err(ProposalError::TooManyOwn)
+        );
         for id in 1..=1_000 {
             note(&mut open, id, &format!("job {}", id % 20), Phase::Open, 0);
         }
-        assert_eq!(open.check_room("ann", Some(7)), Err(ProposalRefusal::TooManyOpen));
-        assert_eq!(ended.surplus(1_000, false), Some(0));
-        assert_eq!(ended.surplus(1_000, true), Some(1));
+        assert_eq!(
+            open.check_open_limit("ann", Some(7)),
+            Err(ProposalError::TooManyOpen)
+        );
+        assert_eq!(ended.next_to_evict(1_000, false), Some(0));
+        assert_eq!(ended.next_to_evict(1_000, true), Some(1));
     }
 
     #[test]
-    fn kept_texts_have_a_limit_for_each_author_and_for_all() {
-        let mut ledger = Ledger::default();
+    fn retained_content_is_limited_per_author_and_in_total() {
+        let mut ledger = ProposalIndex::default();
         for id in 1..=8 {
             note(&mut ledger, id, &id.to_string(), Phase::Rejected, 32 << 20);
         }
-        assert_eq!(ledger.surplus_texts(8), None);
+        assert_eq!(ledger.next_content_to_drop(8), None);
         note(&mut ledger, 0, "8", Phase::Rejected, 1);
-        assert_eq!(ledger.surplus_texts(0), Some(8));
+        assert_eq!(ledger.next_content_to_drop(0), Some(8));
         note(&mut ledger, 0, "ann", Phase::Rejected, 1);
-        assert_eq!(ledger.surplus_texts(0), Some(1));
+        assert_eq!(ledger.next_content_to_drop(0), Some(1));
     }
 }

@@ -20,18 +20,21 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use approval::{Approvals, COMPANY_ROLES_MS, People};
+pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
 pub use attributes::{AttributeChange, ProposedAttributes};
-pub use ledger::{ENDED_MAX, KEPT_BYTES_MAX, KEPT_BYTES_OF_AUTHOR_MAX, Ledger, OPEN_MAX, OPEN_OF_AUTHOR_MAX};
-pub use proposed::{Live, Proposed};
-pub use rules::{AI_GROUPS, EMERGENCY, Outlook, RULES_MAX, Rule, Rules};
+pub use ledger::{
+    FINISHED_PROPOSALS_MAX, OPEN_MAX, OPEN_OF_AUTHOR_MAX, ProposalIndex, RETAINED_BYTES_MAX,
+    RETAINED_BYTES_PER_AUTHOR_MAX,
+};
+pub use proposed::{ProposedChange, PublishedVersion};
+pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
 
 /// Maximum number of comments on a proposal.
 pub const COMMENTS_MAX: usize = 100;
 
 /// Time after which an outdated proposal is closed, and the content of a finished one is dropped, in milliseconds. It
 /// equals the retention period of the history.
-pub const KEPT_MS: i64 = 30 * 86_400_000;
+pub const PROPOSAL_RETENTION_MS: i64 = 30 * 86_400_000;
 
 /// Fields of feature level 4 are omitted while they are unset, so that level 3 rows serialize to the same bytes.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -68,7 +71,7 @@ pub struct Comment {
 /// The scheduled publishing time of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Time {
+pub struct ScheduledTime {
     /// Unix time in milliseconds.
     pub at_ms: i64,
     /// Whether the permissions of the scheduling user are checked at that time. False while the cluster requires no
@@ -82,7 +85,7 @@ pub struct Time {
 pub struct Schedule {
     /// The scheduled time.
     #[serde(flatten)]
-    pub time: Time,
+    pub time: ScheduledTime,
     /// The user who scheduled the proposal, and who must have permission to publish it at that time.
     pub user: String,
     /// Account ID of that user. Requires feature level 4.
@@ -105,7 +108,7 @@ pub struct Proposal {
     /// When the proposal was opened, as Unix time in milliseconds.
     pub opened_ms: i64,
     /// The configs that the proposal changes, or one prompt or skill.
-    pub configs: Vec<Proposed>,
+    pub configs: Vec<ProposedChange>,
     /// The rules that the proposal sets, if it changes no configs.
     pub rules: Option<ProposedRules>,
     /// For a proposal that sets rules: the rules at the time it was opened. It cannot be published if they have changed
@@ -159,7 +162,7 @@ pub enum Edit {
         /// The rules to set, if there is no content.
         rules: Option<ProposedRules>,
         /// The scheduled publishing time, if any.
-        time: Option<Time>,
+        time: Option<ScheduledTime>,
         /// The MCP server or agent whose configs the proposal changes. Requires feature level 4.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         subject: Option<String>,
@@ -174,7 +177,7 @@ pub enum Edit {
         reason: String,
         /// The scheduled publishing time. Any previous schedule is cancelled, because the user who set it has not seen
         /// this content.
-        time: Option<Time>,
+        time: Option<ScheduledTime>,
     },
     /// Schedules the proposal, or cancels its schedule if `time` is `None`.
     Schedule {
@@ -183,7 +186,7 @@ pub enum Edit {
         /// The expected revision of the proposal.
         revision: u64,
         /// The scheduled publishing time.
-        time: Option<Time>,
+        time: Option<ScheduledTime>,
     },
     /// Approves a revision.
     Approve {
@@ -288,7 +291,7 @@ pub struct Actor<'a> {
 
 /// Reason why an operation on a proposal is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum ProposalRefusal {
+pub enum ProposalError {
     /// There is no proposal with this ID.
     #[error("proposal not found")]
     Missing,
@@ -335,13 +338,15 @@ pub enum ProposalRefusal {
     TooManyOpen,
 }
 
-type Result<T> = std::result::Result<T, ProposalRefusal>;
+type Result<T> = std::result::Result<T, ProposalError>;
 
 impl fmt::Display for Proposal {
     /// Formats the first config as in the rows of its own changes, followed by the proposal ID.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.configs.first(), &self.rules) {
-            (Some(config), _) => config.as_permission(|target| write!(f, "{target} proposal {}", self.id))?,
+            (Some(config), _) => {
+                config.with_permission_resource(|target| write!(f, "{target} proposal {}", self.id))?
+            }
             (None, Some(rules)) => write!(f, "{} proposal {}", rules.namespace_id, self.id)?,
             (None, None) => write!(f, "proposal {}", self.id)?,
         }
@@ -354,7 +359,7 @@ impl fmt::Display for Proposal {
 
 impl Proposal {
     /// Opens a proposal in the log entry with this index.
-    pub fn open(id: u64, reason: String, configs: Vec<Proposed>, who: Actor<'_>) -> Proposal {
+    pub fn open(id: u64, reason: String, configs: Vec<ProposedChange>, who: Actor<'_>) -> Proposal {
         let mut proposal = Proposal {
             id,
             revision: id,
@@ -392,16 +397,16 @@ impl Proposal {
     /// The proposal is finished, or has another revision.
     pub fn check(&self, revision: Option<u64>) -> Result<()> {
         if self.phase != Phase::Open {
-            return Err(ProposalRefusal::Ended);
+            return Err(ProposalError::Ended);
         }
         match revision {
-            Some(revision) if revision != self.revision => Err(ProposalRefusal::Superseded),
+            Some(revision) if revision != self.revision => Err(ProposalError::Superseded),
             _ => Ok(()),
         }
     }
 
     /// Starts a new revision without approvals, and sets the scheduled time.
-    pub fn revise(&mut self, index: u64, time: Option<Time>, who: Actor<'_>) {
+    pub fn revise(&mut self, index: u64, time: Option<ScheduledTime>, who: Actor<'_>) {
         self.revision = index;
         self.approvals.clear();
         self.error.clear();
@@ -421,16 +426,16 @@ impl Proposal {
     /// This actor cannot approve the proposal.
     pub fn approve(&mut self, who: Actor<'_>, may_write: bool) -> Result<()> {
         if !who.is_person {
-            return Err(ProposalRefusal::NoPerson);
+            return Err(ProposalError::NoPerson);
         }
         if !may_write {
-            return Err(ProposalRefusal::NoRight);
+            return Err(ProposalError::NoRight);
         }
         if self.editors.contains(who.name) {
-            return Err(ProposalRefusal::Own);
+            return Err(ProposalError::Own);
         }
         if who.since > self.id {
-            return Err(ProposalRefusal::TooNew);
+            return Err(ProposalError::TooNew);
         }
         self.approvals.insert(who.name.to_owned());
         Ok(())
@@ -442,19 +447,19 @@ impl Proposal {
     /// The proposal has too many comments.
     pub fn comment(&mut self, text: String, who: Actor<'_>) -> Result<()> {
         if self.comments.len() >= COMMENTS_MAX {
-            return Err(ProposalRefusal::TooMany);
+            return Err(ProposalError::TooMany);
         }
-        self.remark(text, who);
+        self.push_comment(text, who);
         Ok(())
     }
 
     /// Rejects the proposal. The reason is added as a comment, regardless of the comment limit.
     pub fn reject(&mut self, text: String, who: Actor<'_>) {
-        self.remark(text, who);
+        self.push_comment(text, who);
         self.end(Phase::Rejected, who);
     }
 
-    fn remark(&mut self, text: String, who: Actor<'_>) {
+    fn push_comment(&mut self, text: String, who: Actor<'_>) {
         self.comments.push(Comment {
             user: who.name.to_owned(),
             at_ms: who.now_ms,

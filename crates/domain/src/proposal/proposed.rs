@@ -3,17 +3,17 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::attributes::{self, Values};
+use super::attributes::{self, AttributeValues};
 use super::{Proposal, Rules, is_default};
 use crate::access::Resource;
 use crate::ai::resource::{Key, Kind, Put};
-use crate::config::batch::{Expected, Step, StepChange, Stored};
+use crate::config::batch::{Expected, Step, StepChange, StoredConfigVersions};
 use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
 
 /// A proposed change of a config, prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Proposed {
+pub struct ProposedChange {
     /// Namespace of the config; `public` for the default one.
     pub namespace_id: String,
     /// Group of the config, or `prompt` or `skill`.
@@ -42,7 +42,7 @@ pub struct Proposed {
 
 /// A currently published version of a config.
 #[derive(Clone, Debug)]
-pub struct Live {
+pub struct PublishedVersion {
     /// MD5 of the content.
     pub md5: Md5,
     /// The content.
@@ -50,13 +50,13 @@ pub struct Live {
     /// Attributes of the version.
     pub attributes: Attributes,
     /// The attributes and the gray rule, by name.
-    pub(super) values: Values,
+    pub(super) values: AttributeValues,
 }
 
-impl Live {
+impl PublishedVersion {
     /// The gray version with this name, or the stable version for an empty name.
-    pub fn of(stored: &Stored, gray_name: &str) -> Option<Live> {
-        let live = |md5, content: &Bytes, all: &Attributes, rule| Live {
+    pub fn of(stored: &StoredConfigVersions, gray_name: &str) -> Option<PublishedVersion> {
+        let live = |md5, content: &Bytes, all: &Attributes, rule| PublishedVersion {
             md5,
             content: content.clone(),
             attributes: all.clone(),
@@ -80,11 +80,11 @@ impl Live {
     }
 }
 
-impl Proposed {
+impl ProposedChange {
     /// Describes the change of a config.
-    pub fn of_step(step: &Step) -> Proposed {
+    pub fn of_step(step: &Step) -> ProposedChange {
         let key = step.key();
-        Proposed {
+        ProposedChange {
             namespace_id: key.public_namespace().to_owned(),
             group_name: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
@@ -97,23 +97,23 @@ impl Proposed {
                 StepChange::Publish(publish) => publish.md5.to_string(),
                 StepChange::Remove(_) => String::new(),
             },
-            ..Proposed::default()
+            ..ProposedChange::default()
         }
     }
 
     /// Describes the change of a prompt or a skill. The new MD5 is derived from the MD5s of its versions.
-    pub fn of_resource(put: &Put) -> Proposed {
+    pub fn of_resource(put: &Put) -> ProposedChange {
         let new_md5 = put.resource.as_ref().map(|resource| {
             let versions = resource.versions.iter().map(|version| version.md5.to_string());
             Md5::of(versions.collect::<String>().as_bytes()).to_string()
         });
-        Proposed {
+        ProposedChange {
             namespace_id: put.key.namespace.as_public_str().to_owned(),
             group_name: put.key.kind.as_str().to_owned(),
             data_id: put.key.name.to_string(),
             new_md5: new_md5.unwrap_or_default(),
             resource_revision: Some(put.expected),
-            ..Proposed::default()
+            ..ProposedChange::default()
         }
     }
 
@@ -138,7 +138,7 @@ impl Proposed {
     }
 
     /// Calls `ask` with the resource that permissions are checked against.
-    pub fn as_permission<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
+    pub fn with_permission_resource<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
         match (self.resource(), &self.subject) {
             (Some(key), _) => ask(&Resource::ai(&key.namespace, Some(&key.name))),
             (None, Some(name)) => ask(&Resource::ai(&self.namespace(), Some(name))),
@@ -155,7 +155,7 @@ impl Proposed {
     }
 
     /// Whether both change the same version of a config, or the same prompt or skill.
-    pub fn has_target_of(&self, other: &Proposed) -> bool {
+    pub fn has_same_target(&self, other: &ProposedChange) -> bool {
         self.data_id == other.data_id
             && self.group_name == other.group_name
             && self.namespace_id == other.namespace_id
@@ -164,22 +164,22 @@ impl Proposed {
     }
 
     /// Whether the config still has the attributes that the change is based on.
-    pub fn has_attributes_of(&self, live: Option<&Live>) -> bool {
+    pub fn has_attributes_of(&self, live: Option<&PublishedVersion>) -> bool {
         self.old_attributes.is_empty() || live.is_none_or(|live| live.attributes_md5() == self.old_attributes)
     }
 
     /// Whether the config still has the content and the attributes that the change is based on.
-    pub fn is_made_from(&self, live: Option<&Live>) -> bool {
+    pub fn is_based_on(&self, live: Option<&PublishedVersion>) -> bool {
         live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.has_attributes_of(live)
     }
 
     /// Whether this change builds on an earlier one: both have the same base version, or this one is based on the
     /// other's content.
-    pub fn continues(&self, earlier: &Proposed) -> bool {
+    pub fn builds_on(&self, earlier: &ProposedChange) -> bool {
         let attributes = [&self.old_attributes, &earlier.old_attributes];
         let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
         self.resource_revision.is_none()
-            && self.has_target_of(earlier)
+            && self.has_same_target(earlier)
             && is_alike
             && [&earlier.old_md5, &earlier.new_md5].contains(&&self.old_md5)
     }
@@ -187,10 +187,10 @@ impl Proposed {
 
 impl Proposal {
     /// Whether the proposal has a target in common with any of these changes.
-    pub fn changes_any_of(&self, others: &[Proposed]) -> bool {
+    pub fn changes_any_of(&self, others: &[ProposedChange]) -> bool {
         self.configs
             .iter()
-            .any(|own| others.iter().any(|other| own.has_target_of(other)))
+            .any(|own| others.iter().any(|other| own.has_same_target(other)))
     }
 
     /// Whether both proposals are scheduled, and this one is published first.

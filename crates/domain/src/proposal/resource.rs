@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use crate::ai::prompt::Prompt;
-use crate::ai::resource::{Kind, Resource, State, Stored};
+use crate::ai::resource::{Kind, Resource, State, StoredVersion};
 use crate::ai::skill;
 use crate::model::Md5;
 
@@ -21,7 +21,7 @@ const FILES_SHOWN_BYTES_MAX: usize = 1 << 20;
 /// A prompt or a skill before or after a proposed change. The fields are those of [`Resource`].
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ShownResource {
+pub struct ResourceView {
     description: Box<str>,
     is_disabled: bool,
     is_public: bool,
@@ -29,20 +29,20 @@ pub struct ShownResource {
     tags: Vec<Box<str>>,
     /// Versions by label, including the label `latest`.
     labels: BTreeMap<String, String>,
-    versions: Vec<ShownVersion>,
+    versions: Vec<ResourceVersionView>,
     /// The content of the latest version, and then those of the changed versions, newest first.
-    contents: Vec<ShownContent>,
+    contents: Vec<ResourceContentView>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-struct ShownVersion {
+struct ResourceVersionView {
     version: Box<str>,
     state: State,
     md5: String,
 }
 
 #[derive(Clone, Debug, Serialize)]
-struct ShownContent {
+struct ResourceContentView {
     version: Box<str>,
     #[serde(flatten)]
     content: Content,
@@ -52,14 +52,14 @@ struct ShownContent {
 #[serde(rename_all = "lowercase")]
 enum Content {
     Prompt(Prompt),
-    Files(Vec<ShownFile>),
+    Files(Vec<SkillFileView>),
     /// Why the content cannot be read.
     Error(String),
 }
 
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ShownFile {
+struct SkillFileView {
     path: String,
     bytes: usize,
     md5: String,
@@ -68,7 +68,7 @@ struct ShownFile {
     text: Option<String>,
 }
 
-impl ShownResource {
+impl ResourceView {
     /// Builds the view of a resource for comparison with `other`. It includes the contents of the latest version, and
     /// of the versions that differ from `other` in content or labels.
     ///
@@ -79,7 +79,7 @@ impl ShownResource {
         resource: &Resource,
         other: Option<&Resource>,
         content: impl Fn(&str) -> Result<Option<Bytes>, E>,
-    ) -> Result<ShownResource, E> {
+    ) -> Result<ResourceView, E> {
         // Without `..`, so that a new field cannot be forgotten.
         let Resource {
             revision: _,
@@ -93,7 +93,7 @@ impl ShownResource {
         } = resource;
         let labels = resource.labels_with_latest();
         let other_labels = other.map(Resource::labels_with_latest).unwrap_or_default();
-        let differs = |one: &&Stored| {
+        let differs = |one: &&StoredVersion| {
             let mut own = labels.iter().filter(|(_, version)| **version == one.version);
             own.any(|(label, version)| other_labels.get(label) != Some(version))
                 || other.and_then(|other| other.version(&one.version)) != Some(*one)
@@ -106,12 +106,12 @@ impl ShownResource {
             .filter(|one| Some(*one) != latest);
         let mut contents = Vec::new();
         for one in latest.into_iter().chain(others).take(VERSIONS_SHOWN_MAX) {
-            contents.push(ShownContent {
+            contents.push(ResourceContentView {
                 version: one.version.clone(),
                 content: Content::read(kind, &content(&one.version)?.unwrap_or_default()),
             });
         }
-        let versions = versions.iter().map(|one| ShownVersion {
+        let versions = versions.iter().map(|one| ResourceVersionView {
             version: one.version.clone(),
             state: one.state,
             md5: one.md5.to_string(),
@@ -119,7 +119,7 @@ impl ShownResource {
         let labels = labels
             .iter()
             .map(|(label, version)| (label.to_string(), version.to_string()));
-        Ok(ShownResource {
+        Ok(ResourceView {
             description: description.clone(),
             is_disabled: *is_disabled,
             is_public: *is_public,
@@ -144,7 +144,7 @@ impl Content {
     }
 }
 
-fn files_in(packed: &[u8]) -> Result<Vec<ShownFile>, String> {
+fn files_in(packed: &[u8]) -> Result<Vec<SkillFileView>, String> {
     let files = skill::unpack(packed).map_err(|error| error.to_string())?;
     let mut room = FILES_SHOWN_BYTES_MAX;
     let shown = files.iter().map(|(path, file)| {
@@ -152,7 +152,7 @@ fn files_in(packed: &[u8]) -> Result<Vec<ShownFile>, String> {
             .ok()
             .filter(|text| text.len() <= room);
         room -= text.map_or(0, str::len);
-        ShownFile {
+        SkillFileView {
             path: path.to_string(),
             bytes: file.content.len(),
             md5: Md5::of(&file.content).to_string(),
@@ -164,9 +164,9 @@ fn files_in(packed: &[u8]) -> Result<Vec<ShownFile>, String> {
 }
 
 /// A text listing, suitable for a line-by-line diff.
-impl fmt::Display for ShownResource {
+impl fmt::Display for ResourceView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ShownResource {
+        let ResourceView {
             description,
             is_disabled,
             is_public,
@@ -181,10 +181,10 @@ impl fmt::Display for ShownResource {
             "description: {description:?}\ndisabled: {is_disabled}\npublic: {is_public}"
         )?;
         writeln!(f, "owner: {owner:?}\ntags: {tags:?}\nlabels: {labels:?}")?;
-        for ShownVersion { version, state, md5 } in versions {
+        for ResourceVersionView { version, state, md5 } in versions {
             writeln!(f, "version {version}: {}, MD5 {md5}", state.as_str())?;
         }
-        for ShownContent { version, content } in contents {
+        for ResourceContentView { version, content } in contents {
             writeln!(f, "\ncontent of version {version}:\n{content}")?;
         }
         Ok(())

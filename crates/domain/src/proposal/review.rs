@@ -3,15 +3,15 @@
 use serde::Serialize;
 
 use super::attributes::{self, AttributeChange, ProposedAttributes};
-use super::resource::ShownResource;
-use super::{Live, Proposal, Proposed};
+use super::resource::ResourceView;
+use super::{Proposal, ProposedChange, PublishedVersion};
 use crate::config::Publish;
 use crate::syntax::{self, Format};
 
 /// A proposal with its approval status, for display.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ShownProposal {
+pub struct ProposalView {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: Proposal,
@@ -62,7 +62,7 @@ pub enum Warning {
 /// Proposed content, together with the currently published content.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ProposedText {
+pub struct ProposedContent {
     /// The proposed content; `None` if the config is removed.
     pub content: Option<String>,
     /// Type of the config.
@@ -84,27 +84,31 @@ pub struct ProposedText {
     pub syntax_error: Option<String>,
     /// The earlier scheduled change that this one builds on.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub earlier: Option<Earlier>,
+    pub earlier: Option<EarlierScheduledChange>,
     /// For a prompt or a skill: `content` as structured data.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub resource: Option<ShownResource>,
+    pub resource: Option<ResourceView>,
     /// For a prompt or a skill: `live` as structured data.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub live_resource: Option<ShownResource>,
+    pub live_resource: Option<ResourceView>,
 }
 
 /// An earlier scheduled change of the same config.
 #[derive(Clone, Debug, Serialize)]
-pub struct Earlier {
+pub struct EarlierScheduledChange {
     /// ID of its proposal.
     pub id: u64,
     /// The content of that change; `None` for a removal.
     pub content: Option<String>,
 }
 
-impl ProposedText {
+impl ProposedContent {
     /// Describes the change of a config; without `publish` it is a removal.
-    pub fn of_config(proposed: &Proposed, publish: Option<&Publish>, live: Option<&Live>) -> ProposedText {
+    pub fn of_config(
+        proposed: &ProposedChange,
+        publish: Option<&Publish>,
+        live: Option<&PublishedVersion>,
+    ) -> ProposedContent {
         let content = publish.map(|publish| lossy_text(&publish.content));
         let is_plain = |publish: &&Publish| {
             publish.encrypted_data_key.is_empty() && !proposed.data_id.starts_with("cipher-")
@@ -115,7 +119,7 @@ impl ProposedText {
         let checked = format
             .zip(content.as_deref())
             .map(|(format, text)| syntax::check(format, text));
-        ProposedText {
+        ProposedContent {
             syntax_error: checked.and_then(Result::err).map(|error| error.to_string()),
             content,
             r#type: publish.map(|publish| publish.kind.as_str()),
@@ -123,7 +127,7 @@ impl ProposedText {
             live_md5: live.map(|live| live.md5.to_string()).unwrap_or_default(),
             attributes: publish.map(ProposedAttributes::of),
             changed_attributes: publish.map_or_else(Vec::new, |publish| attributes::changes(live, publish)),
-            ..ProposedText::default()
+            ..ProposedContent::default()
         }
     }
 }

@@ -14,11 +14,11 @@ use crate::model::{ConfigKey, NamespaceId};
 pub const RULES_MAX: usize = 100;
 
 /// Users with this role can change configs without approval, if the request gives a reason.
-pub const EMERGENCY: &str = "ROLE_EMERGENCY";
+pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
 /// Groups that applications write to automatically, followed by the groups that represent prompts and skills. A rule
 /// applies to one of them only if it names the group explicitly.
-const NAMED_ONLY: [&str; 9] = [
+const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
     "mcp-server",
@@ -31,12 +31,12 @@ const NAMED_ONLY: [&str; 9] = [
 ];
 
 /// The groups that rules must name to cover MCP servers, agents, prompts and skills.
-pub const AI_GROUPS: &[&str] = NAMED_ONLY.split_at(1).1;
+pub const AI_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(1).1;
 
 /// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
-const OF_PROGRAMS: &[&str] = NAMED_ONLY.split_at(7).0;
+const MACHINE_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
 
-/// Maximum number of names in a list of an [`Outlook`].
+/// Maximum number of names in a list of an [`RulesPreview`].
 const NAMES_MAX: usize = 100;
 
 /// An approval rule of a namespace.
@@ -58,7 +58,7 @@ pub struct Rule {
 /// The effect of approval rules on the users of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Outlook {
+pub struct RulesPreview {
     /// For each rule, the first users who could approve everything that it covers.
     pub approvers: Vec<Vec<String>>,
     /// The first administrators. They approve changes that relax the rules.
@@ -69,18 +69,18 @@ pub struct Outlook {
     pub warnings: Vec<String>,
 }
 
-impl Outlook {
+impl RulesPreview {
     /// Computes the effect of a namespace's rules with the current users.
-    pub fn of(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> Outlook {
+    pub fn of(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> RulesPreview {
         let users = |may: &dyn Fn(&str) -> bool| -> Vec<String> {
             let found = directory
                 .users()
                 .filter(|(name, user)| user.is_active() && may(name));
             found.take(NAMES_MAX).map(|(name, _)| name.to_owned()).collect()
         };
-        let mut outlook = Outlook {
+        let mut outlook = RulesPreview {
             administrators: users(&|name| directory.has_role(name, ADMINISTRATOR)),
-            ..Outlook::default()
+            ..RulesPreview::default()
         };
         for rule in rules {
             let [group, name] = [&rule.group_name, &rule.data_id]
@@ -126,7 +126,10 @@ impl Outlook {
                 |rule: &&Rule| rule.approvals > 0 && rule.covers_resources == Kind::parse(group).is_some();
             rules.iter().filter(covers).any(|rule| rule.group_name == group)
         };
-        outlook.left_open = NAMED_ONLY.into_iter().filter(|group| !is_named(group)).collect();
+        outlook.left_open = EXPLICIT_ONLY_GROUPS
+            .into_iter()
+            .filter(|group| !is_named(group))
+            .collect();
         outlook
     }
 }
@@ -142,7 +145,7 @@ impl Rule {
     }
 
     fn covers(&self, key: &ConfigKey) -> bool {
-        let is_named = self.group_name == key.group() || !OF_PROGRAMS.contains(&key.group());
+        let is_named = self.group_name == key.group() || !MACHINE_WRITTEN_GROUPS.contains(&key.group());
         is_named
             && Pattern::blur(&self.group_name).matches(key.group())
             && Pattern::blur(&self.data_id).matches(key.data_id())
@@ -164,7 +167,7 @@ impl Rules {
     }
 
     /// Whether any rule requires approvals.
-    pub fn is_guarding(&self) -> bool {
+    pub fn any_requires_approval(&self) -> bool {
         self.0.values().flatten().any(|rule| rule.approvals > 0)
     }
 
@@ -199,18 +202,18 @@ impl Rules {
     }
 
     /// Whether a rule of this namespace requires approvals.
-    pub fn guards(&self, namespace: &NamespaceId) -> bool {
+    pub fn requires_approval_in(&self, namespace: &NamespaceId) -> bool {
         self.of(namespace).iter().any(|rule| rule.approvals > 0)
     }
 
     /// Whether `wanted` is at least as strict as the current rules of a namespace.
-    pub fn are_kept_by(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
-        self.needed_to_set(namespace, wanted) == 0
+    pub fn are_preserved_by(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
+        self.approvals_needed_to_set(namespace, wanted) == 0
     }
 
     /// Number of approvals required to set these rules: that of the strictest current rule, unless they preserve all
     /// current rules.
-    pub(super) fn needed_to_set(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
+    pub(super) fn approvals_needed_to_set(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
         let keeps = |rule: &Rule| {
             let mut same = wanted
                 .iter()

@@ -13,7 +13,10 @@ mod trim;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use proposal::{Approval, NEW_ADMINISTRATOR, creates_administrator, emergency, name_proposal, note_login};
+use proposal::{
+    Approval, NEW_ADMINISTRATOR_REASON, add_proposal_to_audit_row, creates_administrator, emergency_reason,
+    record_credential_change,
+};
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
 use storage::{SecretHash, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
@@ -22,20 +25,20 @@ use super::audit;
 use super::command::{Author, Command, CommandError, Envelope, LEVEL_3, LEVEL_4, LEVEL_5};
 use super::dedup::DedupResult;
 use super::digest::Digest;
+use super::digest_history::DigestPoint;
 use super::event::Event;
 use super::heads::{self, HeadChange};
 use super::outcome::{InvalidCommand, Outcome};
 use super::rows::{self, HistoryHead, RowError};
-use super::trail::Point;
 use super::{HISTORY_SURPLUS_MAX, OpenError, State};
 use crate::access::{Directory, DirectoryChange, Edit as AccessEdit};
-use crate::config::batch::Stored;
-use crate::config::change::{self, After, Before, Numbers};
+use crate::config::batch::StoredConfigVersions;
+use crate::config::change::{self, ChangeIds, VersionsAfter, VersionsBefore};
 use crate::config::{
     Authorship, ConfigId, Edit, Entry, GrayVersions, History, HistoryId, Operation, Publish, Removal,
     Versions,
 };
-use crate::follow::Task;
+use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, OperationId};
 use crate::namespace::Namespaces;
@@ -70,7 +73,7 @@ pub struct Applied {
 /// A fatal error that prevents this node from applying more entries. The node stops; other nodes may be able to
 /// continue.
 #[derive(Debug, thiserror::Error)]
-pub enum ApplyFault {
+pub enum ApplyError {
     /// The entry was written by a newer version of the server.
     #[error("failed to apply entry {index}: {source}")]
     UnknownCommand {
@@ -123,7 +126,7 @@ pub enum ApplyFault {
 }
 
 /// Changes made by the current range that are neither stored nor visible to readers yet.
-struct Pending {
+struct PendingChanges {
     /// Used to look up earlier rows that are not kept in memory.
     tables: Tables,
     batch: TablesBatch,
@@ -135,7 +138,7 @@ struct Pending {
     namespaces: Option<Namespaces>,
     access: Option<Directory>,
     /// The new sync task, if it has changed.
-    followed: Option<Option<Arc<Task>>>,
+    followed: Option<Option<Arc<SyncTask>>>,
     documents: Option<Documents>,
     naming: naming::RowCache,
     /// Digest of the state with all changes of the range so far.
@@ -145,13 +148,13 @@ struct Pending {
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
     /// One for each entry of the range.
-    points: Vec<Point>,
+    points: Vec<DigestPoint>,
     done: AppliedRange,
 }
 
-impl Pending {
-    fn new(tables: &Tables, digest: Digest) -> Pending {
-        Pending {
+impl PendingChanges {
+    fn new(tables: &Tables, digest: Digest) -> PendingChanges {
+        PendingChanges {
             tables: tables.clone(),
             batch: tables.batch(),
             point: None,
@@ -191,22 +194,22 @@ impl State {
     /// batch, and then become visible to readers. (Trimming the history or the audit log starts a new batch.)
     ///
     /// # Errors
-    /// See [`ApplyFault`]. No part of the failed batch is stored or visible.
+    /// See [`ApplyError`]. No part of the failed batch is stored or visible.
     ///
     /// # Panics
     /// When the entries do not continue the chain of checksums at the applied point.
-    pub fn apply(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyFault> {
+    pub fn apply(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyError> {
         if self.failed {
-            return Err(ApplyFault::Stopped);
+            return Err(ApplyError::Stopped);
         }
         let applied = self.apply_range(entries);
         self.failed = applied.is_err();
         applied
     }
 
-    fn apply_range(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyFault> {
+    fn apply_range(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyError> {
         let mut done = AppliedRange::default();
-        let mut pending = Pending::new(&self.tables, self.digest);
+        let mut pending = PendingChanges::new(&self.tables, self.digest);
         pending.reserve(entries);
         let mut last = self.applied;
         for entry in entries {
@@ -236,22 +239,26 @@ impl State {
                 checksum: entry.checksum,
             };
             pending.point = Some(last);
-            pending.points.push(Point::new(last, pending.digest));
+            pending.points.push(DigestPoint::new(last, pending.digest));
         }
         self.commit(pending, &mut done)?;
         Ok(done)
     }
 
-    fn apply_configuration(&mut self, pending: &mut Pending, entry: &LogEntry) -> Result<(), ApplyFault> {
+    fn apply_configuration(
+        &mut self,
+        pending: &mut PendingChanges,
+        entry: &LogEntry,
+    ) -> Result<(), ApplyError> {
         let index = entry.index();
         let configuration = Configuration::decode(&entry.payload)
-            .map_err(|source| ApplyFault::UnknownConfiguration { index, source })?;
+            .map_err(|source| ApplyError::UnknownConfiguration { index, source })?;
         pending.batch.put(
             rows::MEMBERSHIP,
-            rows::ONLY,
+            rows::SINGLETON_KEY,
             rows::membership(index, &configuration),
         );
-        self.sessions.close_strangers(&configuration);
+        self.sessions.close_non_member_sessions(&configuration);
         pending.digest -= Digest::of_membership(self.membership.as_ref());
         self.membership = Some((index, configuration));
         pending.digest += Digest::of_membership(self.membership.as_ref());
@@ -260,22 +267,22 @@ impl State {
 
     fn apply_command(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         done: &mut AppliedRange,
         entry: &LogEntry,
-    ) -> Result<(), ApplyFault> {
+    ) -> Result<(), ApplyError> {
         let index = entry.index();
         let (operation, outcome) = match Envelope::decode(&entry.payload) {
             Ok(envelope) => {
                 if let Ok(Command::TrimHistory { .. } | Command::TrimAudit { .. }) = envelope.command {
                     // Trimming scans the tables, so the tables must contain everything applied before it.
-                    let next = Pending::new(&self.tables, pending.digest);
+                    let next = PendingChanges::new(&self.tables, pending.digest);
                     self.commit(std::mem::replace(pending, next), done)?;
                 }
                 (envelope.operation, self.apply_envelope(pending, envelope, index)?)
             }
             Err(CommandError::Malformed(_)) => (None, Outcome::Refused(InvalidCommand::Malformed)),
-            Err(source) => return Err(ApplyFault::UnknownCommand { index, source }),
+            Err(source) => return Err(ApplyError::UnknownCommand { index, source }),
         };
         pending.done.applied.push(Applied {
             index,
@@ -288,10 +295,10 @@ impl State {
     /// Applies a command, unless its operation was, or may have been, applied before.
     fn apply_envelope(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         envelope: Envelope,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let Some(operation) = envelope.operation.filter(|operation| operation.counter > 0) else {
             return Ok(Outcome::Refused(InvalidCommand::Anonymous));
         };
@@ -324,7 +331,7 @@ impl State {
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
                 };
-                let outcome = match self.approval(pending, &mut command, author.as_ref()) {
+                let outcome = match self.check_approval(pending, &mut command, author.as_ref()) {
                     Approval::Missing => Outcome::ApprovalMissing,
                     given => self.execute_audited(pending, command, author, given, index)?,
                 };
@@ -334,7 +341,7 @@ impl State {
                 }
             }
             Err(CommandError::Malformed(_)) => Outcome::Refused(InvalidCommand::Malformed),
-            Err(source) => return Err(ApplyFault::UnknownCommand { index, source }),
+            Err(source) => return Err(ApplyError::UnknownCommand { index, source }),
         };
         self.sessions.record(operation, outcome);
         Ok(outcome)
@@ -343,24 +350,27 @@ impl State {
     /// Executes a command and appends its row to the audit log.
     fn execute_audited(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         command: Command,
         author: Option<Author>,
         approval: Approval,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let audited = author
             .as_ref()
             .and_then(|author| Some((author, audit::describe(&command, self.level)?)));
         let record = match audited {
             Some((author, (action, target))) => {
-                let target = subject::subject(pending, &command)?.unwrap_or(target);
+                let target = subject::audit_target(pending, &command)?.unwrap_or(target);
                 let mut record = audit::of_command(action, target, author.clone());
                 if approval == Approval::Emergency {
-                    record.reason = emergency(author);
+                    record.reason = emergency_reason(author);
                 }
-                if self.level >= LEVEL_5 && self.rules.is_guarding() && creates_administrator(&command) {
-                    record.reason = format!("{}{NEW_ADMINISTRATOR}", audit::EMERGENCY_MARK);
+                if self.level >= LEVEL_5
+                    && self.rules.any_requires_approval()
+                    && creates_administrator(&command)
+                {
+                    record.reason = format!("{}{NEW_ADMINISTRATOR_REASON}", audit::EMERGENCY_PREFIX);
                 }
                 if self.level >= LEVEL_4 {
                     subject::add_detail(pending, &command, author, &mut record)?;
@@ -377,19 +387,19 @@ impl State {
         };
         if let Some(mut record) = record.filter(|_| audit::is_change(outcome)) {
             if let Outcome::ProposalDone(id) = outcome {
-                name_proposal(pending, id, &mut record)?;
+                add_proposal_to_audit_row(pending, id, &mut record)?;
             }
-            self.note_change(pending, record);
+            self.append_audit_row(pending, record);
         }
         Ok(outcome)
     }
 
     fn execute(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         command: Command,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         match command {
             Command::OpenSession => Ok(Outcome::SessionOpened),
             Command::ConfigPut(mut publish) => {
@@ -404,7 +414,7 @@ impl State {
                 self.remove_batch(pending, configs, &authorship, index)
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
-            Command::ConfigBatch(steps) => self.change_together(pending, &steps, index),
+            Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
             // Executed by the caller, which knows the author.
             Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
@@ -432,31 +442,36 @@ impl State {
         }
     }
 
-    fn put(&mut self, pending: &mut Pending, publish: &Publish, index: Index) -> Result<Outcome, ApplyFault> {
-        let Stored { formal, grays } = self.current(pending, &publish.key);
-        let before = Before {
+    fn put(
+        &mut self,
+        pending: &mut PendingChanges,
+        publish: &Publish,
+        index: Index,
+    ) -> Result<Outcome, ApplyError> {
+        let StoredConfigVersions { formal, grays } = self.current(pending, &publish.key);
+        let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
             keeps_all: self.level >= LEVEL_3,
         };
-        let mut edit = match change::publish(before, publish, numbers(index, 0)) {
+        let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
             Ok(edit) => edit,
-            Err(change::PublishRefusal::CasMismatch) => return Ok(Outcome::CasMismatch),
-            Err(change::PublishRefusal::Gray(error)) => return Ok(Outcome::GrayRefused(error)),
+            Err(change::PublishRejection::CasMismatch) => return Ok(Outcome::CasMismatch),
+            Err(change::PublishRejection::Gray(error)) => return Ok(Outcome::GrayRefused(error)),
         };
         let id = edit.history.config_id;
         let outcome = match edit.history.operation {
             Operation::Insert => Outcome::ConfigInserted(id),
             _ => Outcome::ConfigUpdated(id),
         };
-        if !publish.earlier.is_empty() && matches!((&edit.after, &formal), (After::Formal(_), None)) {
+        if !publish.earlier.is_empty() && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None)) {
             // IDs ascend within a history, so the row of this change comes last.
-            edit.history.id = numbers(index, publish.earlier.len() as u64).history;
-            self.store_earlier(pending, publish, index)?;
+            edit.history.id = allocate_ids(index, publish.earlier.len() as u64).history;
+            self.store_imported_history(pending, publish, index)?;
         }
         self.store(
             pending,
-            Stored { formal, grays },
+            StoredConfigVersions { formal, grays },
             edit,
             &publish.authorship,
             index,
@@ -466,18 +481,18 @@ impl State {
 
     /// Seeds the history of a new config with the changes imported from another registry, unless a history already
     /// exists. The rows get the same retention as new ones, regardless of their age.
-    fn store_earlier(
+    fn store_imported_history(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         publish: &Publish,
         index: Index,
-    ) -> Result<(), ApplyFault> {
+    ) -> Result<(), ApplyError> {
         let mut head = self.head(pending, &publish.key, None)?;
         if !head.now.is_empty() {
             return Ok(());
         }
         for (position, change) in publish.earlier.iter().enumerate() {
-            let row = change.row(&publish.key, numbers(index, position as u64));
+            let row = change.row(&publish.key, allocate_ids(index, position as u64));
             let day = append_history(
                 &mut pending.batch,
                 &mut head.now,
@@ -494,23 +509,23 @@ impl State {
     /// Returns whether there was anything to remove.
     fn remove(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         removal: &Removal,
         index: Index,
         position: u64,
-    ) -> Result<bool, ApplyFault> {
-        let Stored { formal, grays } = self.current(pending, &removal.key);
-        let before = Before {
+    ) -> Result<bool, ApplyError> {
+        let StoredConfigVersions { formal, grays } = self.current(pending, &removal.key);
+        let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
             keeps_all: self.level >= LEVEL_3,
         };
-        let Some(edit) = change::remove(before, removal, numbers(index, position)) else {
+        let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
             return Ok(false);
         };
         self.store(
             pending,
-            Stored { formal, grays },
+            StoredConfigVersions { formal, grays },
             edit,
             &removal.authorship,
             index,
@@ -520,11 +535,11 @@ impl State {
 
     fn remove_batch(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         configs: Vec<(ConfigKey, ConfigId)>,
         authorship: &Authorship,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut count = 0;
         for (position, (key, id)) in configs.into_iter().enumerate() {
             if self
@@ -545,7 +560,7 @@ impl State {
     }
 
     /// Appends a row to the audit log, adding the identity source of its user.
-    fn note_change(&mut self, pending: &mut Pending, mut record: audit::Record) {
+    fn append_audit_row(&mut self, pending: &mut PendingChanges, mut record: audit::Record) {
         let source = match &pending.access {
             Some(access) => access.source_of(&record.user).cloned(),
             None => self.reader.access().source_of(&record.user).cloned(),
@@ -556,7 +571,7 @@ impl State {
     }
 
     /// Returns the current stable and gray versions of a config, including changes made by this range.
-    fn current(&self, pending: &Pending, key: &ConfigKey) -> Stored {
+    fn current(&self, pending: &PendingChanges, key: &ConfigKey) -> StoredConfigVersions {
         let formal = pending
             .configs
             .get(key)
@@ -567,18 +582,18 @@ impl State {
             .get(key)
             .cloned()
             .unwrap_or_else(|| self.reader.grays(key));
-        Stored { formal, grays }
+        StoredConfigVersions { formal, grays }
     }
 
     /// Writes the new state of a config and the history row of the change.
     fn store(
         &mut self,
-        pending: &mut Pending,
-        Stored { formal, grays }: Stored,
+        pending: &mut PendingChanges,
+        StoredConfigVersions { formal, grays }: StoredConfigVersions,
         mut edit: Edit,
         authorship: &Authorship,
         index: Index,
-    ) -> Result<(), ApplyFault> {
+    ) -> Result<(), ApplyError> {
         edit.history.release = pending.release;
         let key = edit.history.key.clone();
         let mut head = self.head(pending, &key, formal.as_deref())?;
@@ -587,27 +602,27 @@ impl State {
         if audit::is_recorded(&edit, formal.as_deref(), &grays, self.level) {
             let md5s = changed_md5s(&edit.after, formal.as_deref(), &grays);
             let record = audit::of_config(&edit.history, md5s, self.level);
-            self.note_change(pending, record);
+            self.append_audit_row(pending, record);
         }
         pending.heads.insert(key.clone(), head);
-        pending.digest -= changed_in(&edit.after, formal.as_deref(), &grays);
+        pending.digest -= replaced_digest(&edit.after, formal.as_deref(), &grays);
         let formal = formal.map(|entry| entry.md5);
         let before = Versions { formal, grays };
         let mut after = before.clone();
         match edit.after {
-            After::Formal(detail) => {
+            VersionsAfter::Formal(detail) => {
                 after.formal = Some(detail.entry.md5);
                 pending.digest += Digest::of_config(&detail.entry);
                 let row = rows::config(&detail);
                 rows::put(&mut pending.batch, rows::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
-            After::NoFormal => {
+            VersionsAfter::NoFormal => {
                 after.formal = None;
                 pending.batch.delete(rows::CONFIGS, key.as_bytes());
                 pending.configs.insert(key.clone(), None);
             }
-            After::Gray(variant, all) => {
+            VersionsAfter::Gray(variant, all) => {
                 pending.digest += Digest::of_gray(&variant);
                 pending.batch.put(
                     rows::GRAYS,
@@ -617,7 +632,7 @@ impl State {
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
-            After::NoGray(name, all) => {
+            VersionsAfter::NoGray(name, all) => {
                 pending.batch.delete(rows::GRAYS, &rows::gray_key(&key, &name));
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
@@ -638,26 +653,26 @@ impl State {
     /// version of the config.
     fn head(
         &self,
-        pending: &Pending,
+        pending: &PendingChanges,
         key: &ConfigKey,
         formal: Option<&Entry>,
-    ) -> Result<HeadChange, ApplyFault> {
+    ) -> Result<HeadChange, ApplyError> {
         if let Some(head) = pending.heads.get(key) {
             return Ok(*head);
         }
         let kept = match formal {
             Some(entry) => heads::unpack(entry.history),
-            None if self.orphans.may_hold(key) => None,
+            None if self.orphans.may_contain(key) => None,
             None => Some(HistoryHead::default()),
         };
         let head = match kept {
             Some(head) => head,
-            None => heads::look_up(&self.tables, key, super::is_lone(self.membership.as_ref()))?,
+            None => heads::look_up(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
         };
         Ok(HeadChange::new(head, formal.is_some()))
     }
 
-    fn access_revision(&self, pending: &Pending) -> u64 {
+    fn access_revision(&self, pending: &PendingChanges) -> u64 {
         pending
             .access
             .as_ref()
@@ -666,10 +681,10 @@ impl State {
 
     fn edit_access(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         edit: &AccessEdit,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let known = pending.access.take();
         let mut access = known.unwrap_or_else(|| self.reader.access().as_ref().clone());
         let outcome = match access.decide(edit, index.0) {
@@ -683,7 +698,7 @@ impl State {
                     access.take(change);
                 }
                 if self.level >= LEVEL_3 {
-                    note_login(pending, edit, index)?;
+                    record_credential_change(pending, edit, index)?;
                 }
                 pending.done.events.push(Event::AccessChanged { index });
                 Outcome::AccessDone
@@ -696,13 +711,13 @@ impl State {
 
     fn raise_level(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         level: u32,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let supported = self.supported;
         if level > supported {
-            return Err(ApplyFault::FeatureLevel {
+            return Err(ApplyError::FeatureLevel {
                 index,
                 level,
                 supported,
@@ -712,10 +727,10 @@ impl State {
             pending.digest -= Digest::of_level(self.level);
             pending.digest += Digest::of_level(level);
             self.level = level;
-            let restored_ms = rows::read_restored_ms(self.tables.get(rows::LEVEL, rows::ONLY)?)?;
+            let restored_ms = rows::read_restored_ms(self.tables.get(rows::LEVEL, rows::SINGLETON_KEY)?)?;
             pending
                 .batch
-                .put(rows::LEVEL, rows::ONLY, rows::level(level, restored_ms));
+                .put(rows::LEVEL, rows::SINGLETON_KEY, rows::level(level, restored_ms));
             pending
                 .done
                 .events
@@ -725,8 +740,8 @@ impl State {
     }
 
     /// Writes the pending changes, then makes them visible to readers.
-    fn commit(&mut self, pending: Pending, done: &mut AppliedRange) -> Result<(), ApplyFault> {
-        let Pending {
+    fn commit(&mut self, pending: PendingChanges, done: &mut AppliedRange) -> Result<(), ApplyError> {
+        let PendingChanges {
             tables: _,
             mut batch,
             point,
@@ -761,20 +776,20 @@ impl State {
         self.audit.store(&mut batch);
         batch.commit(point)?;
         self.applied = point;
-        self.keep_heads(&heads, &mut configs);
+        self.update_cached_heads(&heads, &mut configs);
         self.digest = digest;
-        self.reader.walked(points);
+        self.reader.record_points(points);
         if let Some(followed) = followed {
-            self.reader.follow(followed);
+            self.reader.set_sync_task(followed);
         }
         if let Some(documents) = documents {
             self.reader.set_documents(documents);
         }
         if has_proposed {
-            self.reader.set_guarded(&self.rules, &self.proposals);
+            self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         }
         self.reader
-            .show(configs, grays, namespaces, access, point.id.index, self.level);
+            .publish_changes(configs, grays, namespaces, access, point.id.index, self.level);
         done.applied.extend(part.applied);
         done.events.extend(part.events);
         if has_proposed {
@@ -786,7 +801,7 @@ impl State {
 
     /// Updates the in-memory heads of changed histories. A head is stored with the stable version of its config, if
     /// there is one.
-    fn keep_heads(
+    fn update_cached_heads(
         &mut self,
         heads: &HashMap<ConfigKey, HeadChange, SecretHash>,
         configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
@@ -802,7 +817,7 @@ impl State {
             } else {
                 None
             };
-            self.orphans.note(key, change, formal.is_some());
+            self.orphans.update_for_change(key, change, formal.is_some());
             if let Some(entry) = formal {
                 Arc::make_mut(entry).history = mark;
             }
@@ -840,7 +855,7 @@ impl HistoryHead {
 
     /// Normalizes the head of an empty history, which has no head row, so its numbering restarts. The in-memory head
     /// must be reset immediately. Otherwise the next number would depend on batch boundaries, and nodes would diverge.
-    fn normal(self) -> HistoryHead {
+    fn normalized(self) -> HistoryHead {
         if self.is_empty() {
             HistoryHead::default()
         } else {
@@ -886,7 +901,7 @@ fn append_history(
         batch.delete(rows::HISTORY, &rows::history_key(key, head.oldest));
         head.oldest += 1;
     }
-    *head = head.normal();
+    *head = head.normalized();
     day
 }
 
@@ -895,7 +910,7 @@ pub fn first_id(index: Index) -> u64 {
     index.0 << POSITION_BITS
 }
 
-pub(super) fn numbers(index: Index, position: u64) -> Numbers {
+pub(super) fn allocate_ids(index: Index, position: u64) -> ChangeIds {
     assert!(
         index.0 < 1 << (u64::BITS - POSITION_BITS),
         "the log index is too large for ID generation"
@@ -905,32 +920,32 @@ pub(super) fn numbers(index: Index, position: u64) -> Numbers {
         "too many IDs generated by one entry"
     );
     let number = first_id(index) | position;
-    Numbers {
+    ChangeIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
 }
 
 /// Returns the MD5s of the affected version before and after a change.
-fn changed_md5s(after: &After, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
+fn changed_md5s(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
     let formal = formal.map(|entry| entry.md5);
     let (old, new) = match after {
-        After::Formal(detail) => (formal, Some(detail.entry.md5)),
-        After::NoFormal => (formal, None),
-        After::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
-        After::NoGray(name, _) => (gray(name), None),
+        VersionsAfter::Formal(detail) => (formal, Some(detail.entry.md5)),
+        VersionsAfter::NoFormal => (formal, None),
+        VersionsAfter::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
+        VersionsAfter::NoGray(name, _) => (gray(name), None),
     };
     audit::Md5Change { old, new }
 }
 
 /// Digest of the version that a change replaces or removes; zero if there was none.
-fn changed_in(after: &After, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
+fn replaced_digest(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
     let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray(gray));
     let before = match after {
-        After::Formal(_) | After::NoFormal => formal.map(Digest::of_config),
-        After::Gray(variant, _) => gray(&variant.name),
-        After::NoGray(name, _) => gray(name),
+        VersionsAfter::Formal(_) | VersionsAfter::NoFormal => formal.map(Digest::of_config),
+        VersionsAfter::Gray(variant, _) => gray(&variant.name),
+        VersionsAfter::NoGray(name, _) => gray(name),
     };
     before.unwrap_or_default()
 }

@@ -12,9 +12,9 @@ use super::rows;
 use crate::access::{Edit, Kind, Resource};
 use crate::ai::change::VersionChange;
 use crate::ai::resource::Put;
-use crate::config::change::After;
-use crate::config::{Edit as ConfigEdit, Entry, GrayVersions, History, Operation, Variant};
-use crate::follow::{Edit as FollowEdit, Phase};
+use crate::config::change::VersionsAfter;
+use crate::config::{Edit as ConfigEdit, Entry, GrayVersions, History, Operation, VersionSelector};
+use crate::follow::{SyncEdit as FollowEdit, SyncPhase};
 use crate::kinds::{Action, StoredKind, document};
 use crate::model::{Md5, date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
@@ -24,7 +24,7 @@ use crate::proposal::Edit as ProposalEdit;
 pub const ROWS_MAX: u64 = 1_000_000;
 
 /// Prefix of the reason for an emergency change.
-pub(super) const EMERGENCY_MARK: &str = "emergency: ";
+pub(super) const EMERGENCY_PREFIX: &str = "emergency: ";
 
 /// Maximum length of a switch's value in an audit row.
 const VALUE_BYTES_MAX: usize = 256;
@@ -69,12 +69,12 @@ impl Record {
     }
 
     /// Returns the reason without its prefix, if this was an emergency change.
-    pub fn emergency(&self) -> Option<&str> {
-        self.reason.strip_prefix(EMERGENCY_MARK)
+    pub fn emergency_reason(&self) -> Option<&str> {
+        self.reason.strip_prefix(EMERGENCY_PREFIX)
     }
 
     /// Parses the proposal number that follows the first config in a target. Also returns the text after the number.
-    pub fn proposal_in(target: &str) -> Option<(u64, &str)> {
+    pub fn parse_proposal_number(target: &str) -> Option<(u64, &str)> {
         let (_, behind) = target.rsplit_once(" proposal ")?;
         let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
         Some((number.parse().ok()?, rest))
@@ -122,7 +122,11 @@ impl Audit {
     /// Writes the range of rows to the tables if it has changed since the last call.
     pub(super) fn store(&mut self, batch: &mut TablesBatch) {
         if self.head != self.stored {
-            batch.put(rows::audit::HEAD, rows::ONLY, rows::audit::head(self.head));
+            batch.put(
+                rows::audit::HEAD,
+                rows::SINGLETON_KEY,
+                rows::audit::head(self.head),
+            );
             self.stored = self.head;
         }
     }
@@ -147,11 +151,11 @@ pub(super) fn is_recorded(
         return level >= ACCESS_LEVEL;
     }
     match &edit.after {
-        After::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
-        After::Gray(new, _) => grays
+        VersionsAfter::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
+        VersionsAfter::Gray(new, _) => grays
             .by_name(&new.name)
             .is_none_or(|old| old.attributes != new.attributes),
-        After::NoFormal | After::NoGray(..) => true,
+        VersionsAfter::NoFormal | VersionsAfter::NoGray(..) => true,
     }
 }
 
@@ -164,7 +168,7 @@ pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record
         Operation::Delete => Action::ConfigRemove,
     };
     let mut target = Resource::config(&change.key).text();
-    if let Variant::Gray { name, .. } = &change.variant {
+    if let VersionSelector::Gray { name, .. } = &change.variant {
         target.extend([" variant ", name]);
     }
     Record {
@@ -255,7 +259,7 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)
             return describe_switch(name, value, level);
         }
         Command::Access(edit) => return describe_edit(edit, level),
-        Command::Follow(edit) => return describe_following(edit),
+        Command::Follow(edit) => return describe_sync_edit(edit),
         Command::Resource(put) => describe_resource(put),
         Command::Proposal(edit) => return describe_proposal(&edit.edit),
         Command::OpenSession
@@ -366,12 +370,12 @@ fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
     Some((action, id.to_string()))
 }
 
-fn describe_following(edit: &FollowEdit) -> Option<(Action, String)> {
+fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
     let action = match edit {
         FollowEdit::Begin(task) => return Some((Action::FollowBegin, task.address())),
-        FollowEdit::Turn(Phase::Running) => Action::FollowResume,
-        FollowEdit::Turn(Phase::Paused) => Action::FollowPause,
-        FollowEdit::Turn(Phase::Ending | Phase::Dropping) => Action::FollowFinish,
+        FollowEdit::Turn(SyncPhase::Running) => Action::FollowResume,
+        FollowEdit::Turn(SyncPhase::Paused) => Action::FollowPause,
+        FollowEdit::Turn(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
         FollowEdit::Confirm => Action::FollowConfirm,
         FollowEdit::Note(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => return None,
     };

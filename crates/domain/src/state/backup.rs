@@ -18,8 +18,8 @@ use super::reader::{ReadError, Reader};
 use super::rows::{self, RowError, access, audit, follow, naming, proposal};
 use super::{FEATURE_LEVEL_MIN, LEVEL_3};
 use crate::access::DirectoryChange;
-use crate::config::{Detail, Gray, History};
-use crate::kinds::{InBackups, Secret, StoredKind};
+use crate::config::{EntryWithAuthor, Gray, History};
+use crate::kinds::{BackupInclusion, SecretPart, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 
@@ -41,9 +41,9 @@ impl BackupScope {
 
 /// A decoded row of a backup.
 #[derive(Debug)]
-pub enum Stored {
+pub enum BackupRow {
     /// Stable version of a config.
-    Config(Box<Detail>),
+    Config(Box<EntryWithAuthor>),
     /// Gray version of a config.
     Variant(Box<Gray>),
     /// A history row of a config. The rows of one config are contiguous, oldest first.
@@ -71,7 +71,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn restored_ms(&self) -> Result<u64, ReadError> {
         Ok(rows::read_restored_ms(
-            self.view_of_tables()?.get(rows::LEVEL, rows::ONLY)?,
+            self.view_of_tables()?.get(rows::LEVEL, rows::SINGLETON_KEY)?,
         )?)
     }
 
@@ -87,12 +87,16 @@ impl Reader {
         manifest: impl FnOnce(LogBase, u32) -> Vec<u8>,
     ) -> io::Result<()> {
         let view = self.view_of_tables().map_err(io::Error::other)?;
-        let membership = view.get(rows::MEMBERSHIP, rows::ONLY).map_err(io::Error::other)?;
+        let membership = view
+            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)
+            .map_err(io::Error::other)?;
         let configuration = match membership {
             Some(row) => rows::read_membership(row).map_err(io::Error::other)?.1,
             None => return Err(io::Error::other("this node has no data yet")),
         };
-        let level = view.get(rows::LEVEL, rows::ONLY).map_err(io::Error::other)?;
+        let level = view
+            .get(rows::LEVEL, rows::SINGLETON_KEY)
+            .map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
         let level = level.map_err(io::Error::other)?;
         storage::backup::write(
@@ -100,13 +104,13 @@ impl Reader {
             &manifest(view.applied(), level),
             &view,
             &configuration,
-            |table, key, value| in_backup(scope, level, table, key, value).map_err(io::Error::other),
+            |table, key, value| row_for_backup(scope, level, table, key, value).map_err(io::Error::other),
         )
     }
 }
 
 /// Returns the row as it appears in a backup; `None` if it is omitted.
-fn in_backup(
+fn row_for_backup(
     scope: BackupScope,
     level: u32,
     table: Table,
@@ -114,10 +118,10 @@ fn in_backup(
     row: Bytes,
 ) -> Result<Option<Bytes>, RowError> {
     let kind = kind_of(table, key)?;
-    let is_included = match kind.in_backups() {
-        InBackups::All => true,
-        InBackups::WithUsers => scope.users,
-        InBackups::None => false,
+    let is_included = match kind.backup_inclusion() {
+        BackupInclusion::All => true,
+        BackupInclusion::WithUsers => scope.users,
+        BackupInclusion::None => false,
     };
     if !is_included || (kind == StoredKind::SigningSecret && level < LEVEL_3) {
         return Ok(None);
@@ -138,28 +142,28 @@ fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
 
 /// Strips the secret from a row; `None` if nothing remains.
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
-    Ok(match (kind.secret(), table) {
-        (Secret::None, _) => Some(row),
-        (Secret::Part(_), access::USERS) => Some(access::without_password(row)?),
-        (Secret::Part(_), follow::TASK) => Some(follow::without_password(row)?),
-        (Secret::Part(_), rows::HISTORY) => Some(rows::history_without_login(row)?),
-        (Secret::Part(_), audit::AUDIT) => Some(audit::without_login(row)?),
+    Ok(match (kind.secret_part(), table) {
+        (SecretPart::None, _) => Some(row),
+        (SecretPart::Part(_), access::USERS) => Some(access::without_password(row)?),
+        (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::without_password(row)?),
+        (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
+        (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
         // The other tables of these kinds.
         (
-            Secret::Part(_),
-            proposal::LOGINS
-            | follow::NOTES
+            SecretPart::Part(_),
+            proposal::CREDENTIAL_INDEXES
+            | follow::SYNC_RECORDS
             | follow::COPIES
             | rows::HISTORY_HEADS
             | rows::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
         // If no arm above strips the secret, omit the row so that the secret cannot leak.
-        (Secret::Whole | Secret::Part(_), _) => None,
+        (SecretPart::Whole | SecretPart::Part(_), _) => None,
     })
 }
 
-/// Whether a row of a backup has a secret, see [`StoredKind::secret`].
+/// Whether a row of a backup has a secret, see [`StoredKind::secret_part`].
 ///
 /// # Errors
 /// This version cannot decode the row.
@@ -169,7 +173,7 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
 
 /// The row to store in a new cluster whose log begins at `point` with the given membership. `now_ms` is the time of
 /// the restore.
-pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
+pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
         (rows::LEVEL, _, row) => match rows::read_level(row.clone()) {
             Ok(level) => rows::level(level, now_ms),
@@ -177,13 +181,13 @@ pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), no
             Err(_) => row.clone(),
         },
         (rows::MEMBERSHIP, ..) => rows::membership(point.id.index, configuration),
-        (follow::TASK, _, row) => follow::at_rest(row),
+        (follow::SYNC_TASK, _, row) => follow::paused_after_restore(row),
         (naming::SWITCHES, key, row)
             if StoredKind::of_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
         {
-            naming::at_rest(key, row)
+            naming::disabled_after_restore(key, row)
         }
-        (proposal::PROPOSALS, _, row) => proposal::at_rest(row),
+        (proposal::PROPOSALS, _, row) => proposal::unscheduled_after_restore(row),
         (_, _, value) => value.clone(),
     }
 }
@@ -192,26 +196,26 @@ pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), no
 ///
 /// # Errors
 /// This version cannot decode the row.
-pub fn stored((table, key, value): Row) -> Result<Stored, RowError> {
+pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError> {
     Ok(match table {
-        rows::CONFIGS => Stored::Config(Box::new(rows::read_config(&key, value)?)),
-        rows::GRAYS => Stored::Variant(Box::new(rows::read_gray(&key, value)?)),
+        rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
+        rows::GRAYS => BackupRow::Variant(Box::new(rows::read_gray(&key, value)?)),
         rows::HISTORY => {
             let rows::StoredHistory { row, content_follows } =
                 rows::read_history(&rows::config_of_history(&key)?, value)?;
-            Stored::History {
+            BackupRow::History {
                 row: Box::new(row),
                 content_follows,
             }
         }
         rows::NAMESPACES => {
             let id = NamespaceId::from(std::str::from_utf8(&key).ok());
-            Stored::Namespace(id, rows::read_namespace(value)?)
+            BackupRow::Namespace(id, rows::read_namespace(value)?)
         }
-        naming::INSTANCES => Stored::Instance,
+        naming::INSTANCES => BackupRow::Instance,
         access::USERS | access::ROLES | access::PERMISSIONS => {
-            Stored::Access(access::read(table, &key, value)?)
+            BackupRow::Access(access::read(table, &key, value)?)
         }
-        _ => Stored::Other,
+        _ => BackupRow::Other,
     })
 }

@@ -2,8 +2,8 @@
 
 mod access;
 mod batch;
-mod earlier;
 mod follow;
+mod imported_history;
 mod lock;
 mod naming;
 mod proposal;
@@ -16,7 +16,7 @@ use raft::{Boot, Incarnation, NodeId};
 
 pub(super) use access::{account_from_wire, account_to_wire};
 pub(super) use batch::{from_wire as batch_from_wire, to_wire as batch_to_wire};
-pub(super) use follow::{memory_from_wire, memory_to_wire, task_from_wire, task_to_wire};
+pub(super) use follow::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
 pub use naming::NamingCommand;
 pub(super) use naming::{
     cluster_from_wire, cluster_to_wire, instance_from_wire, instance_to_wire, metadata_from_wire,
@@ -30,7 +30,9 @@ pub(super) use resource::{
 use crate::access::Edit;
 use crate::ai::resource::Put;
 use crate::config::batch::{Step, StepChange};
-use crate::config::{Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, Variant};
+use crate::config::{
+    Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, VersionSelector,
+};
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
@@ -65,7 +67,7 @@ pub const NAMING_BATCH_MAX: usize = 1_024;
 /// Maximum number of leases, waits and offers that one command can end.
 pub const LOCK_ENDS_MAX: usize = 1_024;
 /// Maximum number of imported history entries in one publish.
-pub const EARLIER_MAX: usize = 1_000;
+pub const IMPORTED_HISTORY_MAX: usize = 1_000;
 /// Maximum number of changes in a batch of configs.
 pub const BATCH_STEPS_MAX: usize = 1_000;
 /// Maximum length in bytes of a naming switch's value.
@@ -121,7 +123,7 @@ pub enum Command {
     /// Acquires, renews, releases or expires locks. Needs feature level 2.
     Lock(Box<crate::lock::Edit>),
     /// Changes the sync task or its records. Requires feature level 3.
-    Follow(Box<crate::follow::Edit>),
+    Follow(Box<crate::follow::SyncEdit>),
     /// Removes audit rows by age. Needs feature level 2.
     TrimAudit {
         /// Removes rows of changes made before this time.
@@ -143,7 +145,7 @@ pub struct RetainedRow {
 
 /// The type of a command's author, which determines how approval rules apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Standing {
+pub enum AuthorType {
     /// An application, an unauthenticated client, the server itself, or unknown.
     #[default]
     Program,
@@ -163,7 +165,7 @@ pub struct Author {
     /// Peer address of the client's connection; empty for commands of the server itself.
     pub address: String,
     /// The type of the author. Any type other than a program requires feature level 3.
-    pub standing: Standing,
+    pub standing: AuthorType,
     /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
     /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
@@ -209,16 +211,21 @@ pub enum CommandError {
 impl Command {
     /// Encodes the command for the log.
     pub fn encode(&self, operation: OperationId, low_watermark: u64) -> Bytes {
-        self.encode_by(None, operation, low_watermark)
+        self.encode_with_author(None, operation, low_watermark)
     }
 
     /// Like [`Command::encode`], with an author. Needs [`ACCESS_LEVEL`].
-    pub fn encode_by(&self, author: Option<&Author>, operation: OperationId, low_watermark: u64) -> Bytes {
-        self.encode_checked(author, None, operation, low_watermark)
+    pub fn encode_with_author(
+        &self,
+        author: Option<&Author>,
+        operation: OperationId,
+        low_watermark: u64,
+    ) -> Bytes {
+        self.encode_with_access_revision(author, None, operation, low_watermark)
     }
 
-    /// Like [`Command::encode_by`], with an [`Envelope::access_revision`].
-    pub fn encode_checked(
+    /// Like [`Command::encode_with_author`], with an [`Envelope::access_revision`].
+    pub fn encode_with_access_revision(
         &self,
         author: Option<&Author>,
         access_revision: Option<u64>,
@@ -261,9 +268,9 @@ impl Command {
                     retained: Some(_), ..
                 },
             ) => LEVEL_5,
-            (_, Command::Follow(edit)) if edit.is_of_level_5() => LEVEL_5,
-            (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
-            (_, Command::Follow(edit)) if edit.is_of_level_4() => LEVEL_4,
+            (_, Command::Follow(edit)) if edit.requires_level_5() => LEVEL_5,
+            (_, Command::Proposal(edit)) if edit.requires_level_4() => LEVEL_4,
+            (_, Command::Follow(edit)) if edit.requires_level_4() => LEVEL_4,
             (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
             (
                 _,
@@ -282,12 +289,14 @@ impl Command {
                 _,
                 Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
             ) => LEVEL_3,
-            (Some(author), _) if author.standing != Standing::Program || !author.emergency.is_empty() => {
+            (Some(author), _) if author.standing != AuthorType::Program || !author.emergency.is_empty() => {
                 LEVEL_3
             }
-            (_, Command::Access(edit)) if access::is_of_level_3(edit) => LEVEL_3,
+            (_, Command::Access(edit)) if access::requires_level_3(edit) => LEVEL_3,
             (_, Command::ConfigPut(publish))
-                if publish.has_empty_text() || has_label_terms(publish) || !publish.earlier.is_empty() =>
+                if publish.has_empty_attribute()
+                    || has_label_terms(publish)
+                    || !publish.earlier.is_empty() =>
             {
                 LEVEL_3
             }
@@ -321,7 +330,7 @@ impl Command {
                 configs.iter().map(|(key, _)| key.namespace_id()).collect()
             }
             Command::ConfigBatch(steps) => {
-                let steps = steps.iter().filter(|step| !step.removes_variant());
+                let steps = steps.iter().filter(|step| !step.removes_gray_version());
                 steps.map(|step| step.key().namespace_id()).collect()
             }
             Command::NamespaceDelete(id) => vec![id.clone()],
@@ -354,7 +363,7 @@ impl Command {
             Command::Proposal(edit) => edit
                 .proposed()
                 .iter()
-                .map(crate::proposal::Proposed::namespace)
+                .map(crate::proposal::ProposedChange::namespace)
                 .collect(),
         }
     }
@@ -390,7 +399,7 @@ impl Command {
     /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could not
     /// propose them.
     pub fn frees_space(&self) -> bool {
-        use crate::follow::Edit as FollowEdit;
+        use crate::follow::SyncEdit as FollowEdit;
         use StoredKind as K;
         let removes = StoredKind::is_removable_on_full_disk;
         match self {
@@ -421,7 +430,7 @@ impl Command {
             Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
                 value.is_empty() && removes(K::of_switch(name))
             }
-            Command::Access(edit) => access::taken_away(edit).is_some_and(removes),
+            Command::Access(edit) => access::removed_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
@@ -496,9 +505,9 @@ impl Command {
 
     /// Below [`LEVEL_3`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
     /// Replaying an old log must still reject them.
-    fn understood_at(mut self, level: u32) -> Command {
+    fn interpreted_at_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
-            && let Variant::Gray { rule, .. } = &mut publish.variant
+            && let VersionSelector::Gray { rule, .. } = &mut publish.variant
             && rule.kind == RuleKind::LabelTerms
             && level < LEVEL_3
         {
@@ -584,7 +593,7 @@ impl Envelope {
             .command
             .ok_or(CommandError::Kind)
             .and_then(Command::from_wire)
-            .map(|command| command.understood_at(envelope.level));
+            .map(|command| command.interpreted_at_level(envelope.level));
         Ok(Envelope {
             operation,
             low_watermark: envelope.low_watermark,
@@ -595,9 +604,9 @@ impl Envelope {
                 user: author.user,
                 address: author.address,
                 standing: match author.standing {
-                    1 => Standing::Person,
-                    2 => Standing::Follower,
-                    _ => Standing::Program,
+                    1 => AuthorType::Person,
+                    2 => AuthorType::Follower,
+                    _ => AuthorType::Program,
                 },
                 emergency: author.emergency,
                 release: author.release,
@@ -609,7 +618,7 @@ impl Envelope {
 }
 
 fn has_label_terms(publish: &Publish) -> bool {
-    matches!(&publish.variant, Variant::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
+    matches!(&publish.variant, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
 }
 
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
@@ -634,7 +643,7 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
         variant: variant_to_wire(&publish.variant),
-        earlier: publish.earlier.iter().map(earlier::to_wire).collect(),
+        earlier: publish.earlier.iter().map(imported_history::to_wire).collect(),
     }
 }
 
@@ -646,7 +655,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
     if std::str::from_utf8(&put.content).is_err() {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
-    if put.earlier.len() > EARLIER_MAX {
+    if put.earlier.len() > IMPORTED_HISTORY_MAX {
         return Err(CommandError::Malformed("too many earlier changes"));
     }
     Ok(Publish {
@@ -668,7 +677,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         earlier: put
             .earlier
             .into_iter()
-            .map(earlier::from_wire)
+            .map(imported_history::from_wire)
             .collect::<Result<_, _>>()?,
         authorship: authorship_from_wire(put.origin)?,
     })
@@ -739,24 +748,24 @@ fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, Comm
     })
 }
 
-pub(super) fn variant_to_wire(variant: &Variant) -> Option<wire::Variant> {
+pub(super) fn variant_to_wire(variant: &VersionSelector) -> Option<wire::Variant> {
     match variant {
-        Variant::Formal => None,
-        Variant::Gray { name, rule } => Some(wire::Variant {
+        VersionSelector::Formal => None,
+        VersionSelector::Gray { name, rule } => Some(wire::Variant {
             name: name.to_string(),
             rule: Some(rule_to_wire(rule)),
         }),
     }
 }
 
-pub(super) fn variant_from_wire(variant: Option<wire::Variant>) -> Result<Variant, CommandError> {
+pub(super) fn variant_from_wire(variant: Option<wire::Variant>) -> Result<VersionSelector, CommandError> {
     let Some(variant) = variant else {
-        return Ok(Variant::Formal);
+        return Ok(VersionSelector::Formal);
     };
     let rule = variant
         .rule
         .ok_or(CommandError::Malformed("a gray rule is missing"))?;
-    Ok(Variant::Gray {
+    Ok(VersionSelector::Gray {
         name: variant.name.into(),
         rule: rule_from_wire(rule),
     })

@@ -7,7 +7,7 @@
 //! This data is bounded:
 //! - Each command carries the proposer's *low watermark*: all operations below it have completed and are never retried.
 //!   Their outcomes are discarded, and a late copy of such an operation is *not applied*.
-//! - At most [`WINDOW`] counters are retained in any case. The proposer has fewer operations in flight.
+//! - At most [`DEDUP_WINDOW`] counters are retained in any case. The proposer has fewer operations in flight.
 //! - A restarted node opens a new session, which closes its previous one. Operations of a closed session are never
 //!   applied, so copies that were in transit during the restart have no effect.
 //! - Removing a member closes its session.
@@ -16,7 +16,7 @@
 //! applied.
 //!
 //! Sessions and outcomes are stored in two tables, and are written in the same batch as the effects of the commands.
-//! Outcomes are stored in blocks of [`BLOCK`] counters: one row per block instead of one per operation. The contents of
+//! Outcomes are stored in blocks of [`OUTCOME_BLOCK_SIZE`] counters: one row per block instead of one per operation. The contents of
 //! a block depend only on the session, not on how the log was split into batches.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +29,10 @@ use crate::seeded::{self, Bug};
 
 /// Maximum number of operations per session whose outcomes are retained. Part of the log format, as are the limits in
 /// `state/mod.rs`.
-pub const WINDOW: u64 = 65_536;
+pub const DEDUP_WINDOW: u64 = 65_536;
 
 /// Number of operations whose outcomes share a row. Part of the log format.
-pub(super) const BLOCK: u64 = 64;
+pub(super) const OUTCOME_BLOCK_SIZE: u64 = 64;
 
 /// The result of checking the operation ID of a command for duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub(super) enum DedupResult {
 pub(super) struct Sessions {
     nodes: BTreeMap<NodeId, Session>,
     /// Changes not yet written to the tables, collected until [`Sessions::take_changes`].
-    changes: Changes,
+    changes: DirtyRows,
 }
 
 /// One session.
@@ -69,7 +69,7 @@ pub(super) struct Session {
 
 /// Dirty rows. Their contents are read from the sessions when they are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Changes {
+pub(super) struct DirtyRows {
     /// Nodes whose session row has changed.
     pub(super) sessions: BTreeSet<NodeId>,
     /// Blocks of outcomes that have changed.
@@ -138,7 +138,7 @@ impl Sessions {
     }
 
     /// Closes the sessions of all nodes that are no longer members.
-    pub(super) fn close_strangers(&mut self, members: &Configuration) {
+    pub(super) fn close_non_member_sessions(&mut self, members: &Configuration) {
         let is_stranger = |node: &NodeId, session: &Session| {
             let member = members.members.get(node);
             !session.closed && member.is_none_or(|member| member.incarnation != session.incarnation)
@@ -170,7 +170,7 @@ impl Sessions {
         // A watermark above the operation's own counter is contradictory, so it is clamped. The window ends at the
         // newest operation.
         let counter = operation.counter;
-        let window_start = counter.saturating_sub(WINDOW - 1);
+        let window_start = counter.saturating_sub(DEDUP_WINDOW - 1);
         let low_watermark = low_watermark.min(counter).max(window_start);
         self.raise_watermark(operation.node, low_watermark);
         let Some(session) = self.nodes.get(&operation.node) else {
@@ -197,11 +197,11 @@ impl Sessions {
         );
         self.changes
             .blocks
-            .insert((operation.node, operation.counter / BLOCK));
+            .insert((operation.node, operation.counter / OUTCOME_BLOCK_SIZE));
     }
 
     /// Returns the rows that must be written to bring the tables up to date.
-    pub(super) fn take_changes(&mut self) -> Changes {
+    pub(super) fn take_changes(&mut self) -> DirtyRows {
         std::mem::take(&mut self.changes)
     }
 
@@ -214,7 +214,7 @@ impl Sessions {
         }
         let kept = session.outcomes.split_off(&low_watermark);
         for counter in session.outcomes.keys() {
-            self.changes.blocks.insert((node, counter / BLOCK));
+            self.changes.blocks.insert((node, counter / OUTCOME_BLOCK_SIZE));
         }
         session.outcomes = kept;
         session.low_watermark = low_watermark;
@@ -226,7 +226,7 @@ impl Sessions {
             return;
         };
         for counter in std::mem::take(&mut session.outcomes).into_keys() {
-            self.changes.blocks.insert((node, counter / BLOCK));
+            self.changes.blocks.insert((node, counter / OUTCOME_BLOCK_SIZE));
         }
     }
 }
@@ -234,9 +234,9 @@ impl Sessions {
 impl Session {
     /// The outcomes of one block.
     pub(super) fn block(&self, block: u64) -> impl Iterator<Item = (u64, Outcome)> {
-        let first = block * BLOCK;
+        let first = block * OUTCOME_BLOCK_SIZE;
         self.outcomes
-            .range(first..=first + (BLOCK - 1))
+            .range(first..=first + (OUTCOME_BLOCK_SIZE - 1))
             .map(|(counter, outcome)| (*counter, *outcome))
     }
 }

@@ -15,7 +15,7 @@
 //! It is always compared together with the checksum of the last applied entry ([`super::Point`]). That checksum depends
 //! on all earlier entries, so diverging *logs* are detected even if the digests are equal.
 //!
-//! IMPORTANT: nodes of different versions compare these values. Increment [`DEFINITION`] when you change what is hashed
+//! IMPORTANT: nodes of different versions compare these values. Increment [`DIGEST_VERSION`] when you change what is hashed
 //! or how; otherwise the fixed-workload test in `tests/digest.rs` fails.
 
 use std::ops::{AddAssign, SubAssign};
@@ -30,7 +30,7 @@ use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 
 /// Version of the digest algorithm. Digests of different versions cannot be compared.
-pub const DEFINITION: u32 = 1;
+pub const DIGEST_VERSION: u32 = 1;
 
 /// A sum of hashes of rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -51,11 +51,11 @@ impl SubAssign for Digest {
 impl Digest {
     /// Hash of a row in its stored form.
     pub(super) fn of_row(table: Table, key: &[u8], row: &[u8]) -> Digest {
-        Fields::of(table).bytes(key).bytes(row).hash()
+        FieldEncoder::of(table).bytes(key).bytes(row).hash()
     }
 
     pub(super) fn of_config(entry: &Entry) -> Digest {
-        let mut fields = Fields::of(rows::CONFIGS)
+        let mut fields = FieldEncoder::of(rows::CONFIGS)
             .bytes(entry.key.as_bytes())
             .number(entry.id.0)
             .bytes(entry.md5.as_bytes())
@@ -71,7 +71,7 @@ impl Digest {
     }
 
     pub(super) fn of_gray(gray: &Gray) -> Digest {
-        Fields::of(rows::GRAYS)
+        FieldEncoder::of(rows::GRAYS)
             .bytes(gray.key.as_bytes())
             .text(&gray.name)
             .number(gray.id.0)
@@ -91,7 +91,7 @@ impl Digest {
     }
 
     pub(super) fn of_namespace(id: &NamespaceId, namespace: &Namespace) -> Digest {
-        Fields::of(rows::NAMESPACES)
+        FieldEncoder::of(rows::NAMESPACES)
             .text(id.as_str())
             .text(&namespace.name)
             .text(&namespace.description)
@@ -105,38 +105,38 @@ impl Digest {
         membership.map_or_else(Digest::default, |(index, configuration)| {
             Digest::of_row(
                 rows::MEMBERSHIP,
-                rows::ONLY,
+                rows::SINGLETON_KEY,
                 &rows::membership(*index, configuration),
             )
         })
     }
 
     pub(super) fn of_level(level: u32) -> Digest {
-        Fields::of(rows::LEVEL).number(level.into()).hash()
+        FieldEncoder::of(rows::LEVEL).number(level.into()).hash()
     }
 }
 
 /// The concatenated fields of a row. Strings are length-prefixed, so different rows never have the same encoding.
-struct Fields(Vec<u8>);
+struct FieldEncoder(Vec<u8>);
 
-impl Fields {
-    fn of(table: Table) -> Fields {
-        let mut fields = Vec::with_capacity(USUAL_BYTES);
+impl FieldEncoder {
+    fn of(table: Table) -> FieldEncoder {
+        let mut fields = Vec::with_capacity(INITIAL_CAPACITY);
         fields.push(table.0);
-        Fields(fields)
+        FieldEncoder(fields)
     }
 
-    fn bytes(mut self, bytes: &[u8]) -> Fields {
+    fn bytes(mut self, bytes: &[u8]) -> FieldEncoder {
         self.0.extend_from_slice(&(bytes.len() as u64).to_le_bytes());
         self.0.extend_from_slice(bytes);
         self
     }
 
-    fn text(self, text: &str) -> Fields {
+    fn text(self, text: &str) -> FieldEncoder {
         self.bytes(text.as_bytes())
     }
 
-    fn number(mut self, number: u64) -> Fields {
+    fn number(mut self, number: u64) -> FieldEncoder {
         self.0.extend_from_slice(&number.to_le_bytes());
         self
     }
@@ -147,4 +147,4 @@ impl Fields {
 }
 
 /// Initial capacity, enough for most configs.
-const USUAL_BYTES: usize = 256;
+const INITIAL_CAPACITY: usize = 256;

@@ -2,7 +2,7 @@
 //!
 //! Each write to a config needs the head of its history. A table lookup would slow down as the number of configs grows,
 //! so the head is cached in eight bytes next to the stable version. A key without a stable version has no history
-//! unless it is one of the [`Orphans`]; the tables are read only for those.
+//! unless it is one of the [`OrphanedHistories`]; the tables are read only for those.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -12,8 +12,8 @@ use bytes::Bytes;
 use storage::{StorageError, Tables};
 
 use super::rows::{self, HistoryHead, RowError};
-use super::{ApplyFault, OpenError};
-use crate::config::{Entry, HistoryMark};
+use super::{ApplyError, OpenError};
+use crate::config::{Entry, HistoryPosition};
 use crate::model::ConfigKey;
 
 /// Marks a history without rows. No other head has this value: for a history with rows, the upper half holds the next
@@ -23,9 +23,9 @@ const EMPTY: u64 = 1;
 /// Packs a head into eight bytes: the next row number (32 bits), the number of rows (16) and the day of the newest row
 /// (16). Returns 0 if the head does not fit, and it must be looked up in the tables: after 4 billion writes, with more
 /// than 65,535 rows, or after the year 2149.
-pub(super) fn pack(head: HistoryHead) -> HistoryMark {
+pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
     if head.is_empty() {
-        return HistoryMark(EMPTY);
+        return HistoryPosition(EMPTY);
     }
     let parts = (
         u32::try_from(head.next),
@@ -34,14 +34,14 @@ pub(super) fn pack(head: HistoryHead) -> HistoryMark {
     );
     match parts {
         (Ok(next), Ok(len), Ok(day)) => {
-            HistoryMark(u64::from(next) << 32 | u64::from(len) << 16 | u64::from(day))
+            HistoryPosition(u64::from(next) << 32 | u64::from(len) << 16 | u64::from(day))
         }
-        _ => HistoryMark::default(),
+        _ => HistoryPosition::default(),
     }
 }
 
 /// The inverse of [`pack`]; `None` for 0.
-pub(super) fn unpack(HistoryMark(mark): HistoryMark) -> Option<HistoryHead> {
+pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHead> {
     if mark <= EMPTY {
         return (mark == EMPTY).then(HistoryHead::default);
     }
@@ -75,7 +75,7 @@ impl HeadChange {
 /// Config keys that have a history but no stable version: deleted configs, and configs that have only gray versions.
 /// The history of a deleted config is kept for a month, so there may be many keys; each takes about 15 bytes.
 #[derive(Debug, Default)]
-pub(super) struct Orphans {
+pub(super) struct OrphanedHistories {
     hasher: RandomState,
     /// Hashes of the keys.
     hashes: HashSet<u64>,
@@ -84,14 +84,14 @@ pub(super) struct Orphans {
     shared: HashSet<u64>,
 }
 
-impl Orphans {
+impl OrphanedHistories {
     /// Returns false if the key is definitely not in the set. A hash collision can cause a false positive.
-    pub(super) fn may_hold(&self, key: &ConfigKey) -> bool {
+    pub(super) fn may_contain(&self, key: &ConfigKey) -> bool {
         !self.hashes.is_empty() && self.hashes.contains(&self.hasher.hash_one(key))
     }
 
     /// Updates the set after a range has changed a history.
-    pub(super) fn note(&mut self, key: &ConfigKey, change: &HeadChange, has_formal: bool) {
+    pub(super) fn update_for_change(&mut self, key: &ConfigKey, change: &HeadChange, has_formal: bool) {
         let is_orphan = !has_formal && !change.now.is_empty();
         if is_orphan == change.was_orphan {
             return;
@@ -120,37 +120,42 @@ impl Orphans {
 ///
 /// This runs after the config scan instead of concurrently, because each scan keeps one block of every stored run in
 /// memory.
-pub(super) fn load(tables: &Tables, configs: &mut [Arc<Entry>], is_lone: bool) -> Result<Orphans, OpenError> {
+pub(super) fn load(
+    tables: &Tables,
+    configs: &mut [Arc<Entry>],
+    is_lone: bool,
+) -> Result<OrphanedHistories, OpenError> {
     let stored = tables.scan(rows::HISTORY_HEADS, &[]).map(|row| {
         let (name, row) = row?;
         Ok((name, rows::read_history_head(row)?))
     });
     match attach(configs, stored) {
-        Err(OpenError::Storage(error)) if is_lone && is_damage(tables, &error) => {
-            attach(configs, derive::<OpenError>(tables, &[])?.into_iter().map(Ok))
-        }
+        Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach(
+            configs,
+            rebuild_heads::<OpenError>(tables, &[])?.into_iter().map(Ok),
+        ),
         attached => attached,
     }
 }
 
 /// Looks up one head in the tables.
-pub(super) fn look_up(tables: &Tables, key: &ConfigKey, is_lone: bool) -> Result<HistoryHead, ApplyFault> {
+pub(super) fn look_up(tables: &Tables, key: &ConfigKey, is_lone: bool) -> Result<HistoryHead, ApplyError> {
     let head = match tables.get(rows::HISTORY_HEADS, key.as_bytes()) {
-        Err(error) if is_lone && is_damage(tables, &error) => {
-            derive::<ApplyFault>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
+        Err(error) if is_lone && is_corruption(tables, &error) => {
+            rebuild_heads::<ApplyError>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
         }
         row => row?.map(rows::read_history_head).transpose()?,
     };
     Ok(head.unwrap_or_default())
 }
 
-fn is_damage(tables: &Tables, error: &StorageError) -> bool {
-    !error.is_of_system() && !tables.verifier().confirm().state.is_empty()
+fn is_corruption(tables: &Tables, error: &StorageError) -> bool {
+    !error.is_os_error() && !tables.verifier().verify_now().state.is_empty()
 }
 
 /// Rebuilds the heads from the history rows with this key prefix. Only a sole voter does this, to replace damaged
 /// heads. A member of a larger cluster is repaired from its peers.
-fn derive<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryHead>, E>
+fn rebuild_heads<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryHead>, E>
 where
     E: From<StorageError> + From<RowError>,
 {
@@ -172,8 +177,8 @@ where
 fn attach(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
-) -> Result<Orphans, OpenError> {
-    let (mut configs, mut orphans) = (configs.iter_mut().peekable(), Orphans::default());
+) -> Result<OrphanedHistories, OpenError> {
+    let (mut configs, mut orphans) = (configs.iter_mut().peekable(), OrphanedHistories::default());
     for head in heads {
         let (name, head) = head?;
         while let Some(config) = configs.next_if(|config| config.key.as_bytes() < &name[..]) {
@@ -200,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_head_comes_back_or_is_looked_up() {
+    fn head_round_trips_or_requires_lookup() {
         let head = |oldest, next, day| HistoryHead { oldest, next, day };
         let most = u64::from(u32::MAX);
         for kept in [
@@ -216,7 +221,7 @@ mod tests {
             assert_eq!(unpack(pack(unknown)), None);
         }
         assert_eq!(
-            unpack(HistoryMark::default()),
+            unpack(HistoryPosition::default()),
             None,
             "an entry as the tables give it"
         );
@@ -224,14 +229,14 @@ mod tests {
 
     /// When two keys share a hash, removing one must not remove the other.
     #[test]
-    fn a_hash_that_two_names_had_stays() {
+    fn colliding_hash_is_never_removed() {
         let key = ConfigKey::new(&crate::model::NamespaceId::default(), "g", "d");
         let head = |next| HistoryHead {
             oldest: 0,
             next,
             day: 1,
         };
-        let mut orphans = Orphans::default();
+        let mut orphans = OrphanedHistories::default();
         let come = HeadChange {
             now: head(1),
             was_orphan: false,
@@ -240,13 +245,13 @@ mod tests {
             now: head(2),
             was_orphan: true,
         };
-        orphans.note(&key, &come, false);
-        assert!(orphans.may_hold(&key));
-        orphans.note(&key, &go, true);
-        assert!(!orphans.may_hold(&key));
-        orphans.note(&key, &come, false);
-        orphans.note(&key, &come, false);
-        orphans.note(&key, &go, true);
-        assert!(orphans.may_hold(&key));
+        orphans.update_for_change(&key, &come, false);
+        assert!(orphans.may_contain(&key));
+        orphans.update_for_change(&key, &go, true);
+        assert!(!orphans.may_contain(&key));
+        orphans.update_for_change(&key, &come, false);
+        orphans.update_for_change(&key, &come, false);
+        orphans.update_for_change(&key, &go, true);
+        assert!(orphans.may_contain(&key));
     }
 }

@@ -14,7 +14,7 @@
 //! log is split into batches (see `tests/determinism.rs` in this module).
 //!
 //! **Atomic.** An invalid command gets [`Outcome::Refused`] on every node. An entry that this version cannot decode, or
-//! a disk failure, is an [`ApplyFault`]. The affected batch is neither stored nor visible to readers; earlier batches
+//! a disk failure, is an [`ApplyError`]. The affected batch is neither stored nor visible to readers; earlier batches
 //! stay visible. The state accepts no more entries, and the node must stop. After a restart (with a newer version, if
 //! needed), it resumes from the tables and the log.
 //!
@@ -37,12 +37,12 @@ pub mod backup;
 mod command;
 mod dedup;
 mod digest;
+mod digest_history;
 mod event;
 mod heads;
 mod outcome;
 mod reader;
 mod rows;
-mod trail;
 
 use std::fmt;
 use std::sync::Arc;
@@ -50,26 +50,26 @@ use std::sync::Arc;
 use raft::{Configuration, Index, LogBase, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
-pub use apply::{Applied, AppliedRange, ApplyFault, first_id};
+pub use apply::{Applied, AppliedRange, ApplyError, first_id};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
-    ACCESS_LEVEL, Author, BATCH_STEPS_MAX, COMMAND_LEVEL, Command, CommandError, EARLIER_MAX,
-    ENVELOPE_VERSION, Envelope, LEVEL_3, LEVEL_4, LEVEL_5, LOCK_ENDS_MAX, NAMING_BATCH_MAX,
-    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, RetainedRow, Standing,
+    ACCESS_LEVEL, Author, AuthorType, BATCH_STEPS_MAX, COMMAND_LEVEL, Command, CommandError,
+    ENVELOPE_VERSION, Envelope, IMPORTED_HISTORY_MAX, LEVEL_3, LEVEL_4, LEVEL_5, LOCK_ENDS_MAX,
+    NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
 };
-pub use dedup::WINDOW as SESSION_WINDOW;
-pub use digest::{DEFINITION as DIGEST_DEFINITION, Digest};
+pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
+pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
+pub use digest_history::{CHECKPOINT_INTERVAL, DigestPoint};
 pub use event::Event;
 pub use outcome::{InvalidCommand, Outcome};
 pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
 pub use rows::{LAYOUT, RowError};
-pub use trail::{MARK_EVERY, Point};
 
 use crate::model::NamespaceId;
-use crate::proposal::{Ledger, Rules};
+use crate::proposal::{ProposalIndex, Rules};
 use audit::Audit;
 use dedup::Sessions;
-use heads::Orphans;
+use heads::OrphanedHistories;
 use reader::View;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
@@ -93,7 +93,7 @@ const HISTORY_SURPLUS_MAX: u64 = 64;
 
 /// Maximum size in bytes of the metadata override of an instance, across all patches. A patch that would exceed it is
 /// rejected. One request adds at most 1 KiB.
-pub const OVERRIDE_TEXT_MAX: usize = 64 << 10;
+pub const OVERRIDE_METADATA_BYTES_MAX: usize = 64 << 10;
 
 /// The state machine. A single owner applies entries; readers share the [`Reader`].
 pub struct State {
@@ -110,14 +110,14 @@ pub struct State {
     applied: LogBase,
     /// Config keys with a history but no stable version. For all other keys, a write needs no lookup of the history
     /// head.
-    orphans: Orphans,
+    orphans: OrphanedHistories,
     /// Digest of the state at the applied point, compared between nodes.
     digest: Digest,
     audit: Audit,
     /// The approval rules: which configs can change only through approved proposals.
     rules: Rules,
     /// All proposals, by number.
-    proposals: Ledger,
+    proposals: ProposalIndex,
     /// Number of locks that are held or waited for.
     locks: usize,
     trim_from: apply::TrimCursor,
@@ -162,7 +162,7 @@ impl State {
     /// # Errors
     /// See [`OpenError`]; nothing was changed.
     pub fn open(tables: Tables) -> Result<(State, Arc<Reader>), OpenError> {
-        State::open_knowing(tables, FEATURE_LEVEL_MAX)
+        State::open_with_max_level(tables, FEATURE_LEVEL_MAX)
     }
 
     /// Like [`State::open`], for a server that supports feature levels up to `supported`. Servers use
@@ -170,12 +170,12 @@ impl State {
     ///
     /// # Errors
     /// See [`OpenError`]; nothing was changed.
-    pub fn open_knowing(tables: Tables, supported: u32) -> Result<(State, Arc<Reader>), OpenError> {
-        let loaded = Loaded::read(&tables, supported)?;
+    pub fn open_with_max_level(tables: Tables, supported: u32) -> Result<(State, Arc<Reader>), OpenError> {
+        let loaded = LoadedState::read(&tables, supported)?;
         let applied = tables.applied();
-        let point = Point::new(applied, loaded.digest);
+        let point = DigestPoint::new(applied, loaded.digest);
         let reader = Arc::new(Reader::new(tables.clone(), loaded.view, point, loaded.level));
-        reader.set_guarded(&loaded.rules, &loaded.proposals);
+        reader.set_rules_and_proposals(&loaded.rules, &loaded.proposals);
         let state = State {
             tables,
             reader: reader.clone(),
@@ -233,17 +233,17 @@ impl State {
     /// # Errors
     /// If there is not enough free space, nothing is changed. After any other error, the state accepts no more entries,
     /// and a restart finishes or repeats the installation.
-    pub fn install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyFault> {
+    pub fn install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyError> {
         let installed = self.try_install(snapshots, meta);
         match &installed {
-            Err(ApplyFault::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
+            Err(ApplyError::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
             other => self.failed |= other.is_err(),
         }
         installed
     }
 
-    fn try_install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyFault> {
-        let file = snapshots.file(meta).ok_or(ApplyFault::SnapshotGone {
+    fn try_install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyError> {
+        let file = snapshots.file(meta).ok_or(ApplyError::SnapshotGone {
             last: meta.last.index,
         })?;
         self.reader.set_reloading(true);
@@ -266,7 +266,7 @@ impl State {
     /// See [`OpenError`]; readers keep the previous state.
     pub fn reload(&mut self) -> Result<(), OpenError> {
         self.reader.set_reloading(true);
-        let loaded = Loaded::read(&self.tables, self.supported)?;
+        let loaded = LoadedState::read(&self.tables, self.supported)?;
         self.sessions = loaded.sessions;
         self.membership = loaded.membership;
         self.level = loaded.level;
@@ -276,38 +276,38 @@ impl State {
         self.audit = loaded.audit;
         self.rules = loaded.rules;
         self.proposals = loaded.proposals;
-        self.reader.set_guarded(&self.rules, &self.proposals);
+        self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         self.locks = loaded.locks;
         self.trim_from = apply::TrimCursor::default();
-        let point = Point::new(self.applied, self.digest);
+        let point = DigestPoint::new(self.applied, self.digest);
         self.reader.replace(loaded.view, point, self.level);
         Ok(())
     }
 }
 
 /// True if the cluster has only one voter, so that no other node can repair its tables.
-fn is_lone(membership: Option<&(Index, Configuration)>) -> bool {
+fn is_sole_voter(membership: Option<&(Index, Configuration)>) -> bool {
     membership.is_some_and(|(_, members)| members.voters.len() == 1)
 }
 
 /// The part of the tables that is kept in memory.
-struct Loaded {
+struct LoadedState {
     view: View,
-    orphans: Orphans,
+    orphans: OrphanedHistories,
     sessions: Sessions,
     membership: Option<(Index, Configuration)>,
     level: u32,
     digest: Digest,
     audit: Audit,
     rules: Rules,
-    proposals: Ledger,
+    proposals: ProposalIndex,
     locks: usize,
 }
 
-impl Loaded {
-    fn read(tables: &Tables, supported: u32) -> Result<Loaded, OpenError> {
+impl LoadedState {
+    fn read(tables: &Tables, supported: u32) -> Result<LoadedState, OpenError> {
         let level = tables
-            .get(rows::LEVEL, rows::ONLY)?
+            .get(rows::LEVEL, rows::SINGLETON_KEY)?
             .map(rows::read_level)
             .transpose()?;
         let level = level.unwrap_or(FEATURE_LEVEL_MIN);
@@ -319,18 +319,18 @@ impl Loaded {
             });
         }
         let membership = tables
-            .get(rows::MEMBERSHIP, rows::ONLY)?
+            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)?
             .map(rows::read_membership)
             .transpose()?;
-        let sessions = Loaded::read_sessions(tables)?;
-        let audit = tables.get(rows::audit::HEAD, rows::ONLY)?;
+        let sessions = LoadedState::read_sessions(tables)?;
+        let audit = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
         let audit = audit.map(rows::audit::read_head).transpose()?.unwrap_or_default();
-        let (view, orphans, mut digest) = View::read(tables, is_lone(membership.as_ref()))?;
+        let (view, orphans, mut digest) = View::read(tables, is_sole_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_level(level);
-        digest += Loaded::digest_of_naming(tables)?;
-        digest += Loaded::digest_of(rows::resource::RESOURCES, tables)?;
-        let (mut rules, mut proposals) = (Rules::default(), Ledger::default());
+        digest += LoadedState::digest_of_naming(tables)?;
+        digest += LoadedState::digest_of(rows::resource::RESOURCES, tables)?;
+        let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());
         for table in rows::proposal::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
@@ -349,7 +349,7 @@ impl Loaded {
             digest += Digest::of_row(rows::lock::LOCKS, &key, &row);
             locks += 1;
         }
-        Ok(Loaded {
+        Ok(LoadedState {
             view,
             orphans,
             sessions,

@@ -1,9 +1,9 @@
 //! Results of commands.
 
-use crate::config::batch::StepRefusal;
+use crate::config::batch::BatchStepError;
 use crate::config::{ConfigId, GrayError};
-use crate::lock::LockAnswer;
-use crate::proposal::ProposalRefusal;
+use crate::lock::LockOutcome;
+use crate::proposal::ProposalError;
 use crate::{access, follow, lock, namespace, naming};
 
 /// Result of a command, the same on every node that applies it. The type is small because the outcomes of the newest
@@ -29,7 +29,7 @@ pub enum Outcome {
     /// The namespace was created, renamed or deleted.
     NamespaceDone,
     /// The command was rejected; the namespace was not changed.
-    NamespaceRefused(namespace::NamespaceRefusal),
+    NamespaceRefused(namespace::NamespaceError),
     /// Old history rows were removed.
     HistoryTrimmed {
         /// Number of rows removed.
@@ -44,19 +44,19 @@ pub enum Outcome {
     /// A naming command was executed.
     NamingDone,
     /// A naming command was rejected. Nothing was changed.
-    NamingRefused(naming::ServiceRefusal),
+    NamingRefused(naming::ServiceRejection),
     /// Number of the named services or instances that existed and were changed or removed.
     NamingChanged(u32),
     /// Users, roles or permissions were changed.
     AccessDone,
     /// The change to users, roles or permissions was rejected.
-    AccessRefused(access::DirectoryRefusal),
+    AccessRefused(access::DirectoryError),
     /// Result of an operation on a lock.
-    Lock(lock::LockAnswer),
+    Lock(lock::LockOutcome),
     /// The sync task or its records were changed.
     FollowDone,
     /// The change to the sync task or its records was rejected.
-    FollowRefused(follow::FollowRefusal),
+    FollowRefused(follow::FollowRejection),
     /// A prompt or a skill was changed.
     ResourceDone,
     /// The change to a prompt or a skill was rejected because of a concurrent modification.
@@ -66,7 +66,7 @@ pub enum Outcome {
     /// The proposal with this number was changed or published.
     ProposalDone(u64),
     /// The change to a proposal was rejected.
-    ProposalRefused(ProposalRefusal),
+    ProposalRefused(ProposalError),
     /// A batch was applied. Contains the number of versions published or removed.
     ConfigsChanged(u32),
     /// A release was applied. Contains the release ID, which its author requested.
@@ -78,7 +78,7 @@ pub enum Outcome {
         /// Position of the step in the batch.
         position: u32,
         /// The reason.
-        reason: StepRefusal,
+        reason: BatchStepError,
     },
 }
 
@@ -120,22 +120,22 @@ impl Outcome {
             Outcome::CasMismatch => (5, 0, 0),
             Outcome::GrayRefused(error) => (6, position(&GRAY_ERRORS, &error), 0),
             Outcome::NamespaceDone => (7, 0, 0),
-            Outcome::NamespaceRefused(refusal) => (8, position(&NAMESPACE_REFUSALS, &refusal), 0),
+            Outcome::NamespaceRefused(refusal) => (8, position(&NAMESPACE_REJECTIONS, &refusal), 0),
             Outcome::HistoryTrimmed { rows, more } => (9, rows.into(), more.into()),
             Outcome::FeatureLevel(level) => (10, level.into(), 0),
-            Outcome::Refused(refused) => (11, position(&REFUSED, &refused), 0),
+            Outcome::Refused(refused) => (11, position(&INVALID_COMMANDS, &refused), 0),
             Outcome::NamingDone => (12, 0, 0),
-            Outcome::NamingRefused(refusal) => (13, position(&NAMING_REFUSALS, &refusal), 0),
+            Outcome::NamingRefused(refusal) => (13, position(&NAMING_REJECTIONS, &refusal), 0),
             Outcome::NamingChanged(count) => (14, count.into(), 0),
             Outcome::AccessDone => (15, 0, 0),
-            Outcome::AccessRefused(refusal) => (16, position(&ACCESS_REFUSALS, &refusal), 0),
-            Outcome::Lock(LockAnswer::Held { count, token }) => (17, count.into(), token),
-            Outcome::Lock(LockAnswer::Waiting { position }) => (18, position.into(), 0),
-            Outcome::Lock(LockAnswer::Released { count }) => (19, count.into(), 0),
-            Outcome::Lock(LockAnswer::Done) => (20, 0, 0),
-            Outcome::Lock(LockAnswer::Refused(refusal)) => (21, position(&LOCK_REFUSALS, &refusal), 0),
+            Outcome::AccessRefused(refusal) => (16, position(&ACCESS_REJECTIONS, &refusal), 0),
+            Outcome::Lock(LockOutcome::Held { count, token }) => (17, count.into(), token),
+            Outcome::Lock(LockOutcome::Waiting { position }) => (18, position.into(), 0),
+            Outcome::Lock(LockOutcome::Released { count }) => (19, count.into(), 0),
+            Outcome::Lock(LockOutcome::Done) => (20, 0, 0),
+            Outcome::Lock(LockOutcome::Refused(refusal)) => (21, position(&LOCK_REJECTIONS, &refusal), 0),
             Outcome::FollowDone => (30, 0, 0),
-            Outcome::FollowRefused(refusal) => (31, position(&FOLLOW_REFUSALS, &refusal), 0),
+            Outcome::FollowRefused(refusal) => (31, position(&FOLLOW_REJECTIONS, &refusal), 0),
             Outcome::ResourceDone => (34, 0, 0),
             Outcome::ResourceRefused => (35, 0, 0),
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
@@ -143,11 +143,11 @@ impl Outcome {
             Outcome::AccessOutdated => (61, 0, 0),
             Outcome::ApprovalMissing => (44, 0, 0),
             Outcome::ProposalDone(id) => (45, id, 0),
-            Outcome::ProposalRefused(refusal) => (46, position(&PROPOSAL_REFUSALS, &refusal), 0),
+            Outcome::ProposalRefused(refusal) => (46, position(&PROPOSAL_REJECTIONS, &refusal), 0),
             Outcome::BatchRefused {
                 position: step,
                 reason,
-            } => (33, step.into(), position(&STEP_REFUSALS, &reason)),
+            } => (33, step.into(), position(&STEP_REJECTIONS, &reason)),
         }
     }
 
@@ -161,30 +161,30 @@ impl Outcome {
             3 => Outcome::ConfigUpdated(ConfigId(first)),
             4 => Outcome::ConfigsRemoved(number()?),
             5 => Outcome::CasMismatch,
-            6 => Outcome::GrayRefused(*at(&GRAY_ERRORS, first)?),
+            6 => Outcome::GrayRefused(*item_at(&GRAY_ERRORS, first)?),
             7 => Outcome::NamespaceDone,
-            8 => Outcome::NamespaceRefused(*at(&NAMESPACE_REFUSALS, first)?),
+            8 => Outcome::NamespaceRefused(*item_at(&NAMESPACE_REJECTIONS, first)?),
             9 => Outcome::HistoryTrimmed {
                 rows: number()?,
                 more: second != 0,
             },
             10 => Outcome::FeatureLevel(number()?),
-            11 => Outcome::Refused(*at(&REFUSED, first)?),
+            11 => Outcome::Refused(*item_at(&INVALID_COMMANDS, first)?),
             12 => Outcome::NamingDone,
-            13 => Outcome::NamingRefused(*at(&NAMING_REFUSALS, first)?),
+            13 => Outcome::NamingRefused(*item_at(&NAMING_REJECTIONS, first)?),
             14 => Outcome::NamingChanged(number()?),
             15 => Outcome::AccessDone,
-            16 => Outcome::AccessRefused(*at(&ACCESS_REFUSALS, first)?),
-            17 => Outcome::Lock(LockAnswer::Held {
+            16 => Outcome::AccessRefused(*item_at(&ACCESS_REJECTIONS, first)?),
+            17 => Outcome::Lock(LockOutcome::Held {
                 count: number()?,
                 token: second,
             }),
-            18 => Outcome::Lock(LockAnswer::Waiting { position: number()? }),
-            19 => Outcome::Lock(LockAnswer::Released { count: number()? }),
-            20 => Outcome::Lock(LockAnswer::Done),
-            21 => Outcome::Lock(LockAnswer::Refused(*at(&LOCK_REFUSALS, first)?)),
+            18 => Outcome::Lock(LockOutcome::Waiting { position: number()? }),
+            19 => Outcome::Lock(LockOutcome::Released { count: number()? }),
+            20 => Outcome::Lock(LockOutcome::Done),
+            21 => Outcome::Lock(LockOutcome::Refused(*item_at(&LOCK_REJECTIONS, first)?)),
             30 => Outcome::FollowDone,
-            31 => Outcome::FollowRefused(*at(&FOLLOW_REFUSALS, first)?),
+            31 => Outcome::FollowRefused(*item_at(&FOLLOW_REJECTIONS, first)?),
             34 => Outcome::ResourceDone,
             35 => Outcome::ResourceRefused,
             32 => Outcome::ConfigsChanged(number()?),
@@ -192,10 +192,10 @@ impl Outcome {
             61 => Outcome::AccessOutdated,
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
-            46 => Outcome::ProposalRefused(*at(&PROPOSAL_REFUSALS, first)?),
+            46 => Outcome::ProposalRefused(*item_at(&PROPOSAL_REJECTIONS, first)?),
             33 => Outcome::BatchRefused {
                 position: number()?,
-                reason: *at(&STEP_REFUSALS, second)?,
+                reason: *item_at(&STEP_REJECTIONS, second)?,
             },
             _ => return None,
         })
@@ -209,62 +209,62 @@ const GRAY_ERRORS: [GrayError; 4] = [
     GrayError::RuleVersion,
     GrayError::RuleKind,
 ];
-const NAMESPACE_REFUSALS: [namespace::NamespaceRefusal; 4] = [
-    namespace::NamespaceRefusal::Exists,
-    namespace::NamespaceRefusal::Missing,
-    namespace::NamespaceRefusal::BuiltIn,
-    namespace::NamespaceRefusal::TooMany,
+const NAMESPACE_REJECTIONS: [namespace::NamespaceError; 4] = [
+    namespace::NamespaceError::Exists,
+    namespace::NamespaceError::Missing,
+    namespace::NamespaceError::BuiltIn,
+    namespace::NamespaceError::TooMany,
 ];
-const NAMING_REFUSALS: [naming::ServiceRefusal; 5] = [
-    naming::ServiceRefusal::Exists,
-    naming::ServiceRefusal::Missing,
-    naming::ServiceRefusal::NotEmpty,
-    naming::ServiceRefusal::WrongKind,
-    naming::ServiceRefusal::TooLarge,
+const NAMING_REJECTIONS: [naming::ServiceRejection; 5] = [
+    naming::ServiceRejection::Exists,
+    naming::ServiceRejection::Missing,
+    naming::ServiceRejection::NotEmpty,
+    naming::ServiceRejection::WrongKind,
+    naming::ServiceRejection::TooLarge,
 ];
-const ACCESS_REFUSALS: [access::DirectoryRefusal; 9] = [
-    access::DirectoryRefusal::Exists,
-    access::DirectoryRefusal::NoUser,
-    access::DirectoryRefusal::NoRole,
-    access::DirectoryRefusal::Begun,
-    access::DirectoryRefusal::LastAdministrator,
-    access::DirectoryRefusal::TooMany,
-    access::DirectoryRefusal::Locked,
-    access::DirectoryRefusal::NameTaken,
-    access::DirectoryRefusal::NotBegun,
+const ACCESS_REJECTIONS: [access::DirectoryError; 9] = [
+    access::DirectoryError::Exists,
+    access::DirectoryError::NoUser,
+    access::DirectoryError::NoRole,
+    access::DirectoryError::Begun,
+    access::DirectoryError::LastAdministrator,
+    access::DirectoryError::TooMany,
+    access::DirectoryError::Locked,
+    access::DirectoryError::NameTaken,
+    access::DirectoryError::NotBegun,
 ];
-const LOCK_REFUSALS: [lock::LockRefusal; 3] = [
-    lock::LockRefusal::Taken,
-    lock::LockRefusal::NotHeld,
-    lock::LockRefusal::TooMany,
+const LOCK_REJECTIONS: [lock::LockRejection; 3] = [
+    lock::LockRejection::Taken,
+    lock::LockRejection::NotHeld,
+    lock::LockRejection::TooMany,
 ];
-const FOLLOW_REFUSALS: [follow::FollowRefusal; 3] = [
-    follow::FollowRefusal::Busy,
-    follow::FollowRefusal::Nothing,
-    follow::FollowRefusal::NotEmpty,
+const FOLLOW_REJECTIONS: [follow::FollowRejection; 3] = [
+    follow::FollowRejection::Busy,
+    follow::FollowRejection::Nothing,
+    follow::FollowRejection::NotEmpty,
 ];
-const STEP_REFUSALS: [StepRefusal; 5] = [
-    StepRefusal::Unexpected,
-    StepRefusal::Gray(GrayError::TooMany),
-    StepRefusal::Gray(GrayError::RuleFormat),
-    StepRefusal::Gray(GrayError::RuleVersion),
-    StepRefusal::Gray(GrayError::RuleKind),
+const STEP_REJECTIONS: [BatchStepError; 5] = [
+    BatchStepError::Unexpected,
+    BatchStepError::Gray(GrayError::TooMany),
+    BatchStepError::Gray(GrayError::RuleFormat),
+    BatchStepError::Gray(GrayError::RuleVersion),
+    BatchStepError::Gray(GrayError::RuleKind),
 ];
-const PROPOSAL_REFUSALS: [ProposalRefusal; 12] = [
-    ProposalRefusal::Missing,
-    ProposalRefusal::Ended,
-    ProposalRefusal::Superseded,
-    ProposalRefusal::NoPerson,
-    ProposalRefusal::Own,
-    ProposalRefusal::TooNew,
-    ProposalRefusal::NotApproved,
-    ProposalRefusal::NotAllowed,
-    ProposalRefusal::TooMany,
-    ProposalRefusal::NoRight,
-    ProposalRefusal::TooManyOwn,
-    ProposalRefusal::TooManyOpen,
+const PROPOSAL_REJECTIONS: [ProposalError; 12] = [
+    ProposalError::Missing,
+    ProposalError::Ended,
+    ProposalError::Superseded,
+    ProposalError::NoPerson,
+    ProposalError::Own,
+    ProposalError::TooNew,
+    ProposalError::NotApproved,
+    ProposalError::NotAllowed,
+    ProposalError::TooMany,
+    ProposalError::NoRight,
+    ProposalError::TooManyOwn,
+    ProposalError::TooManyOpen,
 ];
-const REFUSED: [InvalidCommand; 3] = [
+const INVALID_COMMANDS: [InvalidCommand; 3] = [
     InvalidCommand::Malformed,
     InvalidCommand::FeatureLevel,
     InvalidCommand::Anonymous,
@@ -275,7 +275,7 @@ fn position<T: PartialEq>(all: &[T], one: &T) -> u64 {
     position.expect("every variant is in its list") as u64
 }
 
-fn at<T>(all: &[T], position: u64) -> Option<&T> {
+fn item_at<T>(all: &[T], position: u64) -> Option<&T> {
     all.get(usize::try_from(position).ok()?)
 }
 
@@ -284,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_come_back() {
+    fn outcome_rows_round_trip() {
         let mut outcomes = vec![
             Outcome::Unknown,
             Outcome::SessionOpened,
@@ -298,10 +298,10 @@ mod tests {
             Outcome::NamingDone,
             Outcome::NamingChanged(u32::MAX),
             Outcome::AccessDone,
-            Outcome::Lock(LockAnswer::Held { count: 2, token: 3 }),
-            Outcome::Lock(LockAnswer::Waiting { position: 4 }),
-            Outcome::Lock(LockAnswer::Released { count: 5 }),
-            Outcome::Lock(LockAnswer::Done),
+            Outcome::Lock(LockOutcome::Held { count: 2, token: 3 }),
+            Outcome::Lock(LockOutcome::Waiting { position: 4 }),
+            Outcome::Lock(LockOutcome::Released { count: 5 }),
+            Outcome::Lock(LockOutcome::Done),
             Outcome::FollowDone,
             Outcome::ConfigsChanged(1_000),
             Outcome::ResourceDone,
@@ -311,18 +311,18 @@ mod tests {
             Outcome::Released(8),
             Outcome::AccessOutdated,
         ];
-        outcomes.extend(STEP_REFUSALS.map(|reason| Outcome::BatchRefused {
+        outcomes.extend(STEP_REJECTIONS.map(|reason| Outcome::BatchRefused {
             position: 999,
             reason,
         }));
-        outcomes.extend(PROPOSAL_REFUSALS.map(Outcome::ProposalRefused));
-        outcomes.extend(LOCK_REFUSALS.map(|refusal| Outcome::Lock(LockAnswer::Refused(refusal))));
-        outcomes.extend(ACCESS_REFUSALS.map(Outcome::AccessRefused));
+        outcomes.extend(PROPOSAL_REJECTIONS.map(Outcome::ProposalRefused));
+        outcomes.extend(LOCK_REJECTIONS.map(|refusal| Outcome::Lock(LockOutcome::Refused(refusal))));
+        outcomes.extend(ACCESS_REJECTIONS.map(Outcome::AccessRefused));
         outcomes.extend(GRAY_ERRORS.map(Outcome::GrayRefused));
-        outcomes.extend(NAMESPACE_REFUSALS.map(Outcome::NamespaceRefused));
-        outcomes.extend(REFUSED.map(Outcome::Refused));
-        outcomes.extend(NAMING_REFUSALS.map(Outcome::NamingRefused));
-        outcomes.extend(FOLLOW_REFUSALS.map(Outcome::FollowRefused));
+        outcomes.extend(NAMESPACE_REJECTIONS.map(Outcome::NamespaceRefused));
+        outcomes.extend(INVALID_COMMANDS.map(Outcome::Refused));
+        outcomes.extend(NAMING_REJECTIONS.map(Outcome::NamingRefused));
+        outcomes.extend(FOLLOW_REJECTIONS.map(Outcome::FollowRefused));
         for outcome in outcomes {
             assert_eq!(Outcome::from_row(outcome.as_row()), Some(outcome));
         }

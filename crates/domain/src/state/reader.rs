@@ -2,9 +2,9 @@
 
 mod audit;
 mod follow;
-mod holdings;
 mod lock;
 mod naming;
+mod object_counts;
 mod proposal;
 mod release;
 mod resource;
@@ -12,7 +12,7 @@ mod trim;
 
 pub use audit::AuditRows;
 #[cfg(test)]
-pub(super) use naming::Overridden;
+pub(super) use naming::OverrideInfo;
 pub use trim::OldestHistory;
 
 use std::collections::HashMap;
@@ -28,18 +28,19 @@ use storage::{SecretHash, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
 use super::digest::Digest;
-use super::heads::{self, Orphans};
+use super::digest_history::{DigestHistory, DigestPoint};
+use super::heads::{self, OrphanedHistories};
 use super::rows::{self, HistoryHead, RowError, StoredHistory};
-use super::trail::{Point, Trail};
-use crate::access::{Directory, Visible};
+use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
-    Client, ConfigId, Detail, Entry, Gray, GrayVersions, History, HistoryId, Query, Selected, Store, Variant,
+    Client, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, History, HistoryId, Query, SelectedVersion,
+    Store, VersionSelector,
 };
-use crate::follow::Task;
+use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, Md5, NamespaceId, Page, PageRequest};
 use crate::namespace::{Namespaces, Summary};
-use crate::proposal::{Ledger, Rules};
+use crate::proposal::{ProposalIndex, Rules};
 
 /// The applied state, shared by any number of readers.
 ///
@@ -57,9 +58,9 @@ pub struct Reader {
     /// The approval rules: which configs can change only through approved proposals.
     rules: ArcSwap<Rules>,
     /// Authors and times of all proposals.
-    ledger: ArcSwap<Ledger>,
+    ledger: ArcSwap<ProposalIndex>,
     /// Locked for a few microseconds at a time.
-    trail: Mutex<Trail>,
+    trail: Mutex<DigestHistory>,
 }
 
 impl fmt::Debug for Reader {
@@ -77,7 +78,7 @@ pub(super) struct View {
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
     /// The current sync task, if any.
-    followed: ArcSwapOption<Task>,
+    followed: ArcSwapOption<SyncTask>,
     documents: ArcSwap<Documents>,
 }
 
@@ -96,8 +97,8 @@ pub enum ReadError {
 }
 
 impl Reader {
-    pub(super) fn new(tables: Tables, view: View, point: Point, level: u32) -> Reader {
-        let mut trail = Trail::default();
+    pub(super) fn new(tables: Tables, view: View, point: DigestPoint, level: u32) -> Reader {
+        let mut trail = DigestHistory::default();
         trail.restart(point);
         Reader {
             view: ArcSwap::from_pointee(view),
@@ -123,21 +124,21 @@ impl Reader {
 
     /// The newest applied entry with the digest of the state after it. `None` while there is none, or while a snapshot
     /// is being installed.
-    pub fn newest_point(&self) -> Option<Point> {
-        self.whole(self.trail().newest()).ok().flatten()
+    pub fn newest_point(&self) -> Option<DigestPoint> {
+        self.check_not_reloading(self.trail().newest()).ok().flatten()
     }
 
     /// The digest of the state after this entry. `None` for entries that are too old or not applied yet.
-    pub fn point(&self, index: Index) -> Option<Point> {
-        self.whole(self.trail().at(index)).ok().flatten()
+    pub fn point(&self, index: Index) -> Option<DigestPoint> {
+        self.check_not_reloading(self.trail().at(index)).ok().flatten()
     }
 
     /// A consistent view of all rows at this moment.
     pub(super) fn view_of_tables(&self) -> Result<TablesView, ReadError> {
-        self.whole(self.tables.view())
+        self.check_not_reloading(self.tables.view())
     }
 
-    fn trail(&self) -> MutexGuard<'_, Trail> {
+    fn trail(&self) -> MutexGuard<'_, DigestHistory> {
         self.trail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -148,7 +149,7 @@ impl Reader {
 
     /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
     /// stable version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
+    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
         self.view.load().store.select(key, client)
     }
 
@@ -168,7 +169,7 @@ impl Reader {
     }
 
     /// Returns a page of the visible configs that match the query, ordered by ID.
-    pub fn search(&self, query: &Query, visible: &Visible, page: PageRequest) -> Page<Arc<Entry>> {
+    pub fn search(&self, query: &Query, visible: &VisibilityFilter, page: PageRequest) -> Page<Arc<Entry>> {
         self.view.load().store.search(query, visible, page)
     }
 
@@ -179,14 +180,14 @@ impl Reader {
     pub fn try_for_each<E>(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         found: impl FnMut(Arc<Entry>) -> Result<(), E>,
     ) -> Result<(), E> {
         self.view.load_full().store.try_for_each(query, visible, found)
     }
 
     /// Calls `found` for each visible config that matches the query, ordered by ID.
-    pub fn for_each(&self, query: &Query, visible: &Visible, found: impl FnMut(Arc<Entry>)) {
+    pub fn for_each(&self, query: &Query, visible: &VisibilityFilter, found: impl FnMut(Arc<Entry>)) {
         self.view.load_full().store.for_each(query, visible, found);
     }
 
@@ -235,9 +236,9 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn detail(&self, key: &ConfigKey) -> Result<Option<Detail>, ReadError> {
+    pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>, ReadError> {
         let row = self.tables.get(rows::CONFIGS, key.as_bytes())?;
-        self.whole(
+        self.check_not_reloading(
             row.map(|row| rows::read_config(key.as_bytes(), row))
                 .transpose()?,
         )
@@ -256,14 +257,14 @@ impl Reader {
         for position in positions {
             items.extend(row(&tables, key, head, head.next - 1 - position as u64)?);
         }
-        self.whole(Page::new(page, total, items))
+        self.check_not_reloading(Page::new(page, total, items))
     }
 
     /// Returns the newest history row of each deleted config whose key satisfies `wanted`.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn deleted(&self, wanted: impl Fn(&ConfigKey) -> bool) -> Result<Vec<History>, ReadError> {
+    pub fn deleted_configs(&self, wanted: impl Fn(&ConfigKey) -> bool) -> Result<Vec<History>, ReadError> {
         let tables = self.tables()?;
         let mut found = Vec::new();
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
@@ -278,7 +279,7 @@ impl Reader {
                 found.extend(row(&tables, &key, head, head.next - 1)?);
             }
         }
-        self.whole(found)
+        self.check_not_reloading(found)
     }
 
     /// Returns a row of a config's history by ID; `None` if the config has no such row.
@@ -296,13 +297,13 @@ impl Reader {
             let middle = oldest + (next - oldest) / 2;
             match stored_rows(&tables, key, middle..next).next().transpose()? {
                 Some((sequence, found)) if found.row.id == id => {
-                    return self.whole(filled(&tables, head, sequence, found)?);
+                    return self.check_not_reloading(with_content(&tables, head, sequence, found)?);
                 }
                 Some((sequence, found)) if found.row.id < id => oldest = sequence + 1,
                 _ => next = middle,
             }
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 
     /// Returns the newest history row for the config or gray version with this ID.
@@ -315,10 +316,10 @@ impl Reader {
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.config_id == config {
-                return self.whole(filled(&tables, head, sequence, found)?);
+                return self.check_not_reloading(with_content(&tables, head, sequence, found)?);
             }
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 
     /// Returns whether a config or one of its gray versions previously had content with this MD5.
@@ -330,26 +331,28 @@ impl Reader {
         let head = head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             if found?.1.row.md5 == md5 {
-                return self.whole(true);
+                return self.check_not_reloading(true);
             }
         }
-        self.whole(false)
+        self.check_not_reloading(false)
     }
 
     /// Returns the previous content with this MD5 of a config or one of its gray versions.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_text(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
+    pub fn history_content(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
         let head = head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.md5 == md5 {
-                return self.whole(filled(&tables, head, sequence, found)?.map(|row| row.content));
+                return self.check_not_reloading(
+                    with_content(&tables, head, sequence, found)?.map(|row| row.content),
+                );
             }
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 
     /// Users, roles and permissions.
@@ -373,11 +376,11 @@ impl Reader {
     }
 
     /// Returns the current sync task, from memory.
-    pub fn follows(&self) -> Option<Arc<Task>> {
+    pub fn sync_task(&self) -> Option<Arc<SyncTask>> {
         self.view.load().followed.load_full()
     }
 
-    pub(super) fn follow(&self, task: Option<Arc<Task>>) {
+    pub(super) fn set_sync_task(&self, task: Option<Arc<SyncTask>>) {
         self.view.load().followed.store(task);
     }
 
@@ -390,19 +393,19 @@ impl Reader {
         self.view.load().documents.store(Arc::new(documents));
     }
 
-    pub(super) fn namespaces_now(&self) -> Arc<Namespaces> {
+    pub(super) fn current_namespaces(&self) -> Arc<Namespaces> {
         self.view.load().namespaces.load_full()
     }
 
     /// Records the digests after the newest entries.
-    pub(super) fn walked(&self, points: Vec<Point>) {
+    pub(super) fn record_points(&self, points: Vec<DigestPoint>) {
         let mut trail = self.trail();
         points.into_iter().for_each(|point| trail.push(point));
     }
 
     /// Makes the changes of a batch visible. The applied index is raised last, so a reader that sees the index also
     /// sees the changes.
-    pub(super) fn show(
+    pub(super) fn publish_changes(
         &self,
         configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
         grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
@@ -428,7 +431,7 @@ impl Reader {
         self.applied.store(applied.0, Ordering::Release);
     }
 
-    pub(super) fn replace(&self, view: View, point: Point, level: u32) {
+    pub(super) fn replace(&self, view: View, point: DigestPoint, level: u32) {
         self.trail().restart(point);
         self.view.store(Arc::new(view));
         self.level.store(level, Ordering::Release);
@@ -443,12 +446,12 @@ impl Reader {
     /// A consistent view of the tables at this moment.
     fn tables(&self) -> Result<TablesView, ReadError> {
         let view = self.tables.view();
-        self.whole(view)
+        self.check_not_reloading(view)
     }
 
     /// Returns `read`, unless a snapshot installation has started in the meantime, in which case it may mix both
     /// states.
-    fn whole<T>(&self, read: T) -> Result<T, ReadError> {
+    fn check_not_reloading<T>(&self, read: T) -> Result<T, ReadError> {
         if self.reloading.load(Ordering::SeqCst) {
             Err(ReadError::Reloading)
         } else {
@@ -459,7 +462,10 @@ impl Reader {
 
 impl View {
     /// Loads the in-memory part from the tables and computes its digest.
-    pub(super) fn read(tables: &Tables, is_lone: bool) -> Result<(View, Orphans, Digest), OpenError> {
+    pub(super) fn read(
+        tables: &Tables,
+        is_lone: bool,
+    ) -> Result<(View, OrphanedHistories, Digest), OpenError> {
         let store = Store::default();
         let mut entries = Vec::new();
         let mut digest = Digest::default();
@@ -505,7 +511,7 @@ impl View {
                 access.take(rows::access::read(table, &key, row)?);
             }
         }
-        let followed = tables.get(rows::follow::TASK, &rows::follow::task_key())?;
+        let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::task_key())?;
         let followed = followed.map(rows::follow::read_task).transpose()?;
         let mut documents = Documents::default();
         for row in tables.scan(rows::naming::SWITCHES, &[]) {
@@ -537,7 +543,7 @@ fn row(
     sequence: u64,
 ) -> Result<Option<History>, ReadError> {
     match stored_rows(tables, key, sequence..=sequence).next().transpose()? {
-        Some((_, stored)) => filled(tables, head, sequence, stored),
+        Some((_, stored)) => with_content(tables, head, sequence, stored),
         None => Ok(None),
     }
 }
@@ -558,7 +564,7 @@ fn stored_rows<'a>(
 
 /// Returns a history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if the
 /// content is lost.
-fn filled(
+fn with_content(
     tables: &TablesView,
     head: HistoryHead,
     sequence: u64,
@@ -568,20 +574,21 @@ fn filled(
     if !content_follows {
         return Ok(Some(row));
     }
-    let found = following(tables, &row.key, sequence + 1..head.next)?.filter(|(md5, _)| *md5 == row.md5);
+    let found =
+        next_stable_content(tables, &row.key, sequence + 1..head.next)?.filter(|(md5, _)| *md5 == row.md5);
     Ok(found.map(|(_, content)| History { content, ..row }))
 }
 
 /// Returns the content of the first of these rows that belongs to the stable version, or the content of the current
 /// config if there is none.
-fn following(
+fn next_stable_content(
     tables: &TablesView,
     key: &ConfigKey,
     later: Range<u64>,
 ) -> Result<Option<(Md5, Bytes)>, ReadError> {
     for found in stored_rows(tables, key, later) {
         let StoredHistory { row, content_follows } = found?.1;
-        if row.variant == Variant::Formal && !content_follows {
+        if row.variant == VersionSelector::Formal && !content_follows {
             return Ok(Some((row.md5, row.content)));
         }
     }

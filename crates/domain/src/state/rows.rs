@@ -61,10 +61,12 @@ use super::command::{
     CommandError, md5_from_wire, rule_from_wire, rule_to_wire, type_from_wire, type_to_wire,
     variant_from_wire, variant_to_wire,
 };
-use super::dedup::{BLOCK, Session};
+use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
-use crate::config::{ConfigId, Detail, Entry, Gray, History, HistoryId, HistoryMark, Operation, Variant};
-use crate::follow::reason_without_login;
+use crate::config::{
+    ConfigId, Entry, EntryWithAuthor, Gray, History, HistoryId, HistoryPosition, Operation, VersionSelector,
+};
+use crate::follow::reason_without_credentials;
 use crate::model::{Attributes, ConfigKey, HttpDate};
 use crate::namespace::Namespace;
 
@@ -74,9 +76,12 @@ pub(super) use crate::kinds::tables::{
 
 /// Description of these tables for storage repairs.
 pub const LAYOUT: StateLayout = StateLayout {
-    dispensable: DISPENSABLE,
+    dispensable: DISCARDABLE_TABLES,
     membership: Some(|tables| {
-        let row = tables.get(MEMBERSHIP, ONLY)?.map(read_membership).transpose();
+        let row = tables
+            .get(MEMBERSHIP, SINGLETON_KEY)?
+            .map(read_membership)
+            .transpose();
         let row = row.map_err(|_malformed| StorageError::StateRecord { what: "membership" })?;
         Ok(row.map(|(_, configuration)| configuration))
     }),
@@ -84,7 +89,7 @@ pub const LAYOUT: StateLayout = StateLayout {
 
 /// The tables from which an operator may discard damaged rows, with names for the report. The rest of the state stays
 /// consistent, and no user, permission or approval rule is lost.
-const DISPENSABLE: &[(Table, &str)] = &[
+const DISCARDABLE_TABLES: &[(Table, &str)] = &[
     (CONFIGS, "configs"),
     (GRAYS, "gray versions"),
     (HISTORY_HEADS, "config history heads"),
@@ -94,7 +99,7 @@ const DISPENSABLE: &[(Table, &str)] = &[
 ];
 
 /// Key of the row in tables that have a single row.
-pub(super) const ONLY: &[u8] = &[];
+pub(super) const SINGLETON_KEY: &[u8] = &[];
 
 /// A row that cannot be decoded: it was written by a newer version, or was damaged in a way that the database's
 /// checksums did not detect.
@@ -108,7 +113,7 @@ pub struct RowError {
 }
 
 /// Range of the existing rows in a config's history: those numbered `oldest..next`, except for lost ones
-/// ([`DISPENSABLE`]).
+/// ([`DISCARDABLE_TABLES`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct HistoryHead {
     /// Number of the oldest row.
@@ -210,7 +215,7 @@ pub(super) fn read_block(key: &[u8], row: Bytes) -> Result<(NodeId, Vec<(u64, Ou
     let row = wire::ResultBlock::decode(row).map_err(row_error(table))?;
     let outcomes = row.results.into_iter().map(|result| {
         let outcome = Outcome::from_row((result.kind, result.first, result.second));
-        let outcome = outcome.filter(|_| result.counter / BLOCK == block);
+        let outcome = outcome.filter(|_| result.counter / OUTCOME_BLOCK_SIZE == block);
         Ok((
             result.counter,
             outcome.ok_or_else(|| row_error(table)("unknown command result"))?,
@@ -241,7 +246,7 @@ pub(super) fn read_namespace(row: Bytes) -> Result<Namespace, RowError> {
     })
 }
 
-pub(super) fn config(detail: &Detail) -> wire::ConfigRow {
+pub(super) fn config(detail: &EntryWithAuthor) -> wire::ConfigRow {
     let entry = &detail.entry;
     let Attributes {
         kind,
@@ -272,7 +277,7 @@ pub(super) fn config(detail: &Detail) -> wire::ConfigRow {
     }
 }
 
-pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<Detail, RowError> {
+pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, RowError> {
     let table = "configs";
     let key = ConfigKey::from_bytes(key).ok_or_else(|| row_error(table)("the key is malformed"))?;
     let row = wire::ConfigRow::decode(row).map_err(row_error(table))?;
@@ -298,9 +303,9 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<Detail, RowError> {
         created_ms: row.created_ms,
         modified_ms: row.modified_ms,
         last_modified: HttpDate::from_ms(row.modified_ms),
-        history: HistoryMark::default(),
+        history: HistoryPosition::default(),
     };
-    Ok(Detail {
+    Ok(EntryWithAuthor {
         entry,
         user: row.user,
         ip: row.ip,
@@ -320,7 +325,7 @@ fn text_to_wire(text: &Option<Box<str>>) -> Option<String> {
 }
 
 /// Encodes the attributes that gray version rows and history rows have since feature level 3.
-fn more_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
+fn extra_attributes_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
     let Attributes {
         kind: _,
         app_name: _,
@@ -387,7 +392,8 @@ pub(super) fn gray(gray: &Gray) -> Bytes {
         ip: gray.ip.to_string(),
         rule: Some(rule_to_wire(&gray.rule)),
         // Below level 3, a gray version has none of these attributes.
-        more: Some(more_to_wire(&gray.attributes)).filter(|more| *more != wire::MoreAttributes::default()),
+        more: Some(extra_attributes_to_wire(&gray.attributes))
+            .filter(|more| *more != wire::MoreAttributes::default()),
     };
     row.encode_to_vec().into()
 }
@@ -482,7 +488,8 @@ pub(super) struct StoredHistory {
 ///
 /// Imported rows always include their content, because the source registry may be missing changes between them.
 pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow {
-    let content_follows = is_own && row.operation == Operation::Insert && row.variant == Variant::Formal;
+    let content_follows =
+        is_own && row.operation == Operation::Insert && row.variant == VersionSelector::Formal;
     let operation = match row.operation {
         Operation::Insert => wire::Operation::Insert,
         Operation::Update => wire::Operation::Update,
@@ -514,7 +521,7 @@ pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow
         message: row.message.to_string(),
         day,
         content_follows,
-        more: row.is_whole.then(|| more_to_wire(&row.attributes)),
+        more: row.is_whole.then(|| extra_attributes_to_wire(&row.attributes)),
         release: row.release,
     }
 }
@@ -559,16 +566,16 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
         at_ms: row.at_ms,
         user: row.user.into(),
         ip: row.ip.into(),
-        message: (&*reason_without_login(&row.message)).into(),
+        message: (&*reason_without_credentials(&row.message)).into(),
         release: row.release,
     };
     Ok(StoredHistory { row, content_follows })
 }
 
 /// Strips the credentials of a synced registry from the reason in a history row.
-pub(super) fn history_without_login(stored: Bytes) -> Result<Bytes, RowError> {
+pub(super) fn history_without_credentials(stored: Bytes) -> Result<Bytes, RowError> {
     let mut row = wire::HistoryRow::decode(stored.clone()).map_err(row_error("history"))?;
-    let Cow::Owned(message) = reason_without_login(&row.message) else {
+    let Cow::Owned(message) = reason_without_credentials(&row.message) else {
         return Ok(stored);
     };
     row.message = message;

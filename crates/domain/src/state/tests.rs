@@ -28,12 +28,13 @@ use bytes::Bytes;
 use raft::EntryKind;
 
 use super::*;
-use crate::access::Visible;
+use crate::access::VisibilityFilter;
 use crate::config::{
-    Client, ConfigId, GrayError, GrayVersions, Pattern, Publish, Query, Removal, Selected, Variant, Versions,
+    Client, ConfigId, GrayError, GrayVersions, Pattern, Publish, Query, Removal, SelectedVersion,
+    VersionSelector, Versions,
 };
 use crate::model::{ConfigKey, Md5, NamespaceId, PageRequest};
-use crate::namespace::{NamespaceData, NamespaceRefusal};
+use crate::namespace::{NamespaceData, NamespaceError};
 use support::{Log, Node, authorship, key, put};
 
 fn page(number: usize, size: usize) -> PageRequest {
@@ -49,7 +50,7 @@ fn run(node: &mut Node, log: &mut Log, command: Command) -> Outcome {
 }
 
 #[test]
-fn a_publish_is_readable_with_everything_it_brought() {
+fn published_config_is_readable_with_all_fields() {
     let (mut node, mut log) = Node::with_session();
     let publish = Publish {
         description: Some("about".into()),
@@ -77,20 +78,22 @@ fn a_publish_is_readable_with_everything_it_brought() {
         ..Query::all(NamespaceId::default())
     };
     assert_eq!(
-        reader.search(&by_tag, &Visible::everything(), page(1, 10)).items,
+        reader
+            .search(&by_tag, &VisibilityFilter::everything(), page(1, 10))
+            .items,
         vec![entry]
     );
 }
 
 #[test]
-fn events_tell_what_a_client_can_notice_in_log_order() {
+fn events_report_visible_changes_in_log_order() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
         log.command(put("d", "one", 1)),
         log.command(put("d", "one", 2)),
         log.command(put("d", "two", 3)),
         log.command(Command::ConfigPut(Box::new(Publish {
-            variant: Variant::beta("10.0.0.1"),
+            variant: VersionSelector::beta("10.0.0.1"),
             ..Publish::new(key("d"), "beta", authorship(4))
         }))),
         log.command(Command::ConfigRemove(Removal {
@@ -136,13 +139,13 @@ fn events_tell_what_a_client_can_notice_in_log_order() {
     };
     assert!(matches!(
         node.reader().select(&key("d"), &client),
-        Some(Selected::Gray(_))
+        Some(SelectedVersion::Gray(_))
     ));
     assert!(node.reader().select(&key("d"), &Client::default()).is_none());
 }
 
 #[test]
-fn removing_by_id_spares_a_config_that_came_back() {
+fn removal_by_id_skips_recreated_config() {
     let (mut node, mut log) = Node::with_session();
     let Outcome::ConfigInserted(old) = run(&mut node, &mut log, put("d", "one", 1)) else {
         panic!("no insert")
@@ -179,7 +182,7 @@ fn run_quietly(node: &mut Node, log: &mut Log, command: Command) {
 }
 
 #[test]
-fn a_rule_that_makes_no_sense_and_an_eleventh_variant_are_refused() {
+fn invalid_gray_rule_and_eleventh_gray_version_are_rejected() {
     let (mut node, mut log) = Node::with_session();
     let gray = |variant| {
         Command::ConfigPut(Box::new(Publish {
@@ -188,20 +191,27 @@ fn a_rule_that_makes_no_sense_and_an_eleventh_variant_are_refused() {
         }))
     };
     let refused = Outcome::GrayRefused(GrayError::RuleFormat);
-    assert_eq!(run(&mut node, &mut log, gray(Variant::beta(" "))), refused);
+    assert_eq!(
+        run(&mut node, &mut log, gray(VersionSelector::beta(" "))),
+        refused
+    );
     for number in 0..10 {
-        let outcome = run(&mut node, &mut log, gray(Variant::tag(&format!("t{number}"))));
+        let outcome = run(
+            &mut node,
+            &mut log,
+            gray(VersionSelector::tag(&format!("t{number}"))),
+        );
         assert!(matches!(outcome, Outcome::ConfigInserted(_)), "{outcome:?}");
     }
     assert_eq!(
-        run(&mut node, &mut log, gray(Variant::tag("more"))),
+        run(&mut node, &mut log, gray(VersionSelector::tag("more"))),
         Outcome::GrayRefused(GrayError::TooMany)
     );
     assert_eq!(node.reader().grays(&key("d")).as_slice().len(), 10);
 }
 
 #[test]
-fn namespaces_count_what_is_in_them() {
+fn namespaces_count_their_configs() {
     let (mut node, mut log) = Node::with_session();
     let wanted = |id: &str, name: &str| NamespaceData {
         id: NamespaceId::new(id),
@@ -217,7 +227,7 @@ fn namespaces_count_what_is_in_them() {
         ),
         Outcome::NamespaceDone
     );
-    let exists = Outcome::NamespaceRefused(NamespaceRefusal::Exists);
+    let exists = Outcome::NamespaceRefused(NamespaceError::Exists);
     assert_eq!(
         run(
             &mut node,
@@ -226,7 +236,7 @@ fn namespaces_count_what_is_in_them() {
         ),
         exists
     );
-    let built_in = Outcome::NamespaceRefused(NamespaceRefusal::BuiltIn);
+    let built_in = Outcome::NamespaceRefused(NamespaceError::BuiltIn);
     assert_eq!(
         run(
             &mut node,
@@ -265,7 +275,7 @@ fn namespaces_count_what_is_in_them() {
         Command::NamespaceDelete(NamespaceId::new("dev")),
     );
     assert_eq!(node.reader().namespace(&NamespaceId::new("dev")), None);
-    let missing = Outcome::NamespaceRefused(NamespaceRefusal::Missing);
+    let missing = Outcome::NamespaceRefused(NamespaceError::Missing);
     assert_eq!(
         run(
             &mut node,
@@ -277,7 +287,7 @@ fn namespaces_count_what_is_in_them() {
 }
 
 #[test]
-fn a_command_that_makes_no_sense_is_a_result_and_the_next_one_is_applied() {
+fn invalid_command_is_rejected_and_apply_continues() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
         log.entry(EntryKind::Command, Bytes::new()),
@@ -308,7 +318,7 @@ fn a_command_that_makes_no_sense_is_a_result_and_the_next_one_is_applied() {
 
 /// A node must stop at an entry that it does not understand, instead of skipping it.
 #[test]
-fn an_unknown_version_or_kind_stops_applying_and_changes_nothing() {
+fn unknown_version_or_kind_stops_apply_without_changes() {
     let unknown: [fn(&mut Log) -> raft::Entry; 3] = [
         |log| {
             log.entry(
@@ -331,7 +341,7 @@ fn an_unknown_version_or_kind_stops_applying_and_changes_nothing() {
         assert!(
             matches!(
                 fault,
-                ApplyFault::UnknownCommand { .. } | ApplyFault::FeatureLevel { .. }
+                ApplyError::UnknownCommand { .. } | ApplyError::FeatureLevel { .. }
             ),
             "{fault}"
         );
@@ -339,13 +349,13 @@ fn an_unknown_version_or_kind_stops_applying_and_changes_nothing() {
         assert!(node.reader().get(&key("d")).is_none(), "nothing of it is shown");
         assert!(matches!(
             node.state_mut().apply(&entries[..1]),
-            Err(ApplyFault::Stopped)
+            Err(ApplyError::Stopped)
         ));
     }
 }
 
 #[test]
-fn the_chain_of_the_log_is_checked() {
+fn log_checksum_chain_is_verified() {
     let (mut node, mut log) = Node::with_session();
     let mut entry = log.command(put("d", "x", 1));
     entry.previous.0 ^= 1;
@@ -355,7 +365,7 @@ fn the_chain_of_the_log_is_checked() {
 }
 
 #[test]
-fn memberships_and_noops_move_the_applied_point() {
+fn membership_and_noop_entries_advance_applied_point() {
     let (mut node, mut log) = Node::with_session();
     let members = support::members(&[1, 2, 3]);
     let entries = [
@@ -371,14 +381,14 @@ fn memberships_and_noops_move_the_applied_point() {
 }
 
 #[test]
-fn a_snapshot_carries_everything_to_another_node() {
+fn snapshot_transfers_entire_state() {
     let (mut source, mut log) = Node::with_session();
     workload::run(&mut source, &mut log, 7, 300);
     let mut target = Node::joining(2);
     let view = source.state().tables().view();
     let meta = source
         .snapshots()
-        .make(&view, &source.state().configuration())
+        .create_from_view(&view, &source.state().configuration())
         .expect("a snapshot");
     assert_eq!(meta.last.index, log.last_index());
     target.receive(source.snapshots(), &meta);

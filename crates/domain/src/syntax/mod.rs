@@ -50,7 +50,7 @@ impl Format {
     /// is allowed.
     pub fn of(kind: ConfigType, data_id: &str) -> Option<Format> {
         let kind = match kind {
-            ConfigType::Text | ConfigType::Unset => ConfigType::of_file(data_id),
+            ConfigType::Text | ConfigType::Unset => ConfigType::from_file_name(data_id),
             kind => kind,
         };
         match kind {
@@ -103,7 +103,7 @@ impl fmt::Display for SyntaxError {
 
 /// Truncates a message that ends with a [`SyntaxError`] after the column number, because the rest may quote the
 /// content.
-pub fn without_quotes(message: &str) -> &str {
+pub fn without_content_excerpt(message: &str) -> &str {
     let ends = message.match_indices("no valid ").filter_map(|(at, _)| {
         let (place, _) = message[at..].split_once(": ")?;
         (place.contains(", line ") && place.contains(", column ")).then_some(at + place.len())
@@ -125,7 +125,7 @@ pub fn check(format: Format, text: &str) -> Result<(), SyntaxError> {
         Format::Xml => xml::check(text),
         Format::Properties => properties::check(text),
     };
-    found.map_err(|Fault { line, column, why }| SyntaxError {
+    found.map_err(|PositionedError { line, column, why }| SyntaxError {
         format,
         line,
         column,
@@ -135,15 +135,15 @@ pub fn check(format: Format, text: &str) -> Result<(), SyntaxError> {
 
 /// An error with its position: line and column start at 1, and the column is in characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Fault {
+struct PositionedError {
     line: usize,
     column: usize,
     why: String,
 }
 
-impl Fault {
+impl PositionedError {
     /// Creates an error at a byte offset.
-    fn at(text: &str, byte: usize, why: impl Into<String>) -> Fault {
+    fn at(text: &str, byte: usize, why: impl Into<String>) -> PositionedError {
         let before = text.as_bytes().get(..byte).unwrap_or(text.as_bytes());
         let line_begin = before
             .iter()
@@ -152,7 +152,7 @@ impl Fault {
         let in_line = before.get(line_begin..).unwrap_or_default();
         // Counts the first byte of each character.
         let is_first = |byte: &&u8| **byte & 0xc0 != 0x80;
-        Fault {
+        PositionedError {
             line: 1 + before.iter().filter(|&&byte| byte == b'\n').count(),
             column: 1 + in_line.iter().filter(is_first).count(),
             why: why.into(),
@@ -160,7 +160,7 @@ impl Fault {
     }
 }
 
-fn check_json(text: &str) -> Result<(), Fault> {
+fn check_json(text: &str) -> Result<(), PositionedError> {
     // Skips values without recursion, so that deep nesting cannot overflow the stack.
     let Err(error) = serde_json::from_slice::<IgnoredAny>(&without_comments(text)) else {
         return Ok(());
@@ -170,7 +170,7 @@ fn check_json(text: &str) -> Result<(), Fault> {
     let lines_before = text.split_inclusive('\n').take(error.line().saturating_sub(1));
     let line_begin: usize = lines_before.map(str::len).sum();
     let byte = line_begin + error.column().saturating_sub(1);
-    Err(Fault::at(text, byte, why))
+    Err(PositionedError::at(text, byte, why))
 }
 
 /// Replaces `// …` and `/* … */` comments in JSON with spaces, preserving line numbers and byte offsets. An

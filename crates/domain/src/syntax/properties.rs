@@ -1,7 +1,7 @@
 //! Properties files, as `java.util.Properties` reads them. The only possible error is `\u` without four hexadecimal
 //! digits, in a key or a value.
 
-use super::Fault;
+use super::PositionedError;
 
 /// Number of digits after `\u`.
 const DIGITS: u8 = 4;
@@ -10,8 +10,8 @@ const fn is_end(byte: u8) -> bool {
     matches!(byte, b'\n' | b'\r')
 }
 
-pub(super) fn check(text: &str) -> Result<(), Fault> {
-    let malformed = |at| Fault::at(text, at, "\\u must be followed by four hexadecimal digits");
+pub(super) fn check(text: &str) -> Result<(), PositionedError> {
+    let malformed = |at| PositionedError::at(text, at, "\\u must be followed by four hexadecimal digits");
     let mut bytes = text.bytes().enumerate().peekable();
     // Whether leading whitespace is being skipped, and whether the line continues the previous one.
     let (mut skips_blanks, mut continues) = (true, false);

@@ -12,7 +12,7 @@ fn error(format: Format, text: &str) -> (usize, usize, String) {
 }
 
 #[test]
-fn an_error_has_its_line_and_column() {
+fn error_reports_line_and_column() {
     for (format, text, line, column, why) in [
         (Format::Json, "{\n  \"é\": 1,\n  \"b\" 2\n}", 3, 7, "expected `:`"),
         (
@@ -61,7 +61,7 @@ fn an_error_has_its_line_and_column() {
 }
 
 #[test]
-fn what_applications_read_is_accepted() {
+fn content_readable_by_applications_is_accepted() {
     for (format, text) in [
         (Format::Json, "{\"a\": 1, \"a\": 2, \"b\": 1e999}"),
         (
@@ -114,7 +114,7 @@ fn what_applications_read_is_accepted() {
 }
 
 #[test]
-fn keys_in_toml_are_set_once() {
+fn duplicate_toml_keys_are_rejected() {
     for text in [
         "a = 1\na = 2\n",
         "[a]\n[b]\n[a]\n",
@@ -132,7 +132,7 @@ fn keys_in_toml_are_set_once() {
 }
 
 #[test]
-fn long_keys_in_toml_are_not_mixed_up() {
+fn long_toml_keys_do_not_collide() {
     let long = "a.".repeat(1_100);
     let text = format!("b = 1\n{long}b = 1\n{long}c = 1\n[{long}d]\nb = 1\n[{long}e]\nb = 1\n");
     assert_eq!(check(Format::Toml, &text), Ok(()));
@@ -141,7 +141,7 @@ fn long_keys_in_toml_are_not_mixed_up() {
 }
 
 #[test]
-fn numbers_in_toml_have_only_digits() {
+fn toml_numbers_require_valid_digits() {
     for number in ["80x", "8_080io", "0x1g", "0b12", "1.5.2", "1e", "+"] {
         error(Format::Toml, &format!("a = {number}\n"));
     }
@@ -164,7 +164,7 @@ fn numbers_in_toml_have_only_digits() {
 }
 
 #[test]
-fn depth_costs_no_stack() {
+fn deep_nesting_does_not_overflow_stack() {
     let many = 200_000;
     for (format, text) in [
         (Format::Json, "[".repeat(many)),
@@ -180,7 +180,7 @@ fn depth_costs_no_stack() {
 }
 
 #[test]
-fn the_type_or_the_extension_decides_on_the_format() {
+fn format_follows_type_or_extension() {
     for (kind, data_id, format) in [
         (ConfigType::Yaml, "a.json", Some(Format::Yaml)),
         (ConfigType::Text, "a.json", Some(Format::Json)),
@@ -193,7 +193,7 @@ fn the_type_or_the_extension_decides_on_the_format() {
 }
 
 #[test]
-fn the_first_pattern_that_matches_decides_on_the_mode() {
+fn first_matching_pattern_selects_mode() {
     let rule = |data_id: &str, mode| Rule {
         data_id: data_id.to_owned(),
         mode,
@@ -209,16 +209,16 @@ fn the_first_pattern_that_matches_decides_on_the_mode() {
 }
 
 #[test]
-fn a_message_can_be_cut_before_it_quotes_the_text() {
+fn message_can_be_truncated_before_content_excerpt() {
     let error = super::check(super::Format::Yaml, "sk-live: 1\nsk-live: 2\n").expect_err("a double key");
     let message = format!("no valid reason: none; {error}");
     assert!(message.contains("sk-live"), "{message}");
     assert_eq!(
-        super::without_quotes(&message),
+        super::without_content_excerpt(&message),
         "no valid reason: none; no valid YAML, line 2, column 1"
     );
     assert_eq!(
-        super::without_quotes("fix: more connections"),
+        super::without_content_excerpt("fix: more connections"),
         "fix: more connections"
     );
 }

@@ -9,7 +9,7 @@ use toml_parser::decoder::{Encoding, ScalarKind};
 use toml_parser::parser::{EventReceiver, ValidateWhitespace, parse_document};
 use toml_parser::{ErrorSink, Expected, ParseError, Raw, Source, Span};
 
-use super::Fault;
+use super::PositionedError;
 
 /// Larger documents are not checked: the parser uses up to 30 times their size in memory.
 const BYTES_MAX: usize = 1 << 20;
@@ -18,7 +18,7 @@ const DEPTH_MAX: usize = 100;
 /// Keys with more parts are not checked for duplicates, so that a megabyte of key parts is processed quickly.
 const PARTS_MAX: usize = 1_000;
 
-pub(super) fn check(text: &str) -> Result<(), Fault> {
+pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     if text.len() > BYTES_MAX {
         return Ok(());
     }
@@ -36,7 +36,7 @@ pub(super) fn check(text: &str) -> Result<(), Fault> {
         None => Ok(()),
         Some(error) => {
             let span = error.unexpected().or(error.context());
-            Err(Fault::at(
+            Err(PositionedError::at(
                 text,
                 span.map_or(0, |span| span.start()),
                 reason(&error),
@@ -88,7 +88,7 @@ struct Tables<'s> {
     is_long: bool,
 }
 
-type Done<T> = Result<T, ParseError>;
+type TomlResult<T> = Result<T, ParseError>;
 
 impl<'s> Tables<'s> {
     fn new(source: Source<'s>, has_failed: &'s Cell<bool>) -> Tables<'s> {
@@ -109,7 +109,7 @@ impl<'s> Tables<'s> {
         text.unwrap_or_default()
     }
 
-    fn forget_key(&mut self) {
+    fn clear_key(&mut self) {
         self.path.clear();
         self.is_long = false;
     }
@@ -131,7 +131,11 @@ impl<'s> Tables<'s> {
 
     /// Finds or creates the table that contains the last part of the key. Returns it with that part, or `None` if the
     /// key is too long or missing.
-    fn enter(&mut self, mut table: usize, is_header: bool) -> Done<Option<(usize, Cow<'s, str>, Span)>> {
+    fn enter(
+        &mut self,
+        mut table: usize,
+        is_header: bool,
+    ) -> TomlResult<Option<(usize, Cow<'s, str>, Span)>> {
         let mut path = std::mem::take(&mut self.path);
         if std::mem::take(&mut self.is_long) {
             return Ok(None);
@@ -148,7 +152,7 @@ impl<'s> Tables<'s> {
                     self.keys.insert((table, part), new);
                     new
                 }
-                Some((_, Node::Value)) => return Err(wrong("this value cannot be extended", at)),
+                Some((_, Node::Value)) => return Err(parse_error("this value cannot be extended", at)),
                 Some((_, Node::Array { last })) => last,
                 Some((number, Node::Table { .. })) => {
                     if !is_header {
@@ -162,7 +166,7 @@ impl<'s> Tables<'s> {
     }
 
     /// A header: `[a.b]`, or `[[a.b]]` for an array.
-    fn begin_table(&mut self, is_array: bool) -> Done<()> {
+    fn begin_table(&mut self, is_array: bool) -> TomlResult<()> {
         let defined = Node::Table { is_defined: true };
         let Some((parent, name, at)) = self.enter(0, true)? else {
             self.table = self.add(defined);
@@ -189,12 +193,12 @@ impl<'s> Tables<'s> {
                 self.set(number, defined);
                 number
             }
-            _ => return Err(wrong("duplicate key", at)),
+            _ => return Err(parse_error("duplicate key", at)),
         };
         Ok(())
     }
 
-    fn begin_value(&mut self) -> Done<()> {
+    fn begin_value(&mut self) -> TomlResult<()> {
         let table = self.around.last().copied().flatten().unwrap_or(self.table);
         let Some((parent, name, at)) = self.enter(table, false)? else {
             return Ok(());
@@ -202,16 +206,16 @@ impl<'s> Tables<'s> {
         let value = self.add(Node::Value);
         match self.keys.insert((parent, name), value) {
             None => Ok(()),
-            Some(_) => Err(wrong("duplicate key", at)),
+            Some(_) => Err(parse_error("duplicate key", at)),
         }
     }
 }
 
-fn wrong(why: &'static str, at: Span) -> ParseError {
+fn parse_error(why: &'static str, at: Span) -> ParseError {
     ParseError::new(why).with_unexpected(at)
 }
 
-fn report(done: Done<()>, errors: &mut dyn ErrorSink) {
+fn report(done: TomlResult<()>, errors: &mut dyn ErrorSink) {
     if let Err(error) = done {
         errors.report_error(error);
     }
@@ -219,7 +223,7 @@ fn report(done: Done<()>, errors: &mut dyn ErrorSink) {
 
 impl EventReceiver for Tables<'_> {
     fn std_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        self.forget_key();
+        self.clear_key();
     }
 
     fn std_table_close(&mut self, _: Span, errors: &mut dyn ErrorSink) {
@@ -227,7 +231,7 @@ impl EventReceiver for Tables<'_> {
     }
 
     fn array_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        self.forget_key();
+        self.clear_key();
     }
 
     fn array_table_close(&mut self, _: Span, errors: &mut dyn ErrorSink) {
@@ -284,19 +288,19 @@ impl EventReceiver for Tables<'_> {
         let mut value = Cow::Borrowed("");
         let raw = Raw::new_unchecked(self.text(span), encoding, span);
         let is_wrong = match raw.decode_scalar(&mut value, errors) {
-            ScalarKind::DateTime => !is_moment(&value),
+            ScalarKind::DateTime => !is_date_time(&value),
             ScalarKind::Float => value.parse::<f64>().is_err(),
             ScalarKind::Integer(radix) => !is_integer(&value, radix.value()),
             ScalarKind::String | ScalarKind::Boolean(_) => false,
         };
         if is_wrong {
-            errors.report_error(wrong("invalid number or date-time", span));
+            errors.report_error(parse_error("invalid number or date-time", span));
         }
     }
 
     fn newline(&mut self, _: Span, _: &mut dyn ErrorSink) {
         // After an error, a key may have no value.
-        self.forget_key();
+        self.clear_key();
     }
 }
 
@@ -307,7 +311,7 @@ fn is_integer(text: &str, radix: u32) -> bool {
 }
 
 /// Whether this looks like a date, a time or both. Jackson does not check that the date exists.
-fn is_moment(text: &str) -> bool {
+fn is_date_time(text: &str) -> bool {
     let digit = |found: char| if found.is_ascii_digit() { '0' } else { found };
     let shape: String = text.to_ascii_uppercase().chars().map(digit).collect();
     let is_time = |shape: &str| match shape.strip_prefix("00:00").map(|rest| rest.strip_prefix(":00")) {

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use roxmltree::{Document, Error, ParsingOptions};
 
-use super::Fault;
+use super::PositionedError;
 
 /// The parser uses up to 100 bytes per element. A document with more elements is only partially checked.
 const NODES_MAX: u32 = 1_000_000;
@@ -15,7 +15,7 @@ const NODES_MAX: u32 = 1_000_000;
 /// ordinary name character, as this character is.
 const COLON: char = '\u{2d0}';
 
-pub(super) fn check(text: &str) -> Result<(), Fault> {
+pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     let options = ParsingOptions {
         allow_dtd: true,
         nodes_limit: NODES_MAX,
@@ -23,11 +23,11 @@ pub(super) fn check(text: &str) -> Result<(), Fault> {
     };
     let plain = simplified(text).replace(':', COLON.encode_utf8(&mut [0; 2]));
     match Document::parse_with_options(&plain, options) {
-        Err(error) if !is_read_by_applications(&error, text) => {
+        Err(error) if !is_tolerated_by_applications(&error, text) => {
             let at = error.pos();
             let whole = error.to_string().replace(COLON, ":");
             let why = whole.rsplit_once(" at ").map_or(&*whole, |(why, _)| why);
-            Err(Fault {
+            Err(PositionedError {
                 line: at.row.try_into().unwrap_or(usize::MAX),
                 column: at.col.try_into().unwrap_or(usize::MAX),
                 why: why.to_owned(),
@@ -40,7 +40,7 @@ pub(super) fn check(text: &str) -> Result<(), Fault> {
 /// Blanks out the parts for which this parser is stricter than others: the declaration `<?xml …?>`, and everything in a
 /// document type definition except its entities.
 fn simplified(text: &str) -> Cow<'_, str> {
-    let ranges = unread(text);
+    let ranges = ignored_ranges(text);
     if ranges.is_empty() {
         return Cow::Borrowed(text);
     }
@@ -56,7 +56,7 @@ fn simplified(text: &str) -> Cow<'_, str> {
     Cow::Owned(simple)
 }
 
-fn unread(text: &str) -> Vec<Range<usize>> {
+fn ignored_ranges(text: &str) -> Vec<Range<usize>> {
     let mut prolog = Prolog { text, at: 0 };
     let mut found = Vec::new();
     let begins = text
@@ -65,12 +65,12 @@ fn unread(text: &str) -> Vec<Range<usize>> {
     if begins {
         found.extend(prolog.take("?>"));
     }
-    while prolog.skips_comment() {}
+    while prolog.skip_comment() {}
     if !prolog.rest().starts_with("<!DOCTYPE") || prolog.take_until(&['[', '>']) != Some('[') {
         return found;
     }
     loop {
-        while prolog.skips_comment() {}
+        while prolog.skip_comment() {}
         let rest = prolog.rest();
         let is_declaration = ["<!ELEMENT", "<!ATTLIST", "<!NOTATION"]
             .iter()
@@ -107,7 +107,7 @@ impl<'a> Prolog<'a> {
     }
 
     /// Skips whitespace and then a comment or processing instruction. Returns false if there is none.
-    fn skips_comment(&mut self) -> bool {
+    fn skip_comment(&mut self) -> bool {
         let spaces = [' ', '\t', '\r', '\n'];
         self.at += self.rest().len() - self.rest().trim_start_matches(spaces).len();
         let rest = self.rest();
@@ -161,7 +161,7 @@ fn unquoted(text: &str) -> impl Iterator<Item = usize> {
 }
 
 /// True for errors of this parser that application parsers do not report.
-fn is_read_by_applications(error: &Error, text: &str) -> bool {
+fn is_tolerated_by_applications(error: &Error, text: &str) -> bool {
     match error {
         Error::UnexpectedXmlUri(_)
         | Error::UnexpectedXmlnsUri(_)

@@ -6,7 +6,7 @@ use crate::platform;
 
 /// The lowest cgroup memory limit of this process, capped at the physical memory. 0 if neither is known.
 pub fn memory_bytes() -> usize {
-    let bytes = lowest_limit(|path| platform::kernel_report(path));
+    let bytes = lowest_limit(|path| platform::read_kernel_file(path));
     bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 
@@ -14,7 +14,7 @@ fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let machine = read(Path::new("/proc/meminfo")).and_then(|text| total_bytes(&text));
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let mut limits = Vec::from_iter(machine);
-    for (root, group, file) in groups.lines().filter_map(memory_group) {
+    for (root, group, file) in groups.lines().filter_map(memory_cgroup) {
         // A limit also applies to all descendant cgroups. In a container, the process's cgroup may be mounted as the
         // root.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
@@ -35,7 +35,7 @@ fn total_bytes(meminfo: &str) -> Option<u64> {
 
 /// Parses a line in the format of cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the name of
 /// the limit file.
-fn memory_group(line: &str) -> Option<(&'static str, &str, &'static str)> {
+fn memory_cgroup(line: &str) -> Option<(&'static str, &str, &'static str)> {
     let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
     if controllers.is_empty() {
         return Some(("/sys/fs/cgroup", path, "memory.max"));
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lowest_limit_above_the_own_group_counts() {
+    fn lowest_ancestor_cgroup_limit_applies() {
         let limit = limit_with(&[
             MACHINE,
             ("/proc/self/cgroup", "0::/system.slice/rnacos.service\n"),
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_has_its_group_at_the_root() {
+    fn container_cgroup_is_mounted_at_root() {
         let limit = limit_with(&[
             MACHINE,
             (
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_limit_the_machine_counts() {
+    fn physical_memory_applies_without_cgroup_limit() {
         let limit = limit_with(&[
             MACHINE,
             ("/proc/self/cgroup", "4:memory:/\n"),

@@ -21,12 +21,12 @@ impl Validity {
     }
 
     /// Returns whether the expiry warning is due.
-    pub fn ends_soon(self, now_ms: i64) -> bool {
+    pub fn expires_soon(self, now_ms: i64) -> bool {
         now_ms >= self.notice_ms()
     }
 
     /// Returns whether the validity period has ended.
-    pub fn has_ended(self, now_ms: i64) -> bool {
+    pub fn has_expired(self, now_ms: i64) -> bool {
         now_ms >= self.until_ms
     }
 }
@@ -44,20 +44,22 @@ mod tests {
             from_ms,
             until_ms: from_ms + days * DAY_MS,
         };
-        assert!(!validity.ends_soon(validity.notice_ms() - 1) && validity.ends_soon(validity.notice_ms()));
-        assert!(!validity.has_ended(validity.until_ms - 1) && validity.has_ended(validity.until_ms));
+        assert!(
+            !validity.expires_soon(validity.notice_ms() - 1) && validity.expires_soon(validity.notice_ms())
+        );
+        assert!(!validity.has_expired(validity.until_ms - 1) && validity.has_expired(validity.until_ms));
         (validity.until_ms - validity.notice_ms()) / DAY_MS
     }
 
     #[test]
-    fn the_end_is_announced_14_days_before_or_after_two_thirds() {
+    fn expiry_warning_starts_14_days_before_or_after_two_thirds() {
         assert_eq!([365, 90, 42, 30, 6, 0].map(notice_of), [14, 14, 14, 10, 2, 0]);
     }
 
     #[test]
-    fn a_validity_without_sense_is_no_panic() {
+    fn invalid_period_does_not_panic() {
         for (from_ms, until_ms) in [(i64::MIN, i64::MAX), (i64::MAX, i64::MIN), (0, i64::MIN)] {
-            let _any = Validity { from_ms, until_ms }.ends_soon(0);
+            let _any = Validity { from_ms, until_ms }.expires_soon(0);
         }
     }
 }

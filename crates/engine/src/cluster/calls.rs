@@ -11,14 +11,14 @@ use storage::ClusterId;
 use storage::recover::QuarantinedLog;
 
 use super::divergence::Divergence;
-use super::identity::{Identity, Kind, cluster_id, cluster_id_bytes};
+use super::identity::{CallerKind, Identity, cluster_id, cluster_id_bytes};
 use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
     refusal_to_proto, space_from_number, space_to_number,
 };
-use crate::capacity::Share;
+use crate::capacity::LimitUsage;
 use proto::cluster as pb;
 
 /// A unary peer request. It may be sent to any node; a node that cannot execute it responds with the leader's address.
@@ -41,11 +41,11 @@ pub enum Call {
 impl Call {
     /// Returns whether a caller of this kind may make the call. A joining node may only request the node's identity and
     /// join. An operator command may make any call except joins and service-layer queries.
-    pub fn is_allowed_for(&self, kind: Kind) -> bool {
+    pub fn is_allowed_for(&self, kind: CallerKind) -> bool {
         match kind {
-            Kind::Member => true,
-            Kind::Joiner => matches!(self, Call::Join(_) | Call::WhoAreYou),
-            Kind::Operator => !matches!(self, Call::Join(_) | Call::Ask(_)),
+            CallerKind::Member => true,
+            CallerKind::Joiner => matches!(self, Call::Join(_) | Call::WhoAreYou),
+            CallerKind::Operator => !matches!(self, Call::Join(_) | Call::Ask(_)),
         }
     }
 }
@@ -58,11 +58,11 @@ pub enum CallReply {
     /// Response to [`Call::Status`].
     Status(Box<StatusReport>),
     /// Response to [`Call::WhoAreYou`].
-    Presence(Presence),
+    Presence(NodePresence),
     /// Response to [`Call::Ask`].
     Answer(Bytes),
     /// The call was rejected and will not be executed later.
-    Refused(CallRefused),
+    Refused(CallRejection),
 }
 
 /// Result of a membership change.
@@ -78,7 +78,7 @@ pub struct MembershipChange {
 
 /// Identity of a node and the members it knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Presence {
+pub struct NodePresence {
     /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
@@ -101,7 +101,7 @@ pub struct StatusReport {
     /// Messages about actions that an operator must take by a deadline. Nothing has failed yet.
     pub notices: Vec<String>,
     /// The node's usage of each limit. Versions before 0.4 do not report it.
-    pub shares: Vec<Share>,
+    pub shares: Vec<LimitUsage>,
     /// Description of where the node serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
     /// Set when another node reported that it was recovered as a new cluster, while this node still belongs to the
@@ -118,16 +118,16 @@ pub struct StatusReport {
 /// Reason why a call was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{sentence}")]
-pub struct CallRefused {
+pub struct CallRejection {
     /// The machine-readable reason.
-    pub why: WhyRefused,
+    pub why: CallRejectionReason,
     /// The human-readable reason: what is wrong and what to do next.
     pub sentence: String,
 }
 
 /// The machine-readable reason in a [`CallRefused`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WhyRefused {
+pub enum CallRejectionReason {
     /// This node is not the leader. Contains the leader, if known.
     NotLeader(Option<Member>),
     /// Rejected by the raft core.
@@ -142,8 +142,8 @@ pub enum WhyRefused {
 
 impl CallReply {
     /// Creates a [`CallReply::Refused`].
-    pub fn refused(why: WhyRefused, sentence: impl Into<String>) -> CallReply {
-        CallReply::Refused(CallRefused {
+    pub fn rejected(why: CallRejectionReason, sentence: impl Into<String>) -> CallReply {
+        CallReply::Refused(CallRejection {
             why,
             sentence: sentence.into(),
         })
@@ -207,7 +207,7 @@ impl CallReply {
                 configuration: Some(configuration_to_proto(&presence.configuration)),
             }),
             CallReply::Answer(answer) => pb::call_reply::Body::Told(answer.clone()),
-            CallReply::Refused(refused) => pb::call_reply::Body::Refused(refused_to_proto(refused)),
+            CallReply::Refused(refused) => pb::call_reply::Body::Refused(rejection_to_proto(refused)),
         };
         pb::CallReply { body: Some(body) }.encode_to_vec()
     }
@@ -222,12 +222,12 @@ impl CallReply {
                 configuration: membership(done.configuration)?,
             }),
             pb::call_reply::Body::Status(status) => CallReply::Status(Box::new(status_from_proto(status)?)),
-            pb::call_reply::Body::Presence(presence) => CallReply::Presence(Presence {
+            pb::call_reply::Body::Presence(presence) => CallReply::Presence(NodePresence {
                 identity: identity(presence.identity)?,
                 configuration: membership(presence.configuration)?,
             }),
             pb::call_reply::Body::Told(answer) => CallReply::Answer(answer),
-            pb::call_reply::Body::Refused(refused) => CallReply::Refused(refused_from_proto(refused)?),
+            pb::call_reply::Body::Refused(refused) => CallReply::Refused(rejection_from_proto(refused)?),
         })
     }
 }
@@ -242,43 +242,43 @@ fn membership(configuration: Option<pb::Configuration>) -> Result<Configuration,
     configuration_from_proto(configuration.unwrap_or_default()).ok_or(CallDecodeError::Malformed)
 }
 
-fn refused_to_proto(refused: &CallRefused) -> pb::CallRefused {
+fn rejection_to_proto(refused: &CallRejection) -> pb::CallRefused {
     let mut result = pb::CallRefused {
         sentence: refused.sentence.clone(),
         ..Default::default()
     };
     result.kind = match &refused.why {
-        WhyRefused::NotLeader(leader) => {
+        CallRejectionReason::NotLeader(leader) => {
             result.leader = leader.as_ref().map(member_to_proto);
             1
         }
-        WhyRefused::Core(refusal) => {
+        CallRejectionReason::Core(refusal) => {
             result.refusal = Some(refusal_to_proto(*refusal));
             2
         }
-        WhyRefused::Unavailable => 3,
-        WhyRefused::NotAllowed => 4,
-        WhyRefused::UnknownCall => 5,
+        CallRejectionReason::Unavailable => 3,
+        CallRejectionReason::NotAllowed => 4,
+        CallRejectionReason::UnknownCall => 5,
     };
     result
 }
 
-/// A reason added by a newer version is decoded as [`WhyRefused::Unavailable`], and its message is preserved.
-fn refused_from_proto(refused: pb::CallRefused) -> Result<CallRefused, CallDecodeError> {
+/// A reason added by a newer version is decoded as [`CallRejectionReason::Unavailable`], and its message is preserved.
+fn rejection_from_proto(refused: pb::CallRefused) -> Result<CallRejection, CallDecodeError> {
     let why = match refused.kind {
-        1 => WhyRefused::NotLeader(match refused.leader {
+        1 => CallRejectionReason::NotLeader(match refused.leader {
             None => None,
             Some(leader) => Some(member_from_proto(leader).ok_or(CallDecodeError::Malformed)?),
         }),
         2 => refused
             .refusal
             .and_then(|refusal| refusal_from_proto(&refusal))
-            .map_or(WhyRefused::Unavailable, WhyRefused::Core),
-        4 => WhyRefused::NotAllowed,
-        5 => WhyRefused::UnknownCall,
-        _ => WhyRefused::Unavailable,
+            .map_or(CallRejectionReason::Unavailable, CallRejectionReason::Core),
+        4 => CallRejectionReason::NotAllowed,
+        5 => CallRejectionReason::UnknownCall,
+        _ => CallRejectionReason::Unavailable,
     };
-    Ok(CallRefused {
+    Ok(CallRejection {
         why,
         sentence: refused.sentence,
     })
@@ -333,7 +333,7 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
         warnings: report.warnings.clone(),
         notices: report.notices.clone(),
         shares: shares
-            .map(|Share { of, used, max }| pb::Share { of, used, max })
+            .map(|LimitUsage { of, used, max }| pb::Share { of, used, max })
             .collect(),
         dns: report.dns.clone().unwrap_or_default(),
         replica_state: report.replica_state.map_or("", ReplicaState::as_str).to_owned(),
@@ -388,7 +388,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
         warnings: status.warnings,
         notices: status.notices,
         shares: shares
-            .map(|pb::Share { of, used, max }| Share { of, used, max })
+            .map(|pb::Share { of, used, max }| LimitUsage { of, used, max })
             .collect(),
         dns: (!status.dns.is_empty()).then_some(status.dns),
         replica_state: ReplicaState::parse(&status.replica_state),

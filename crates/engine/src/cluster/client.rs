@@ -7,11 +7,11 @@ use h2::client::{Connection, SendRequest};
 use tokio::time::timeout;
 
 use super::calls::{Call, CallDecodeError, CallReply};
-use super::dial::{Credentials, DialError, Dialled, dial, is_answer, open_stream};
-use super::door::CALL_PATH;
-use super::identity::{PeerIdentity, Target};
-use super::limits::ANSWER_BYTES_MAX;
+use super::dial::{Credentials, DialError, PeerConnection, dial, is_peer_response, open_stream};
+use super::identity::{ExpectedPeer, PeerIdentity};
+use super::limits::CALL_REPLY_BYTES_MAX;
 use super::peer_stream::PeerStream;
+use super::server::CALL_PATH;
 use super::stream::{StreamError, read_all, send_all};
 
 /// An authenticated connection to one node, for one call at a time. It has no background task: the connection only
@@ -47,10 +47,10 @@ impl PeerClient {
     pub async fn connect(
         address: &str,
         credentials: &Credentials,
-        target: Target,
+        target: ExpectedPeer,
         within: Duration,
     ) -> Result<PeerClient, DialError> {
-        let Dialled {
+        let PeerConnection {
             send,
             connection,
             door,
@@ -64,7 +64,7 @@ impl PeerClient {
     }
 
     /// Identity of the called node.
-    pub fn door(&self) -> &PeerIdentity {
+    pub fn server_identity(&self) -> &PeerIdentity {
         &self.door
     }
 
@@ -103,10 +103,10 @@ async fn exchange(send: SendRequest<Bytes>, call: Bytes) -> Result<Bytes, Stream
     let (_send, response, mut stream) = open_stream(send, CALL_PATH).await?;
     send_all(&mut stream, call, true).await?;
     let response = response.await?;
-    if !is_answer(response.status(), response.headers()) {
+    if !is_peer_response(response.status(), response.headers()) {
         return Err(StreamError::Ended);
     }
-    Ok(read_all(&mut response.into_body(), ANSWER_BYTES_MAX)
+    Ok(read_all(&mut response.into_body(), CALL_REPLY_BYTES_MAX)
         .await?
         .freeze())
 }

@@ -14,13 +14,13 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::rustls;
 
-use super::door::{HANDSHAKE_PATH, IsLocal, is_loopback};
-use super::handshake::{Caller, Frame, HandshakeError};
-use super::identity::{Identity, Kind, PeerIdentity, Target};
-use super::limits::{SEND_BUFFER_BYTES, UNACKED_WITHIN, WINDOW_BYTES};
+use super::boots::KnownBoots;
+use super::handshake::{ClientHandshake, Frame, HandshakeError};
+use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
+use super::limits::{SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT, WINDOW_BYTES};
 use super::peer_stream::PeerStream;
-use super::refused::Refused;
-use super::starts::Starts;
+use super::rejection::HandshakeRejection;
+use super::server::{HANDSHAKE_PATH, IsLocal, is_loopback};
 use super::stream::{StreamError, next_frame, send_all};
 use super::token::ClusterToken;
 use crate::tls::peer::Connector;
@@ -31,29 +31,29 @@ pub struct Credentials {
     /// The cluster token.
     pub token: ClusterToken,
     /// Kind of caller.
-    pub kind: Kind,
+    pub kind: CallerKind,
     /// Identity of the caller.
     pub identity: Identity,
-    /// Processes that this node has seen running as other nodes, see [`Starts`].
-    pub(super) starts: Starts,
+    /// Processes that this node has seen running as other nodes, see [`KnownBoots`].
+    pub(super) starts: KnownBoots,
     is_local: IsLocal,
 }
 
 impl Credentials {
     /// Creates credentials for this node or for an operator command.
-    pub fn new(token: ClusterToken, kind: Kind, identity: Identity) -> Credentials {
+    pub fn new(token: ClusterToken, kind: CallerKind, identity: Identity) -> Credentials {
         Credentials {
             token,
             kind,
             identity,
-            starts: Starts::new(Vec::new()),
+            starts: KnownBoots::new(Vec::new()),
             is_local: is_loopback,
         }
     }
 
     /// Adds the known boots, so that the handshake can report to a called node its newest boot seen so far.
     #[must_use]
-    pub fn with_starts(mut self, starts: Starts) -> Credentials {
+    pub fn with_starts(mut self, starts: KnownBoots) -> Credentials {
         self.starts = starts;
         self
     }
@@ -150,7 +150,7 @@ pub enum DialError {
 }
 
 /// A connection on which both sides have authenticated.
-pub(super) struct Dialled {
+pub(super) struct PeerConnection {
     /// Handle for opening streams on the connection.
     pub(super) send: SendRequest<Bytes>,
     /// Drives the connection: nothing is sent or received unless this is polled.
@@ -166,9 +166,9 @@ pub(super) struct Dialled {
 pub(super) async fn dial(
     address: &str,
     credentials: &Credentials,
-    target: Target,
+    target: ExpectedPeer,
     within: Duration,
-) -> Result<Dialled, DialError> {
+) -> Result<PeerConnection, DialError> {
     match timeout(within, try_dial(address, credentials, target)).await {
         Ok(result) => result,
         Err(_) => Err(DialError::Timeout {
@@ -178,24 +178,30 @@ pub(super) async fn dial(
     }
 }
 
-async fn try_dial(address: &str, credentials: &Credentials, target: Target) -> Result<Dialled, DialError> {
+async fn try_dial(
+    address: &str,
+    credentials: &Credentials,
+    target: ExpectedPeer,
+) -> Result<PeerConnection, DialError> {
     let Some(tls) = credentials.token.tls() else {
         return dial_with_tokens(address, None, credentials, target).await;
     };
-    let known = credentials.token.known();
+    let known = credentials.token.dial_hints();
     let error = match dial_with_tokens(address, Some(tls), credentials, target).await {
         Ok(dialled) => {
-            known.speaks_tls(address);
+            known.record_tls(address);
             return Ok(dialled);
         }
         Err(error) => error,
     };
     let may_fall_back = match &error {
-        DialError::Tls { source, .. } if !is_said_in_tls(source) => known.broke(address, false),
+        DialError::Tls { source, .. } if !is_tls_protocol_error(source) => {
+            known.record_failure(address, false)
+        }
         // In TLS 1.3 a certificate is rejected after the handshake, and the corresponding alert may be lost.
-        DialError::NoDoor { .. } => known.broke(address, true),
+        DialError::NoDoor { .. } => known.record_failure(address, true),
         DialError::Tls { .. } | DialError::CertificateRefused { .. } | DialError::Handshake { .. } => {
-            known.speaks_tls(address);
+            known.record_tls(address);
             true
         }
         _ => false,
@@ -204,7 +210,7 @@ async fn try_dial(address: &str, credentials: &Credentials, target: Target) -> R
         return Err(error);
     }
     let mut dialled = dial_with_tokens(address, None, credentials, target).await?;
-    if known.of(address).speaks_tls {
+    if known.get(address).speaks_tls {
         let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(" ({cause})"));
         dialled.clear_text = Some(format!("{error}{cause}"));
     }
@@ -216,23 +222,26 @@ async fn dial_with_tokens(
     address: &str,
     tls: Option<&Connector>,
     credentials: &Credentials,
-    target: Target,
-) -> Result<Dialled, DialError> {
+    target: ExpectedPeer,
+) -> Result<PeerConnection, DialError> {
     let mut refused = None;
-    for place in credentials.token.order(address) {
-        let token = credentials.token.only(place);
+    for place in credentials.token.secret_order(address) {
+        let token = credentials.token.with_only_secret(place);
         match dial_over(address, tls, credentials, token, target).await {
-            Err(error) if is_token_refused(&error) => {
+            Err(error) if is_token_rejected(&error) => {
                 // Keep the first rejection: it is for the token that the operator expects to be used.
                 refused.get_or_insert(error);
             }
             Ok(dialled) => {
-                credentials.token.known().accepts(address, place);
+                credentials
+                    .token
+                    .dial_hints()
+                    .record_accepted_secret(address, place);
                 return Ok(dialled);
             }
             Err(error) => {
                 // The node may be restarting with the new token, so try that token first next time.
-                credentials.token.known().accepts(address, 0);
+                credentials.token.dial_hints().record_accepted_secret(address, 0);
                 return Err(error);
             }
         }
@@ -241,14 +250,14 @@ async fn dial_with_tokens(
     Err(refused.unwrap_or_else(|| handshake_error(address, HandshakeError::Unproved)))
 }
 
-fn is_token_refused(error: &DialError) -> bool {
-    let refused = HandshakeError::Refused(Refused::TokenWrong);
+fn is_token_rejected(error: &DialError) -> bool {
+    let refused = HandshakeError::Refused(HandshakeRejection::TokenWrong);
     matches!(error, DialError::Handshake { source, .. } if *source == refused)
 }
 
 /// Returns whether a TLS handshake error shows that the peer has a certificate. A node without one closes the
 /// connection, and other programs respond with something other than TLS.
-fn is_said_in_tls(error: &io::Error) -> bool {
+fn is_tls_protocol_error(error: &io::Error) -> bool {
     let error = error
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
@@ -260,8 +269,8 @@ async fn dial_over(
     tls: Option<&Connector>,
     credentials: &Credentials,
     token: ClusterToken,
-    target: Target,
-) -> Result<Dialled, DialError> {
+    target: ExpectedPeer,
+) -> Result<PeerConnection, DialError> {
     let stream = connect(address, credentials).await?;
     let no_door = |source| DialError::NoDoor {
         address: address.to_owned(),
@@ -282,7 +291,7 @@ async fn dial_over(
             (PeerStream::Tls(Box::new(stream)), Some(channel))
         }
     };
-    let token = token.within(channel.as_ref());
+    let token = token.bound_to_channel(channel.as_ref());
     let (send, mut connection) = h2::client::Builder::new()
         .initial_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
@@ -292,7 +301,7 @@ async fn dial_over(
         .handshake::<_, Bytes>(stream)
         .await
         .map_err(no_door)?;
-    let shake = shake_hands(send, &token, credentials, target);
+    let shake = run_client_handshake(send, &token, credentials, target);
     tokio::pin!(shake);
     let finished = tokio::select! {
         biased;
@@ -304,15 +313,17 @@ async fn dial_over(
         // The peer closed the connection after its last frame, which may still be unread.
         None => shake.await,
     };
-    let (send, version, identity) = result.map_err(|error| match error.at(address) {
-        DialError::NoDoor { address, source } if tls.is_some() => refused_certificate(address, source),
+    let (send, version, identity) = result.map_err(|error| match error.into_dial_error(address) {
+        DialError::NoDoor { address, source } if tls.is_some() => {
+            classify_certificate_rejection(address, source)
+        }
         other => other,
     })?;
-    Ok(Dialled {
+    Ok(PeerConnection {
         send,
         connection,
         door: PeerIdentity {
-            kind: Kind::Member,
+            kind: CallerKind::Member,
             version,
             identity,
             remote,
@@ -323,7 +334,7 @@ async fn dial_over(
 
 /// Detects the TLS alert with which a node rejects a certificate. The HTTP/2 library has converted the error to a
 /// string.
-fn refused_certificate(address: String, source: h2::Error) -> DialError {
+fn classify_certificate_rejection(address: String, source: h2::Error) -> DialError {
     match source.get_io() {
         Some(error) if error.to_string().contains("fatal alert") => DialError::CertificateRefused {
             address,
@@ -350,7 +361,7 @@ async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, 
         }
         match TcpStream::connect(candidate)
             .await
-            .and_then(|stream| tune(&stream).map(|()| stream))
+            .and_then(|stream| set_socket_options(&stream).map(|()| stream))
         {
             Ok(stream) => return Ok(stream),
             Err(error) => last_error = Some(error),
@@ -369,10 +380,10 @@ async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, 
 }
 
 /// Disables Nagle's algorithm, so that small messages are sent immediately, and enables dead peer detection in the OS.
-fn tune(stream: &TcpStream) -> io::Result<()> {
+fn set_socket_options(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
-    crate::platform::limit_unacknowledged(&socket, UNACKED_WITHIN)?;
+    crate::platform::set_tcp_user_timeout(&socket, UNACKED_DATA_TIMEOUT)?;
     socket.set_tcp_keepalive(
         &TcpKeepalive::new()
             .with_time(Duration::from_secs(10))
@@ -380,33 +391,33 @@ fn tune(stream: &TcpStream) -> io::Result<()> {
     )
 }
 
-enum ShakeError {
+enum ClientHandshakeError {
     Stream(StreamError),
     Handshake(HandshakeError),
 }
 
-impl ShakeError {
-    fn at(self, address: &str) -> DialError {
+impl ClientHandshakeError {
+    fn into_dial_error(self, address: &str) -> DialError {
         match self {
-            ShakeError::Handshake(source) => handshake_error(address, source),
-            ShakeError::Stream(StreamError::Http(source)) => DialError::NoDoor {
+            ClientHandshakeError::Handshake(source) => handshake_error(address, source),
+            ClientHandshakeError::Stream(StreamError::Http(source)) => DialError::NoDoor {
                 address: address.to_owned(),
                 source,
             },
-            ShakeError::Stream(_) => handshake_error(address, HandshakeError::NoDoor),
+            ClientHandshakeError::Stream(_) => handshake_error(address, HandshakeError::NoDoor),
         }
     }
 }
 
-impl From<StreamError> for ShakeError {
-    fn from(error: StreamError) -> ShakeError {
-        ShakeError::Stream(error)
+impl From<StreamError> for ClientHandshakeError {
+    fn from(error: StreamError) -> ClientHandshakeError {
+        ClientHandshakeError::Stream(error)
     }
 }
 
-impl From<h2::Error> for ShakeError {
-    fn from(error: h2::Error) -> ShakeError {
-        ShakeError::Stream(error.into())
+impl From<h2::Error> for ClientHandshakeError {
+    fn from(error: h2::Error) -> ClientHandshakeError {
+        ClientHandshakeError::Stream(error.into())
     }
 }
 
@@ -417,35 +428,37 @@ fn handshake_error(address: &str, source: HandshakeError) -> DialError {
     }
 }
 
-async fn shake_hands(
+async fn run_client_handshake(
     send: SendRequest<Bytes>,
     token: &ClusterToken,
     credentials: &Credentials,
-    target: Target,
-) -> Result<(SendRequest<Bytes>, u32, Identity), ShakeError> {
+    target: ExpectedPeer,
+) -> Result<(SendRequest<Bytes>, u32, Identity), ClientHandshakeError> {
     let (send, response, mut stream) = open_stream(send, HANDSHAKE_PATH).await?;
     let response = response.await?;
-    if !is_answer(response.status(), response.headers()) {
-        return Err(ShakeError::Handshake(HandshakeError::NoDoor));
+    if !is_peer_response(response.status(), response.headers()) {
+        return Err(ClientHandshakeError::Handshake(HandshakeError::NoDoor));
     }
     let mut body = response.into_body();
     let mut buffer = BytesMut::new();
     let challenge = match next_frame(&mut body, &mut buffer).await? {
         Frame::Challenge(challenge) => challenge,
-        Frame::Refused(refused) => return Err(ShakeError::Handshake(HandshakeError::Refused(refused))),
-        _ => return Err(ShakeError::Handshake(HandshakeError::NoDoor)),
+        Frame::Refused(refused) => {
+            return Err(ClientHandshakeError::Handshake(HandshakeError::Refused(refused)));
+        }
+        _ => return Err(ClientHandshakeError::Handshake(HandshakeError::NoDoor)),
     };
     let Credentials { kind, identity, .. } = credentials;
-    let (hello, caller) = Caller::answer(token, challenge, *kind, identity, target);
+    let (hello, caller) = ClientHandshake::respond(token, challenge, *kind, identity, target);
     send_all(&mut stream, hello.to_bytes(), true).await?;
     let frame = next_frame(&mut body, &mut buffer).await?;
-    let (version, door) = caller.judge(frame).map_err(ShakeError::Handshake)?;
+    let (version, door) = caller.verify(frame).map_err(ClientHandshakeError::Handshake)?;
     Ok((send, version, door))
 }
 
 /// Returns whether the path exists on the peer. A server without a peer port responds to unknown paths as gRPC does:
 /// status 200 with an error in the headers.
-pub(super) fn is_answer(status: StatusCode, headers: &http::HeaderMap) -> bool {
+pub(super) fn is_peer_response(status: StatusCode, headers: &http::HeaderMap) -> bool {
     status == StatusCode::OK && !headers.contains_key("grpc-status")
 }
 

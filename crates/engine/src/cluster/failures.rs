@@ -6,11 +6,11 @@ use std::sync::Mutex;
 
 use tokio::time::Instant;
 
-use super::limits::{LOG_EVERY, SOURCES_MAX};
+use super::limits::{FAILURE_LOG_INTERVAL, SOURCES_MAX};
 
 /// Sources that failed recently. The key `None` represents all sources beyond the limit.
 #[derive(Debug)]
-pub struct Failures<K>(Mutex<HashMap<Option<K>, RecentFailures>>);
+pub struct FailureLogLimiter<K>(Mutex<HashMap<Option<K>, RecentFailures>>);
 
 #[derive(Debug)]
 struct RecentFailures {
@@ -19,20 +19,20 @@ struct RecentFailures {
     silent: u64,
 }
 
-impl<K: Eq + Hash> Failures<K> {
+impl<K: Eq + Hash> FailureLogLimiter<K> {
     /// Creates an empty list.
     #[expect(clippy::new_without_default, reason = "one constructor is enough")]
-    pub fn new() -> Failures<K> {
-        Failures(Mutex::new(HashMap::new()))
+    pub fn new() -> FailureLogLimiter<K> {
+        FailureLogLimiter(Mutex::new(HashMap::new()))
     }
 
     /// Records a failure of `source`. Returns `Some` if it should be logged, with the number of failures suppressed
     /// since the last line, if any. (A `None` field does not appear in the log.)
-    pub fn note(&self, source: K, now: Instant) -> Option<Option<u64>> {
+    pub fn record(&self, source: K, now: Instant) -> Option<Option<u64>> {
         let mut sources = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         let mut key = Some(source);
         if sources.len() >= SOURCES_MAX && !sources.contains_key(&key) {
-            sources.retain(|_, seen| now < seen.logged + LOG_EVERY);
+            sources.retain(|_, seen| now < seen.logged + FAILURE_LOG_INTERVAL);
             if sources.len() >= SOURCES_MAX {
                 key = None;
             }
@@ -47,7 +47,7 @@ impl<K: Eq + Hash> Failures<K> {
             );
             return Some(None);
         };
-        if now < seen.logged + LOG_EVERY {
+        if now < seen.logged + FAILURE_LOG_INTERVAL {
             seen.silent += 1;
             return None;
         }
@@ -62,21 +62,21 @@ mod tests {
     use crate::clock;
 
     #[tokio::test(start_paused = true)]
-    async fn each_source_is_logged_once_a_minute_and_many_share_one_line() {
-        let failures = Failures::new();
-        assert_eq!(failures.note(0, clock::now()), Some(None));
-        assert_eq!(failures.note(0, clock::now()), None);
-        assert_eq!(failures.note(0, clock::now()), None);
+    async fn failures_are_logged_once_per_minute_and_excess_sources_share_one_line() {
+        let failures = FailureLogLimiter::new();
+        assert_eq!(failures.record(0, clock::now()), Some(None));
+        assert_eq!(failures.record(0, clock::now()), None);
+        assert_eq!(failures.record(0, clock::now()), None);
         let others = (1..10_000)
-            .filter(|source| failures.note(*source, clock::now()).is_some())
+            .filter(|source| failures.record(*source, clock::now()).is_some())
             .count();
         assert_eq!(
             others, SOURCES_MAX,
             "one line each, and one for all that are too many"
         );
-        tokio::time::advance(LOG_EVERY).await;
-        assert_eq!(failures.note(0, clock::now()), Some(Some(2)));
-        tokio::time::advance(LOG_EVERY).await;
-        assert_eq!(failures.note(0, clock::now()), Some(None));
+        tokio::time::advance(FAILURE_LOG_INTERVAL).await;
+        assert_eq!(failures.record(0, clock::now()), Some(Some(2)));
+        tokio::time::advance(FAILURE_LOG_INTERVAL).await;
+        assert_eq!(failures.record(0, clock::now()), Some(None));
     }
 }

@@ -28,9 +28,9 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 
-use super::identity::{Hello, Identity, Kind, Target};
+use super::identity::{CallerKind, ExpectedPeer, Hello, Identity};
 use super::limits::{HANDSHAKE_BYTES_MAX, VERSION, VERSION_MIN};
-use super::refused::Refused;
+use super::rejection::HandshakeRejection;
 use super::token::{ClusterToken, Nonce, Proof, fresh_nonce};
 use proto::cluster as pb;
 
@@ -39,7 +39,7 @@ const HELLO: u8 = 2;
 const ANSWER: u8 = 3;
 const REFUSED: u8 = 4;
 /// Size of the frame header: type and length.
-const HEAD_BYTES: usize = 5;
+const HEADER_BYTES: usize = 5;
 
 /// A handshake frame. Proofs are not verified yet.
 #[derive(Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub(super) enum Frame {
     /// Proof of the called node and the bytes it covers, which are not parsed yet.
     Answer(Proof, Bytes),
     /// Rejection without a proof, so any process at that address could have sent it.
-    Refused(Refused),
+    Refused(HandshakeRejection),
 }
 
 /// The bytes are not a handshake frame.
@@ -61,7 +61,7 @@ pub(super) struct BadFrame;
 impl Frame {
     /// Removes the first frame from `buffer` and returns it; `None` while it is incomplete.
     pub(super) fn take(buffer: &mut BytesMut) -> Result<Option<Frame>, BadFrame> {
-        let Some((head, _)) = buffer.split_first_chunk::<HEAD_BYTES>() else {
+        let Some((head, _)) = buffer.split_first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
         };
         let [tag, length @ ..] = *head;
@@ -69,10 +69,13 @@ impl Frame {
         if length > HANDSHAKE_BYTES_MAX || !(CHALLENGE..=REFUSED).contains(&tag) {
             return Err(BadFrame);
         }
-        if buffer.len() < HEAD_BYTES + length {
+        if buffer.len() < HEADER_BYTES + length {
             return Ok(None);
         }
-        let body = buffer.split_to(HEAD_BYTES + length).freeze().slice(HEAD_BYTES..);
+        let body = buffer
+            .split_to(HEADER_BYTES + length)
+            .freeze()
+            .slice(HEADER_BYTES..);
         Frame::parse(tag, &body).map(Some).ok_or(BadFrame)
     }
 
@@ -83,7 +86,7 @@ impl Frame {
             HELLO => proved().map(|(proof, bytes)| Frame::Hello(proof, bytes))?,
             ANSWER => proved().map(|(proof, bytes)| Frame::Answer(proof, bytes))?,
             _ => match body.as_ref() {
-                [number] => Frame::Refused(Refused::from_unproved_number(*number)),
+                [number] => Frame::Refused(HandshakeRejection::from_unauthenticated_code(*number)),
                 _ => return None,
             },
         })
@@ -94,14 +97,14 @@ impl Frame {
             Frame::Challenge(nonce) => frame(CHALLENGE, nonce, &[]),
             Frame::Hello(proof, hello) => frame(HELLO, proof, hello),
             Frame::Answer(proof, answer) => frame(ANSWER, proof, answer),
-            Frame::Refused(refused) => frame(REFUSED, &[refused.unproved_number().unwrap_or(0)], &[]),
+            Frame::Refused(refused) => frame(REFUSED, &[refused.unauthenticated_code().unwrap_or(0)], &[]),
         }
     }
 }
 
 fn frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
     let length = first.len() + second.len();
-    let mut out = BytesMut::with_capacity(HEAD_BYTES + length);
+    let mut out = BytesMut::with_capacity(HEADER_BYTES + length);
     out.put_u8(tag);
     out.put_u32(length as u32);
     out.put_slice(first);
@@ -117,33 +120,33 @@ pub(super) struct HandshakeResult {
     /// Frame to send.
     pub(super) reply: Frame,
     /// Identity of the caller. `None` unless its proof was valid and its hello could be parsed.
-    pub(super) caller: Option<(Kind, Identity, Target)>,
+    pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
     /// Index of the secret that the caller has proved, in the order of the settings. 0 if the proof was invalid.
     pub(super) secret: usize,
     /// The negotiated protocol version, or the reason for the rejection.
-    pub(super) result: Result<u32, Refused>,
+    pub(super) result: Result<u32, HandshakeRejection>,
 }
 
 /// Checks a hello. The proof is verified before any byte of `hello` is parsed.
-pub(super) fn judge(
+pub(super) fn verify(
     token: &ClusterToken,
     door: &Identity,
     challenge: &Nonce,
     proof: &Proof,
     hello: &Bytes,
 ) -> HandshakeResult {
-    let Some(secret) = token.proved_by_caller(challenge, hello, proof) else {
-        return unproved(why_unproved(token, challenge, proof, hello));
+    let Some(secret) = token.verify_caller_proof(challenge, hello, proof) else {
+        return unauthenticated_rejection(diagnose_invalid_proof(token, challenge, proof, hello));
     };
     let Some(parsed) = pb::Hello::decode(hello.as_ref()).ok().and_then(Hello::from_proto) else {
-        return unproved(Refused::Malformed);
+        return unauthenticated_rejection(HandshakeRejection::Malformed);
     };
     let (Some(kind), true) = (parsed.kind, parsed.has_nonce) else {
-        return unproved(Refused::Malformed);
+        return unauthenticated_rejection(HandshakeRejection::Malformed);
     };
     let result = admit(kind, &parsed, door);
     HandshakeResult {
-        reply: answer(&token.only(secret), door, challenge, hello, &result),
+        reply: respond(&token.with_only_secret(secret), door, challenge, hello, &result),
         caller: Some((kind, parsed.caller, parsed.target)),
         secret,
         result,
@@ -151,12 +154,12 @@ pub(super) fn judge(
 }
 
 /// Creates the response to an authenticated caller. `token` contains only the secret that the caller has proved.
-pub(super) fn answer(
+pub(super) fn respond(
     token: &ClusterToken,
     door: &Identity,
     challenge: &Nonce,
     hello: &Bytes,
-    result: &Result<u32, Refused>,
+    result: &Result<u32, HandshakeRejection>,
 ) -> Frame {
     let body = match result {
         Ok(version) => pb::answer::Body::Welcome(pb::Welcome {
@@ -166,11 +169,11 @@ pub(super) fn answer(
         Err(refused) => pb::answer::Body::Refused(refused.to_proto(door)),
     };
     let answer = Bytes::from(pb::Answer { body: Some(body) }.encode_to_vec());
-    let proof = token.door_proof(challenge, hello, &answer);
+    let proof = token.server_proof(challenge, hello, &answer);
     Frame::Answer(proof, answer)
 }
 
-fn unproved(refused: Refused) -> HandshakeResult {
+fn unauthenticated_rejection(refused: HandshakeRejection) -> HandshakeResult {
     HandshakeResult {
         reply: Frame::Refused(refused.clone()),
         caller: None,
@@ -181,57 +184,64 @@ fn unproved(refused: Refused) -> HandshakeResult {
 
 /// Finds the most helpful reason for an invalid proof. An empty token is not secret, so an attacker learns nothing from
 /// the hint that one was used.
-fn why_unproved(token: &ClusterToken, challenge: &Nonce, proof: &Proof, hello: &[u8]) -> Refused {
+fn diagnose_invalid_proof(
+    token: &ClusterToken,
+    challenge: &Nonce,
+    proof: &Proof,
+    hello: &[u8],
+) -> HandshakeRejection {
     if !token.is_set() {
-        Refused::TokenUnset
+        HandshakeRejection::TokenUnset
     } else if ClusterToken::unset()
-        .proved_by_caller(challenge, hello, proof)
+        .verify_caller_proof(challenge, hello, proof)
         .is_some()
     {
-        Refused::TokenMissing
+        HandshakeRejection::TokenMissing
     } else {
-        Refused::TokenWrong
+        HandshakeRejection::TokenWrong
     }
 }
 
 /// Accepts a caller only if both sides agree on each other's identity. A mismatch occurs when an address was reused, a
 /// data directory was restored elsewhere, or a node has lost its data.
-fn admit(kind: Kind, hello: &Hello, door: &Identity) -> Result<u32, Refused> {
+fn admit(kind: CallerKind, hello: &Hello, door: &Identity) -> Result<u32, HandshakeRejection> {
     if hello.version < VERSION_MIN {
-        return Err(Refused::Version {
+        return Err(HandshakeRejection::Version {
             min: VERSION_MIN,
             max: VERSION,
         });
     }
     let Some(ours) = door.cluster_id else {
-        return Err(Refused::NotFormed {
+        return Err(HandshakeRejection::NotFormed {
             node: door.node_id,
             incarnation: door.incarnation,
         });
     };
     let theirs = match kind {
-        Kind::Member => hello.caller.cluster_id,
+        CallerKind::Member => hello.caller.cluster_id,
         // These callers may not know the cluster yet. If they name one, it must be this cluster.
-        Kind::Joiner | Kind::Operator => hello.caller.cluster_id.or(hello.target.cluster_id).or(Some(ours)),
+        CallerKind::Joiner | CallerKind::Operator => {
+            hello.caller.cluster_id.or(hello.target.cluster_id).or(Some(ours))
+        }
     };
     let meant = hello.target.cluster_id.unwrap_or(ours);
     if theirs != Some(ours) || meant != ours {
-        return Err(Refused::for_cluster(
+        return Err(HandshakeRejection::for_cluster(
             theirs.filter(|theirs| *theirs != ours).or(Some(meant)),
             door,
         ));
     }
     check_target(&hello.target, door)?;
-    if kind == Kind::Member && (hello.caller.node_id == door.node_id || hello.caller.node_id.0 == 0) {
-        return Err(Refused::SameNode(door.node_id));
+    if kind == CallerKind::Member && (hello.caller.node_id == door.node_id || hello.caller.node_id.0 == 0) {
+        return Err(HandshakeRejection::SameNode(door.node_id));
     }
     Ok(hello.version.min(VERSION))
 }
 
 /// Checks that this node is the one the caller expects.
-fn check_target(target: &Target, door: &Identity) -> Result<(), Refused> {
+fn check_target(target: &ExpectedPeer, door: &Identity) -> Result<(), HandshakeRejection> {
     if let Some(expected) = target.node_id.filter(|expected| *expected != door.node_id) {
-        return Err(Refused::OtherNode {
+        return Err(HandshakeRejection::OtherNode {
             expected,
             found: door.node_id,
         });
@@ -240,7 +250,7 @@ fn check_target(target: &Target, door: &Identity) -> Result<(), Refused> {
         .incarnation
         .filter(|expected| *expected != door.incarnation)
     {
-        return Err(Refused::OtherIncarnation {
+        return Err(HandshakeRejection::OtherIncarnation {
             node: door.node_id,
             expected,
             found: door.incarnation,
@@ -253,10 +263,10 @@ fn check_target(target: &Target, door: &Identity) -> Result<(), Refused> {
 
 /// State of the caller during a handshake.
 #[derive(Debug)]
-pub(super) struct Caller {
+pub(super) struct ClientHandshake {
     token: ClusterToken,
     identity: Identity,
-    target: Target,
+    target: ExpectedPeer,
     challenge: Nonce,
     hello: Bytes,
 }
@@ -266,7 +276,7 @@ pub(super) struct Caller {
 pub enum HandshakeError {
     /// The called node rejected this node.
     #[error("the remote node rejected the connection: {0}")]
-    Refused(#[source] Refused),
+    Refused(#[source] HandshakeRejection),
     /// The server does not know the token, or does not speak the peer protocol.
     #[error("the remote server did not prove that it has the same cluster token")]
     Unproved,
@@ -277,15 +287,15 @@ pub enum HandshakeError {
     NoDoor,
 }
 
-impl Caller {
+impl ClientHandshake {
     /// Responds to a challenge. Returns the frame to send and the state needed to verify the reply.
-    pub(super) fn answer(
+    pub(super) fn respond(
         token: &ClusterToken,
         challenge: Nonce,
-        kind: Kind,
+        kind: CallerKind,
         caller: &Identity,
-        target: Target,
-    ) -> (Frame, Caller) {
+        target: ExpectedPeer,
+    ) -> (Frame, ClientHandshake) {
         let hello = Hello {
             version: VERSION,
             kind: Some(kind),
@@ -298,7 +308,7 @@ impl Caller {
         let frame = Frame::Hello(proof, hello.clone());
         (
             frame,
-            Caller {
+            ClientHandshake {
                 token: token.clone(),
                 identity: caller.clone(),
                 target,
@@ -313,7 +323,7 @@ impl Caller {
     /// # Errors
     /// Also fails if the called node accepts this node but is not the expected one. Each side checks this
     /// independently.
-    pub(super) fn judge(&self, frame: Frame) -> Result<(u32, Identity), HandshakeError> {
+    pub(super) fn verify(&self, frame: Frame) -> Result<(u32, Identity), HandshakeError> {
         let (proof, answer) = match frame {
             Frame::Answer(proof, answer) => (proof, answer),
             Frame::Refused(refused) => return Err(HandshakeError::Refused(refused)),
@@ -321,7 +331,7 @@ impl Caller {
         };
         if !self
             .token
-            .is_door_proof(&self.challenge, &self.hello, &answer, &proof)
+            .verify_server_proof(&self.challenge, &self.hello, &answer, &proof)
         {
             return Err(HandshakeError::Unproved);
         }
@@ -329,7 +339,7 @@ impl Caller {
         let welcome = match answer.body.ok_or(HandshakeError::NoDoor)? {
             pb::answer::Body::Welcome(welcome) => welcome,
             pb::answer::Body::Refused(refused) => {
-                return Err(HandshakeError::Refused(Refused::from_proto(
+                return Err(HandshakeError::Refused(HandshakeRejection::from_proto(
                     &refused,
                     &self.identity,
                     &self.target,
@@ -340,21 +350,22 @@ impl Caller {
             .door
             .and_then(Identity::from_proto)
             .ok_or(HandshakeError::NoDoor)?;
-        self.check_door(&door).map_err(HandshakeError::Refused)?;
+        self.check_server_identity(&door)
+            .map_err(HandshakeError::Refused)?;
         Ok((welcome.version, door))
     }
 
-    fn check_door(&self, door: &Identity) -> Result<(), Refused> {
+    fn check_server_identity(&self, door: &Identity) -> Result<(), HandshakeRejection> {
         if self.target.cluster_id.is_some() && self.target.cluster_id != door.cluster_id {
-            return Err(Refused::OtherCluster {
+            return Err(HandshakeRejection::OtherCluster {
                 ours: self.target.cluster_id,
                 theirs: door.cluster_id,
                 node: door.node_id,
             });
         }
         check_target(&self.target, door)?;
-        match self.target.later_than(door) {
-            Some(seen) => Err(Refused::OldCopy {
+        match self.target.conflicting_boot(door) {
+            Some(seen) => Err(HandshakeRejection::OldCopy {
                 node: door.node_id,
                 boot: door.boot,
                 seen,

@@ -28,13 +28,13 @@ pub struct Identity {
     /// The cluster to which the node belonged before it was recovered as the only member of a new one
     /// (`rnacos recover force-single`).
     pub former_cluster_id: Option<ClusterId>,
-    /// Random number chosen by each process, see [`super::Starts`]; 0 for versions that do not send it.
+    /// Random number chosen by each process, see [`super::KnownBoots`]; 0 for versions that do not send it.
     pub process: u64,
 }
 
 /// Kind of caller. It determines which calls are allowed ([`super::Call`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Kind {
+pub enum CallerKind {
     /// A member of this cluster: may send raft messages and make every call.
     Member,
     /// A node that wants to become a member: may request to join.
@@ -43,20 +43,20 @@ pub enum Kind {
     Operator,
 }
 
-impl Kind {
+impl CallerKind {
     fn as_number(self) -> u32 {
         match self {
-            Kind::Member => 1,
-            Kind::Joiner => 2,
-            Kind::Operator => 3,
+            CallerKind::Member => 1,
+            CallerKind::Joiner => 2,
+            CallerKind::Operator => 3,
         }
     }
 
-    fn from_number(number: u32) -> Option<Kind> {
+    fn from_number(number: u32) -> Option<CallerKind> {
         match number {
-            1 => Some(Kind::Member),
-            2 => Some(Kind::Joiner),
-            3 => Some(Kind::Operator),
+            1 => Some(CallerKind::Member),
+            2 => Some(CallerKind::Joiner),
+            3 => Some(CallerKind::Operator),
             _ => None,
         }
     }
@@ -66,7 +66,7 @@ impl Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerIdentity {
     /// Kind of caller. A node that was called always counts as a member.
-    pub kind: Kind,
+    pub kind: CallerKind,
     /// The negotiated protocol version.
     pub version: u32,
     /// The identity that the peer claims. Any holder of the token could claim it.
@@ -77,12 +77,12 @@ pub struct PeerIdentity {
 
 /// Identity of this node. It changes once, when the node becomes part of a cluster. Clones share the value.
 #[derive(Clone, Debug)]
-pub struct Local(Arc<RwLock<Arc<Identity>>>);
+pub struct LocalIdentity(Arc<RwLock<Arc<Identity>>>);
 
-impl Local {
+impl LocalIdentity {
     /// Creates the shared value from the identity known so far.
-    pub fn new(identity: Identity) -> Local {
-        Local(Arc::new(RwLock::new(Arc::new(identity))))
+    pub fn new(identity: Identity) -> LocalIdentity {
+        LocalIdentity(Arc::new(RwLock::new(Arc::new(identity))))
     }
 
     /// The current identity.
@@ -105,18 +105,18 @@ pub(super) struct Hello {
     /// Protocol version of the caller.
     pub(super) version: u32,
     /// `None` for a kind that this version does not know.
-    pub(super) kind: Option<Kind>,
+    pub(super) kind: Option<CallerKind>,
     /// Whether the caller's nonce has the right length. Only the proof depends on its bytes.
     pub(super) has_nonce: bool,
     /// Identity of the caller.
     pub(super) caller: Identity,
     /// The node the caller expects.
-    pub(super) target: Target,
+    pub(super) target: ExpectedPeer,
 }
 
 /// The node a caller expects to reach. A field that is `None` matches any node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Target {
+pub struct ExpectedPeer {
     /// The cluster.
     pub cluster_id: Option<ClusterId>,
     /// The node.
@@ -127,10 +127,10 @@ pub struct Target {
     pub newest: Option<(Boot, u64)>,
 }
 
-impl Target {
+impl ExpectedPeer {
     /// Returns the boot known to the caller if it is newer than this process, or belongs to another process with the
     /// same boot number. In that case this process runs on an older copy of the data directory.
-    pub(super) fn later_than(&self, identity: &Identity) -> Option<Boot> {
+    pub(super) fn conflicting_boot(&self, identity: &Identity) -> Option<Boot> {
         let (boot, process) = self.newest?;
         let is_later = boot > identity.boot || (boot == identity.boot && process != identity.process);
         is_later.then_some(boot)
@@ -138,7 +138,7 @@ impl Target {
 }
 
 impl Hello {
-    pub(super) fn to_proto(&self, kind: Kind, nonce: &[u8]) -> pb::Hello {
+    pub(super) fn to_proto(&self, kind: CallerKind, nonce: &[u8]) -> pb::Hello {
         pb::Hello {
             version: self.version,
             kind: kind.as_number(),
@@ -156,10 +156,10 @@ impl Hello {
     pub(super) fn from_proto(hello: pb::Hello) -> Option<Hello> {
         Some(Hello {
             version: hello.version,
-            kind: Kind::from_number(hello.kind),
+            kind: CallerKind::from_number(hello.kind),
             has_nonce: hello.nonce.len() == 32,
             caller: Identity::from_proto(hello.caller?)?,
-            target: Target {
+            target: ExpectedPeer {
                 cluster_id: cluster_id(&hello.target_cluster_id)?,
                 node_id: (hello.target_node_id != 0).then_some(NodeId(hello.target_node_id)),
                 incarnation: (hello.target_incarnation != 0).then_some(Incarnation(hello.target_incarnation)),

@@ -23,22 +23,23 @@ use rand::RngExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, error, info, warn};
 
-use super::dial::{DialError, Dialled, dial, is_answer, open_stream};
-use super::door::RAFT_PATH;
+use super::dial::{DialError, PeerConnection, dial, is_peer_response, open_stream};
 use super::handshake::HandshakeError;
 use super::limits::{
     BACKOFF_MAX, BACKOFF_MIN, BULK_QUEUE_BYTES, CHUNK_BYTES, CHUNK_MESSAGES, CONTROL_QUEUE_BYTES,
-    DIAL_WITHIN, IDLE_LANE, LEAVE_WITHIN, LOG_QUEUE_BYTES, LOST_REPORT_EVERY, PING_EVERY, PING_WITHIN,
+    DIAL_TIMEOUT, LANE_IDLE_TIMEOUT, LEAVE_DRAIN_TIMEOUT, LOG_QUEUE_BYTES, LOSS_REPORT_INTERVAL,
+    PING_INTERVAL, PING_TIMEOUT,
 };
 use super::peer::{Peer, lock};
 use super::queue::Queue;
+use super::server::RAFT_PATH;
 use super::stream::{StreamError, capacity, next_chunk, send_all};
 use super::wire;
 use crate::clock;
 
 /// Class of a message. Messages of one class share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Class {
+pub enum MessageClass {
     /// Heartbeats, votes, acknowledgements and read indices: small messages on which leadership depends.
     Control,
     /// Appends and forwarded proposals.
@@ -47,24 +48,24 @@ pub enum Class {
     Bulk,
 }
 
-impl Class {
+impl MessageClass {
     /// All classes.
-    pub const ALL: [Class; 3] = [Class::Control, Class::Log, Class::Bulk];
+    pub const ALL: [MessageClass; 3] = [MessageClass::Control, MessageClass::Log, MessageClass::Bulk];
 
     /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
-    pub(super) fn of(message: &Message) -> Class {
+    pub(super) fn of(message: &Message) -> MessageClass {
         match &message.body {
-            Body::Append(_) | Body::Forward(_) => Class::Log,
-            Body::Snapshot(_) => Class::Bulk,
-            _ => Class::Control,
+            Body::Append(_) | Body::Forward(_) => MessageClass::Log,
+            Body::Snapshot(_) => MessageClass::Bulk,
+            _ => MessageClass::Control,
         }
     }
 
     fn queue_bytes(self) -> usize {
         match self {
-            Class::Control => CONTROL_QUEUE_BYTES,
-            Class::Log => LOG_QUEUE_BYTES,
-            Class::Bulk => BULK_QUEUE_BYTES,
+            MessageClass::Control => CONTROL_QUEUE_BYTES,
+            MessageClass::Log => LOG_QUEUE_BYTES,
+            MessageClass::Bulk => BULK_QUEUE_BYTES,
         }
     }
 }
@@ -72,7 +73,7 @@ impl Class {
 /// State of a lane that is shared with other tasks.
 #[derive(Debug)]
 pub(super) struct Lane {
-    pub(super) class: Class,
+    pub(super) class: MessageClass,
     pub(super) queue: Queue,
     /// Whether the lane has an authenticated connection.
     pub(super) connected: AtomicBool,
@@ -91,7 +92,7 @@ pub(super) struct Lane {
 
 /// Reason why a connection of a lane ended.
 #[derive(Debug)]
-enum End {
+enum LaneEndReason {
     /// All messages were sent, and the peer has left the cluster or the lane reached its idle timeout.
     Finished,
     /// The connection or the stream failed, or the peer closed it.
@@ -103,7 +104,7 @@ enum End {
 }
 
 impl Lane {
-    pub(super) fn new(class: Class) -> Lane {
+    pub(super) fn new(class: MessageClass) -> Lane {
         Lane {
             class,
             queue: Queue::new(class.queue_bytes()),
@@ -117,14 +118,14 @@ impl Lane {
     }
 
     /// Runs the lane. After the peer has left the cluster, the task exits once all messages were sent or
-    /// [`LEAVE_WITHIN`] has elapsed.
+    /// [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
-            () = self.work(&peer) => {}
+            () = self.connection_loop(&peer) => {}
             () = self.report_losses(&peer) => {}
             () = async {
                 peer.left().await;
-                sleep(LEAVE_WITHIN).await;
+                sleep(LEAVE_DRAIN_TIMEOUT).await;
             } => {}
         }
         self.connected.store(false, Ordering::Release);
@@ -132,16 +133,16 @@ impl Lane {
         self.queue.drop_all(false);
     }
 
-    /// Reports lost messages to the core: the first loss immediately, later ones at most every [`LOST_REPORT_EVERY`].
+    /// Reports lost messages to the core: the first loss immediately, later ones at most every [`LOSS_REPORT_INTERVAL`].
     async fn report_losses(&self, peer: &Peer) {
         loop {
-            self.queue.lost().await;
+            self.queue.wait_for_loss().await;
             peer.service().unreachable(peer.id());
-            sleep(LOST_REPORT_EVERY).await;
+            sleep(LOSS_REPORT_INTERVAL).await;
         }
     }
 
-    async fn work(&self, peer: &Peer) {
+    async fn connection_loop(&self, peer: &Peer) {
         let mut failures = 0;
         loop {
             if !self.is_eager(peer) {
@@ -151,13 +152,13 @@ impl Lane {
             }
             tokio::select! {
                 biased;
-                () = self.queue.filled() => {}
+                () = self.queue.wait_non_empty() => {}
                 () = std::future::ready(()), if self.is_eager(peer) && !peer.has_left() => {}
                 () = peer.left() => return,
             }
             let started = clock::now();
-            let (renewal, calls) = (peer.renewal(), peer.calls());
-            match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_WITHIN).await {
+            let (renewal, calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
+            match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_TIMEOUT).await {
                 Err(error) => {
                     failures += 1;
                     self.queue.drop_all(false);
@@ -166,40 +167,46 @@ impl Lane {
                     if failures > 1 {
                         self.log_failure(peer, &error);
                     }
-                    peer.note_failure(error);
+                    peer.record_failure(error);
                 }
                 Ok(dialled) => {
-                    if self.connect_and_carry(peer, dialled, renewal).await {
+                    if self.run_connection(peer, dialled, renewal).await {
                         failures = 0;
                         continue;
                     }
                     // A connection that the peer accepts and closes immediately also counts as a failure.
-                    failures = if clock::now() < started + DIAL_WITHIN {
+                    failures = if clock::now() < started + DIAL_TIMEOUT {
                         failures + 1
                     } else {
                         0
                     };
                 }
             }
-            self.pause(peer, started + backoff(failures), calls).await;
+            self.wait_for_retry(peer, started + backoff(failures), calls)
+                .await;
         }
     }
 
     /// Returns whether the lane stays connected while idle. This applies to the latency-critical lanes of members. All
     /// other lanes connect on demand.
     fn is_eager(&self, peer: &Peer) -> bool {
-        self.class != Class::Bulk && !peer.is_guest()
+        self.class != MessageClass::Bulk && !peer.is_guest()
     }
 
     /// Returns true if the lane ended without an error.
-    async fn connect_and_carry(&self, peer: &Peer, dialled: Dialled, mut renewal: Renewal) -> bool {
+    async fn run_connection(
+        &self,
+        peer: &Peer,
+        dialled: PeerConnection,
+        mut renewal: ReconnectSignal,
+    ) -> bool {
         let identity = dialled.door.clone();
         self.connects.fetch_add(1, Ordering::Relaxed);
         self.connected.store(true, Ordering::Release);
         self.queue.open();
-        if self.class == Class::Control {
+        if self.class == MessageClass::Control {
             info!(peer = peer.id().0, remote = %identity.remote, "connected to peer");
-            peer.service().met(&identity);
+            peer.service().on_peer_authenticated(&identity);
             if let Some(why) = &dialled.clear_text {
                 warn!(
                     peer = peer.id().0,
@@ -207,25 +214,25 @@ impl Lane {
                 );
             }
         }
-        peer.forget_failure();
+        peer.clear_failure();
         lock(&self.clear_text).clone_from(&dialled.clear_text);
-        let end = self.carry(peer, dialled, &mut renewal).await;
+        let end = self.run_stream(peer, dialled, &mut renewal).await;
         self.connected.store(false, Ordering::Release);
         *lock(&self.clear_text) = None;
         match end {
-            End::Finished => return true,
-            End::Renew => {
+            LaneEndReason::Finished => return true,
+            LaneEndReason::Renew => {
                 debug!(peer = peer.id().0, class = ?self.class, "replacing peer connection")
             }
-            End::Silent => {
+            LaneEndReason::Silent => {
                 info!(
                     peer = peer.id().0,
                     "peer is not responding to pings; reconnecting"
                 );
-                peer.renew();
+                peer.reconnect();
             }
-            End::Broken(error) => {
-                if self.class == Class::Control {
+            LaneEndReason::Broken(error) => {
+                if self.class == MessageClass::Control {
                     info!(peer = peer.id().0, "lost connection to peer: {error}");
                 }
             }
@@ -236,8 +243,13 @@ impl Lane {
         false
     }
 
-    async fn carry(&self, peer: &Peer, dialled: Dialled, renewal: &mut Renewal) -> End {
-        let Dialled {
+    async fn run_stream(
+        &self,
+        peer: &Peer,
+        dialled: PeerConnection,
+        renewal: &mut ReconnectSignal,
+    ) -> LaneEndReason {
+        let PeerConnection {
             send, mut connection, ..
         } = dialled;
         let pings = connection.ping_pong();
@@ -257,14 +269,14 @@ impl Lane {
         tokio::select! {
             biased;
             result = write => match result {
-                Ok(()) => End::Finished,
-                Err(error) => End::Broken(error),
+                Ok(()) => LaneEndReason::Finished,
+                Err(error) => LaneEndReason::Broken(error),
             },
             result = &mut connection => {
-                End::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
+                LaneEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
             }
-            () = self.ping(pings) => End::Silent,
-            _ = renewal.changed() => End::Renew,
+            () = self.ping(pings) => LaneEndReason::Silent,
+            _ = renewal.changed() => LaneEndReason::Renew,
         }
     }
 
@@ -290,11 +302,11 @@ impl Lane {
             if self.is_eager(peer) {
                 std::future::pending::<()>().await;
             }
-            sleep(IDLE_LANE).await;
+            sleep(LANE_IDLE_TIMEOUT).await;
         };
         tokio::select! {
             biased;
-            () = self.queue.filled() => true,
+            () = self.queue.wait_non_empty() => true,
             () = peer.left() => false,
             () = idle => false,
         }
@@ -320,15 +332,17 @@ impl Lane {
     /// response may be late although the peer is healthy.
     async fn ping(&self, pings: Option<PingPong>) {
         match (self.class, pings) {
-            (Class::Control, Some(pings)) => until_silent(pings, PING_EVERY, PING_WITHIN).await,
+            (MessageClass::Control, Some(pings)) => {
+                ping_until_timeout(pings, PING_INTERVAL, PING_TIMEOUT).await
+            }
             _ => std::future::pending().await,
         }
     }
 
     /// Waits until the next connection attempt. The wait ends early if the peer connects to this node or changes its
     /// address, since it is then likely to be reachable.
-    async fn pause(&self, peer: &Peer, until: Instant, mut calls: Renewal) {
-        let mut renewal = peer.renewal();
+    async fn wait_for_retry(&self, peer: &Peer, until: Instant, mut calls: ReconnectSignal) {
+        let mut renewal = peer.watch_reconnects();
         tokio::select! {
             () = sleep_until(until) => {}
             _ = renewal.changed() => {}
@@ -339,18 +353,18 @@ impl Lane {
 
     fn log_failure(&self, peer: &Peer, error: &DialError) {
         // Only one lane logs, since the others fail for the same reason.
-        if self.class == Class::Bulk || (self.class == Class::Log && !peer.is_guest()) {
+        if self.class == MessageClass::Bulk || (self.class == MessageClass::Log && !peer.is_guest()) {
             return;
         }
         peer.log_failure(error);
     }
 }
 
-/// See [`Peer::renewal`].
-pub(super) type Renewal = tokio::sync::watch::Receiver<u64>;
+/// See [`Peer::watch_reconnects`].
+pub(super) type ReconnectSignal = tokio::sync::watch::Receiver<u64>;
 
 /// Pings the peer periodically. Completes when a ping gets no response within `within`.
-pub(super) async fn until_silent(mut pings: PingPong, every: Duration, within: Duration) {
+pub(super) async fn ping_until_timeout(mut pings: PingPong, every: Duration, within: Duration) {
     loop {
         sleep(every).await;
         if !matches!(timeout(within, pings.ping(Ping::opaque())).await, Ok(Ok(_))) {
@@ -362,7 +376,7 @@ pub(super) async fn until_silent(mut pings: PingPong, every: Duration, within: D
 /// The peer responds when the stream begins and when it ends. Any other response is a rejection.
 async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
-    if !is_answer(response.status(), response.headers()) {
+    if !is_peer_response(response.status(), response.headers()) {
         return Err(StreamError::Ended);
     }
     let mut body = response.into_body();
@@ -378,7 +392,7 @@ pub(super) fn backoff(failures: u32) -> Duration {
 }
 
 /// The reason given by the peer, if the attempt failed because the peer rejected this node.
-pub(super) fn refusal(error: &DialError) -> Option<&super::refused::Refused> {
+pub(super) fn rejection_reason(error: &DialError) -> Option<&super::rejection::HandshakeRejection> {
     match error {
         DialError::Handshake {
             source: HandshakeError::Refused(refused),
@@ -393,13 +407,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_member_is_dialled_at_least_once_a_second() {
+    fn unreachable_member_is_dialled_at_least_once_per_second() {
         for failures in 0..100 {
             let pause = backoff(failures);
             assert!(pause <= BACKOFF_MAX, "{pause:?}");
             assert!(pause >= BACKOFF_MIN / 2, "{pause:?}");
         }
         assert!(BACKOFF_MAX < Duration::from_secs(1));
-        assert!(DIAL_WITHIN <= Duration::from_secs(1));
+        assert!(DIAL_TIMEOUT <= Duration::from_secs(1));
     }
 }

@@ -13,7 +13,7 @@ pub const VERSION_MIN: u32 = 1;
 /// Maximum size of a handshake frame. A larger frame closes the connection.
 pub(super) const HANDSHAKE_BYTES_MAX: usize = 4 * KIB;
 /// Handshake timeout, after which the connection is closed.
-pub(super) const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const PEER_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a member's `host:port`.
 pub(super) const ADDRESS_BYTES_MAX: usize = 512;
 
@@ -48,48 +48,48 @@ pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 pub(super) const CALL_BYTES_MAX: usize = MIB;
 /// Maximum size of the response to a call. The responding node must stay below it; a larger response is treated as
 /// missing.
-pub const ANSWER_BYTES_MAX: usize = 8 * MIB;
+pub const CALL_REPLY_BYTES_MAX: usize = 8 * MIB;
 /// Timeout for handling a call. The caller may time out earlier.
-pub(super) const CALL_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Total timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds, and an
 /// unreachable one must be retried at least once per second.
-pub(super) const DIAL_WITHIN: Duration = Duration::from_millis(1_000);
+pub(super) const DIAL_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// Initial backoff after a failed connection attempt; doubles up to [`BACKOFF_MAX`].
 pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// Maximum interval between the starts of two connection attempts, including jitter.
 pub(super) const BACKOFF_MAX: Duration = Duration::from_millis(900);
 /// Minimum time between two reports of lost messages to the core while a peer is unreachable.
-pub(super) const LOST_REPORT_EVERY: Duration = Duration::from_millis(100);
+pub(super) const LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Ping interval on each control lane. Pings detect a peer that disappeared without closing its connections.
-pub(super) const PING_EVERY: Duration = Duration::from_millis(500);
+pub(super) const PING_INTERVAL: Duration = Duration::from_millis(500);
 /// Ping interval on links. The control lane of the same peer usually detects a failure first.
-pub(super) const LINK_PING_EVERY: Duration = Duration::from_secs(2);
+pub(super) const LINK_PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Ping timeout, after which all connections to the peer are re-established. Otherwise they would wait for TCP to
 /// retransmit after a partition heals, which can take minutes.
-pub(super) const PING_WITHIN: Duration = Duration::from_millis(2_000);
+pub(super) const PING_TIMEOUT: Duration = Duration::from_millis(2_000);
 /// Ping timeout on a Distro link, where the response may be queued behind a full window of data. The peer's control
 /// lane usually detects a failure earlier.
-pub(super) const DISTRO_PING_WITHIN: Duration = Duration::from_millis(5_000);
+pub(super) const DISTRO_PING_TIMEOUT: Duration = Duration::from_millis(5_000);
 /// A connection fails when sent data remains unacknowledged for this long (TCP_USER_TIMEOUT).
-pub(super) const UNACKED_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const UNACKED_DATA_TIMEOUT: Duration = Duration::from_secs(3);
 /// Idle timeout of an on-demand lane.
-pub(super) const IDLE_LANE: Duration = Duration::from_secs(60);
+pub(super) const LANE_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time during which queued messages are still sent to a member that has left the cluster.
-pub(super) const LEAVE_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum number of callers outside the known membership that get responses. Above it, the least recently seen one is
 /// evicted.
 pub(super) const GUESTS_MAX: usize = 64;
 /// Maximum number of remembered boots, including those of removed nodes. Above it, the least recently seen one is
 /// evicted.
-pub(super) const STARTS_MAX: usize = 1024;
+pub(super) const KNOWN_BOOTS_MAX: usize = 1024;
 /// Maximum number of sources whose failures are logged separately, each once per minute. All other sources share one
 /// line.
 pub(super) const SOURCES_MAX: usize = 1024;
 /// Minimum interval between failure log lines for one source. See [`SOURCES_MAX`].
-pub(super) const LOG_EVERY: Duration = Duration::from_secs(60);
+pub(super) const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// HTTP/2 flow-control window of an authenticated connection and of each of its streams. The receiver delivers messages
 /// without waiting, so the window only has to cover the round trip.

@@ -23,7 +23,7 @@
 //!
 //! **No stale frames.** While a process is suspended, frames for it wait in buffers. They must not be handled when it
 //! resumes: the sender of a forwarded request, for example, has executed it locally in the meantime.
-//! [`LinkService::is_late`] is therefore checked immediately before each frame is delivered. When the service detects
+//! [`LinkService::was_suspended`] is therefore checked immediately before each frame is delivered. When the service detects
 //! the suspension, it calls [`Links::reset`], which closes all links of a kind. The documentation of `reset` explains
 //! why no frame can slip through between these two mechanisms.
 //!
@@ -33,10 +33,10 @@
 //!
 //! The content of the frames is opaque to this module.
 
-mod dialled;
 mod frame_queue;
 mod frames;
 mod links;
+mod outbound;
 
 use std::fmt;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
 use super::limits::{DISTRO_QUEUE_BYTES, FORWARD_QUEUE_BYTES};
 use frame_queue::FrameQueue;
-pub(super) use links::Hub;
+pub(super) use links::LinkHub;
 pub use links::{LinkCounts, LinkView, Links};
 
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
@@ -94,12 +94,12 @@ pub struct LinkId(pub u64);
 /// or the link has ended ([`LinkService::closed`] was or will be called).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the send queue to the peer is full, or the connection is closed")]
-pub struct FrameRefused;
+pub struct FrameRejected;
 
 /// A frame that is invalid in every version, so the link can no longer be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Malformed(pub String);
+pub struct MalformedFrame(pub String);
 
 /// Receives the events of links.
 ///
@@ -113,8 +113,14 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     /// Called for each frame received on a link.
     ///
     /// # Errors
-    /// [`Malformed`] closes the link. The error is counted, and logged once per minute for each peer.
-    fn received(&self, kind: LinkKind, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed>;
+    /// [`MalformedFrame`] closes the link. The error is counted, and logged once per minute for each peer.
+    fn received(
+        &self,
+        kind: LinkKind,
+        peer: NodeId,
+        link: LinkId,
+        frame: Bytes,
+    ) -> Result<(), MalformedFrame>;
 
     /// Called when a link has ended and its queued frames were dropped. This is the last call for each link.
     fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId);
@@ -126,7 +132,7 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     /// suspended between this check and the handling of the frame. Code that depends on the time (a deadline, a
     /// timestamp) must therefore read the clock once, pass *that* reading to the same comparison, and use it for its
     /// action.
-    fn is_late(&self, kind: LinkKind) -> bool {
+    fn was_suspended(&self, kind: LinkKind) -> bool {
         let _ = kind;
         false
     }
@@ -187,14 +193,14 @@ impl Link {
     /// Appends a frame to the queue without blocking. Success does not mean that the frame will arrive.
     ///
     /// # Errors
-    /// [`FrameRefused`]: the frame was not accepted. A caller that needs every frame to arrive closes the link and starts again
+    /// [`FrameRejected`]: the frame was not accepted. A caller that needs every frame to arrive closes the link and starts again
     /// on the next one.
-    pub fn send(&self, frame: Bytes) -> Result<(), FrameRefused> {
+    pub fn send(&self, frame: Bytes) -> Result<(), FrameRejected> {
         self.0.queue.push(frame)
     }
 
     /// Size of the frames that are queued but not yet written to the connection, plus a small overhead per frame.
-    pub fn waiting_bytes(&self) -> usize {
+    pub fn queued_bytes(&self) -> usize {
         self.0.queue.bytes()
     }
 

@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::dial::{Credentials, DialError};
-use super::failures::Failures;
-use super::identity::Target;
-use super::lane::{Class, Lane, Renewal, refusal};
-use super::refused::Refused;
+use super::failures::FailureLogLimiter;
+use super::identity::ExpectedPeer;
+use super::lane::{Lane, MessageClass, ReconnectSignal, rejection_reason};
+use super::rejection::HandshakeRejection;
 use super::service::PeerService;
 use crate::clock;
 use crate::shutdown::Shutdown;
@@ -38,14 +38,14 @@ pub(super) struct Peer {
     service: Arc<dyn PeerService>,
     last_error: Mutex<Option<String>>,
     /// Properties of the peer's most recent incoming connection.
-    arrival: Mutex<Arrival>,
-    failures: Failures<String>,
+    arrival: Mutex<InboundSecurity>,
+    failures: FailureLogLimiter<String>,
     failed_dials: AtomicU64,
 }
 
 /// Security properties of an incoming connection from a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Arrival {
+pub(super) struct InboundSecurity {
     /// The connection does not use TLS.
     pub(super) in_clear_text: bool,
     /// The peer used a cluster token that is being rotated out.
@@ -80,7 +80,7 @@ pub struct PeerView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneView {
     /// Class of the lane's messages.
-    pub class: Class,
+    pub class: MessageClass,
     /// Whether the lane has an authenticated connection.
     pub connected: bool,
     /// Connections established.
@@ -127,11 +127,11 @@ impl Peer {
             calls,
             leaving: CancellationToken::new(),
             links_begun: AtomicBool::new(false),
-            lanes: Class::ALL.map(|class| Arc::new(Lane::new(class))),
+            lanes: MessageClass::ALL.map(|class| Arc::new(Lane::new(class))),
             service,
             last_error: Mutex::new(None),
             arrival: Mutex::default(),
-            failures: Failures::new(),
+            failures: FailureLogLimiter::new(),
             failed_dials: AtomicU64::new(0),
         });
         for lane in &peer.lanes {
@@ -148,7 +148,7 @@ impl Peer {
 
     /// Adds a message to the queue of its lane, or drops it.
     pub(super) fn push(&self, message: Message, weight: usize) {
-        let class = Class::of(&message);
+        let class = MessageClass::of(&message);
         for lane in &self.lanes {
             if lane.class == class {
                 lane.queue.push(message, weight);
@@ -183,8 +183,8 @@ impl Peer {
     }
 
     /// The node, incarnation and cluster expected at the peer's address.
-    pub(super) fn target(&self) -> Target {
-        Target {
+    pub(super) fn target(&self) -> ExpectedPeer {
+        ExpectedPeer {
             cluster_id: self.credentials.identity.cluster_id,
             node_id: Some(self.id),
             incarnation: Some(self.incarnation),
@@ -197,7 +197,7 @@ impl Peer {
     }
 
     /// Sets a new address for the same node.
-    pub(super) fn readdress(&self, address: &str) {
+    pub(super) fn set_address(&self, address: &str) {
         {
             let mut current = lock(&self.address);
             if *current == address {
@@ -206,49 +206,49 @@ impl Peer {
             info!(peer = self.id.0, from = %current, to = address, "peer address changed");
             address.clone_into(&mut current);
         }
-        self.renew();
+        self.reconnect();
     }
 
     /// Closes all connections to this peer and re-establishes them immediately.
-    pub(super) fn renew(&self) {
+    pub(super) fn reconnect(&self) {
         self.renewals.send_modify(|renewals| *renewals += 1);
     }
 
     /// Signals that the peer has connected to this node, so that lanes in backoff retry immediately.
-    pub(super) fn called(&self) {
+    pub(super) fn notify_inbound_connection(&self) {
         self.calls.send_modify(|calls| *calls += 1);
     }
 
     /// Records the properties of the peer's incoming connection.
-    pub(super) fn note_arrival(&self, arrival: Arrival) {
+    pub(super) fn record_inbound_security(&self, arrival: InboundSecurity) {
         *lock(&self.arrival) = arrival;
     }
 
     /// See [`PeerView::clear_text`].
-    fn clear_text(&self, arrival: Arrival) -> Option<String> {
+    fn plaintext_reason(&self, arrival: InboundSecurity) -> Option<String> {
         let called = self.lanes.iter().find_map(|lane| lock(&lane.clear_text).clone());
         let token = &self.credentials.token;
         let prefers = token.tls().is_some_and(|tls| !tls.is_required());
-        let calls = prefers && arrival.in_clear_text && token.known().of(&self.address()).speaks_tls;
+        let calls = prefers && arrival.in_clear_text && token.dial_hints().get(&self.address()).speaks_tls;
         called.or_else(|| {
             calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned())
         })
     }
 
-    /// Subscribes to [`Peer::called`].
-    pub(super) fn calls(&self) -> Renewal {
+    /// Subscribes to [`Peer::notify_inbound_connection`].
+    pub(super) fn watch_inbound_connections(&self) -> ReconnectSignal {
         self.calls.subscribe()
     }
 
-    /// Subscribes to [`Peer::renew`].
-    pub(super) fn renewal(&self) -> Renewal {
+    /// Subscribes to [`Peer::reconnect`].
+    pub(super) fn watch_reconnects(&self) -> ReconnectSignal {
         self.renewals.subscribe()
     }
 
     /// Whether the control lane is connected, so that heartbeats reach the peer.
     pub(super) fn is_up(&self) -> bool {
         self.lanes.iter().any(|lane| {
-            lane.class == Class::Control && lane.connected.load(std::sync::atomic::Ordering::Acquire)
+            lane.class == MessageClass::Control && lane.connected.load(std::sync::atomic::Ordering::Acquire)
         })
     }
 
@@ -265,30 +265,32 @@ impl Peer {
         self.leaving.cancelled().await;
     }
 
-    pub(super) fn forget_failure(&self) {
+    pub(super) fn clear_failure(&self) {
         *lock(&self.last_error) = None;
     }
 
-    pub(super) fn note_failure(&self, error: DialError) {
+    pub(super) fn record_failure(&self, error: DialError) {
         self.failed_dials.fetch_add(1, Ordering::Relaxed);
-        if let Some(refused) = refusal(&error) {
-            if let Refused::OldCopy { node, seen, .. } = refused
+        if let Some(refused) = rejection_reason(&error) {
+            if let HandshakeRejection::OldCopy { node, seen, .. } = refused
                 && *node == self.credentials.identity.node_id
             {
-                self.service.is_old_copy(self.id, *seen);
+                self.service.on_stale_data_directory(self.id, *seen);
             }
-            self.service.refused_by(self.id, refused);
+            self.service.on_rejected_by(self.id, refused);
         }
         *lock(&self.last_error) = Some(error.to_string());
     }
 
     /// Logs each reason at most once per minute.
     pub(super) fn log_failure(&self, error: &DialError) {
-        if refusal(error).is_some_and(Refused::blames_members) && !self.service.knows_members() {
+        if rejection_reason(error).is_some_and(HandshakeRejection::is_member_mismatch)
+            && !self.service.has_current_membership()
+        {
             return;
         }
         let sentence = error.to_string();
-        if let Some(silent) = self.failures.note(sentence.clone(), clock::now()) {
+        if let Some(silent) = self.failures.record(sentence.clone(), clock::now()) {
             let cause = std::error::Error::source(error).map(ToString::to_string);
             warn!(
                 peer = self.id.0,
@@ -315,7 +317,7 @@ impl Peer {
             guest: self.guest,
             last_error: lock(&self.last_error).clone(),
             failed_dials: self.failed_dials.load(Ordering::Relaxed),
-            clear_text: self.clear_text(arrival),
+            clear_text: self.plaintext_reason(arrival),
             has_old_token: arrival.with_old_token,
             lanes: lanes.collect(),
         }

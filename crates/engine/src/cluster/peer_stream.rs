@@ -14,12 +14,12 @@ pub(super) enum PeerStream {
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-trait Both: AsyncRead + AsyncWrite + Unpin {}
+trait AsyncReadWrite: AsyncRead + AsyncWrite + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Both for T {}
+impl<T: AsyncRead + AsyncWrite + Unpin> AsyncReadWrite for T {}
 
 impl PeerStream {
-    fn bytes(self: Pin<&mut Self>) -> Pin<&mut dyn Both> {
+    fn as_io(self: Pin<&mut Self>) -> Pin<&mut dyn AsyncReadWrite> {
         match self.get_mut() {
             PeerStream::Clear(stream) => Pin::new(stream),
             PeerStream::Tls(stream) => Pin::new(&mut **stream),
@@ -33,13 +33,13 @@ impl AsyncRead for PeerStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.bytes().poll_read(cx, buffer)
+        self.as_io().poll_read(cx, buffer)
     }
 }
 
 impl AsyncWrite for PeerStream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.bytes().poll_write(cx, bytes)
+        self.as_io().poll_write(cx, bytes)
     }
 
     fn poll_write_vectored(
@@ -47,7 +47,7 @@ impl AsyncWrite for PeerStream {
         cx: &mut Context<'_>,
         pieces: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.bytes().poll_write_vectored(cx, pieces)
+        self.as_io().poll_write_vectored(cx, pieces)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -58,10 +58,10 @@ impl AsyncWrite for PeerStream {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.bytes().poll_flush(cx)
+        self.as_io().poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.bytes().poll_shutdown(cx)
+        self.as_io().poll_shutdown(cx)
     }
 }

@@ -83,7 +83,7 @@ impl Queue {
     ///
     /// # Cancel safety
     /// Cancel safe. For a single reader only.
-    pub(super) async fn filled(&self) {
+    pub(super) async fn wait_non_empty(&self) {
         while self.is_empty() {
             self.filled.notified().await;
         }
@@ -93,7 +93,7 @@ impl Queue {
     ///
     /// # Cancel safety
     /// Same as [`Queue::filled`].
-    pub(super) async fn lost(&self) {
+    pub(super) async fn wait_for_loss(&self) {
         self.lost.notified().await;
     }
 

@@ -6,8 +6,8 @@ use std::pin::Pin;
 use raft::{Boot, Message, NodeId};
 
 use super::calls::{Call, CallReply};
-use super::identity::{PeerIdentity, Target};
-use super::refused::Refused;
+use super::identity::{ExpectedPeer, PeerIdentity};
+use super::rejection::HandshakeRejection;
 
 /// A boxed future that is `Send`.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -28,31 +28,31 @@ pub trait PeerService: Send + Sync + 'static {
 
     /// Called when a member has authenticated, either on its connection to this node or on the control lane to it.
     /// `peer` contains its current boot number, feature level and address.
-    fn met(&self, peer: &PeerIdentity) {
+    fn on_peer_authenticated(&self, peer: &PeerIdentity) {
         let _ = peer;
     }
 
     /// Called when an authenticated caller was rejected. `target` is the node it expected. If a *member* of another
     /// cluster calls this address, that cluster lists this address or this node ID as its own, so a node that is about
     /// to bootstrap a cluster must not do so. A node that is already part of a cluster can ignore the event.
-    fn turned_away(&self, caller: &PeerIdentity, target: &Target, why: &Refused) {
+    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, why: &HandshakeRejection) {
         let _ = (caller, target, why);
     }
 
     /// Called when a member has seen boot `seen` of this node, which is newer than this process or belongs to another
     /// process with the same boot number. This process therefore runs on an older copy of its data directory.
-    fn is_old_copy(&self, seen_by: NodeId, seen: Boot) {
+    fn on_stale_data_directory(&self, seen_by: NodeId, seen: Boot) {
         let _ = (seen_by, seen);
     }
 
     /// Returns whether this node knows the current membership. While catching up, it reads old log entries, with
     /// members that have since left or rejoined with new data. These must not trigger advice to the operator.
-    fn knows_members(&self) -> bool {
+    fn has_current_membership(&self) -> bool {
         true
     }
 
     /// Called when the node at a member's address has rejected this node.
-    fn refused_by(&self, peer: NodeId, why: &Refused) {
+    fn on_rejected_by(&self, peer: NodeId, why: &HandshakeRejection) {
         let _ = (peer, why);
     }
 }

@@ -1,9 +1,9 @@
 //! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::PATIENCE`] for the
 //! other side to reach the expected state.
 
+mod boots;
 mod hostile;
 mod links;
 mod messages;
-mod refusals;
-mod starts;
+mod rejections;
 mod support;

@@ -7,7 +7,7 @@
 //! # Two tokens
 //! During token rotation, nodes know both the new and the old token: `new,old`. A node authenticates with its first
 //! token. If that is rejected, it tries the next one, and remembers for each address which one was accepted
-//! ([`Known`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token in
+//! ([`DialHints`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token in
 //! common, regardless of the order in which nodes are restarted.
 //!
 //! Older versions treat `new,old` as a single token, and a cluster may use such a token. The entire string therefore
@@ -21,10 +21,10 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::Rng;
 use sha2::Sha256;
 
-use super::known::Known;
+use super::dial_hints::DialHints;
 use crate::settings;
-use crate::tls::peer::{Binding, Connector};
-use crate::tls::{Pair, Reread};
+use crate::tls::peer::{ChannelBinding, Connector};
+use crate::tls::{CertificateKeyPair, Reloadable};
 
 /// Random number that one side uses for a single handshake.
 pub(super) type Nonce = [u8; 32];
@@ -46,13 +46,13 @@ pub struct ClusterToken {
     /// Number of trailing secrets that are only alternative forms of the preceding ones.
     other_forms: usize,
     tls: Option<Connector>,
-    known: Known,
+    known: DialHints,
 }
 
 impl ClusterToken {
     /// Creates a token, or several if the string is a list. An empty string means no token.
     pub fn new(token: &str) -> ClusterToken {
-        let list = list(token);
+        let list = split_token_list(token);
         let is_list = list.is_some();
         let parts = list.unwrap_or_default();
         let whole = (!token.is_empty()).then_some(token);
@@ -61,26 +61,29 @@ impl ClusterToken {
             secrets: secrets.map(|secret| secret.as_bytes().into()).collect(),
             other_forms: usize::from(is_list),
             tls: None,
-            known: Known::default(),
+            known: DialHints::default(),
         }
     }
 
     /// Creates a node's token from the settings. `own` is the certificate of its gRPC port.
-    pub fn of_node(settings: &settings::Cluster, own: Option<Arc<Reread<Pair>>>) -> ClusterToken {
+    pub fn for_node(
+        settings: &settings::Cluster,
+        own: Option<Arc<Reloadable<CertificateKeyPair>>>,
+    ) -> ClusterToken {
         let text = settings.token.as_ref().map(settings::Secret::expose);
-        if text.is_some_and(is_unread_list) {
+        if text.is_some_and(looks_like_invalid_list) {
             tracing::warn!(
                 "RNACOS_CLUSTER_TOKEN contains a comma but is used as a single secret: a list such as NEW,OLD may have \
                  at most {PARTS_MAX} secrets, each with at least {PART_BYTES_MIN} characters"
             );
         }
         let tls = settings.peer_tls.as_ref();
-        ClusterToken::of(settings, tls.map(|tls| Connector::of_node(tls, own)))
+        ClusterToken::of(settings, tls.map(|tls| Connector::for_node(tls, own)))
     }
 
     /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
-    pub fn of_command(settings: &settings::Cluster) -> ClusterToken {
-        ClusterToken::of(settings, settings.peer_tls.as_ref().map(Connector::of_command))
+    pub fn for_command(settings: &settings::Cluster) -> ClusterToken {
+        ClusterToken::of(settings, settings.peer_tls.as_ref().map(Connector::for_command))
     }
 
     fn of(settings: &settings::Cluster, tls: Option<Connector>) -> ClusterToken {
@@ -129,14 +132,14 @@ impl ClusterToken {
     }
 
     /// The dial hints for the addresses of other nodes.
-    pub(super) fn known(&self) -> &Known {
+    pub(super) fn dial_hints(&self) -> &DialHints {
         &self.known
     }
 
     /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
     /// never comes first: the node may have restarted with the new one since the last connection.
-    pub(super) fn order(&self, address: &str) -> Vec<usize> {
-        let accepted = self.known.of(address).secret;
+    pub(super) fn secret_order(&self, address: &str) -> Vec<usize> {
+        let accepted = self.known.get(address).secret;
         let first = if self.is_old(accepted) { 0 } else { accepted };
         let mut order: Vec<usize> = (0..self.secrets.len().max(1)).collect();
         order.sort_by_key(|place| *place != first);
@@ -144,7 +147,7 @@ impl ClusterToken {
     }
 
     /// A token with only one of the secrets.
-    pub(super) fn only(&self, place: usize) -> ClusterToken {
+    pub(super) fn with_only_secret(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),
             other_forms: 0,
@@ -154,12 +157,14 @@ impl ClusterToken {
 
     /// Returns a token whose proofs are only valid within one TLS session, so that a man in the middle cannot relay
     /// them. Has no effect without a token.
-    pub(super) fn within(&self, channel: Option<&Binding>) -> ClusterToken {
+    pub(super) fn bound_to_channel(&self, channel: Option<&ChannelBinding>) -> ClusterToken {
         let Some(channel) = channel else {
             return self.clone();
         };
         let bind = |secret: &Arc<[u8]>| {
-            let bound = mac(secret, CHANNEL, channel, &[], &[]).finalize().into_bytes();
+            let bound = mac(secret, CHANNEL_LABEL, channel, &[], &[])
+                .finalize()
+                .into_bytes();
             bound.as_slice().into()
         };
         ClusterToken {
@@ -170,16 +175,21 @@ impl ClusterToken {
 
     /// Computes the caller's proof with the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
-        mac(self.first(), CALLER, challenge, hello, &[])
+        mac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
             .finalize()
             .into_bytes()
             .into()
     }
 
     /// Verifies a caller's proof against each secret in constant time. Returns the index of the matching secret.
-    pub(super) fn proved_by_caller(&self, challenge: &Nonce, hello: &[u8], proof: &Proof) -> Option<usize> {
+    pub(super) fn verify_caller_proof(
+        &self,
+        challenge: &Nonce,
+        hello: &[u8],
+        proof: &Proof,
+    ) -> Option<usize> {
         let is_proved = |secret: &[u8]| {
-            mac(secret, CALLER, challenge, hello, &[])
+            mac(secret, CALLER_LABEL, challenge, hello, &[])
                 .verify_slice(proof)
                 .is_ok()
         };
@@ -190,8 +200,8 @@ impl ClusterToken {
     }
 
     /// Computes the called node's proof with the first secret. `hello` contains the caller's nonce.
-    pub(super) fn door_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
-        mac(self.first(), DOOR, challenge, hello, answer)
+    pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
+        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
             .finalize()
             .into_bytes()
             .into()
@@ -199,21 +209,21 @@ impl ClusterToken {
 
     /// Verifies the proof of a called node in constant time. That node must have used the same secret as the caller,
     /// which is the first one.
-    pub(super) fn is_door_proof(
+    pub(super) fn verify_server_proof(
         &self,
         challenge: &Nonce,
         hello: &[u8],
         answer: &[u8],
         proof: &Proof,
     ) -> bool {
-        mac(self.first(), DOOR, challenge, hello, answer)
+        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
             .verify_slice(proof)
             .is_ok()
     }
 
     /// Without a token the key is empty and the proof provides no security; only the "same machine only" rule then
     /// protects the node. Both cases share this code, so that the rule is enforced in one place.
-    fn first(&self) -> &[u8] {
+    fn first_secret(&self) -> &[u8] {
         self.secrets.first().map(|secret| &**secret).unwrap_or_default()
     }
 }
@@ -241,9 +251,9 @@ impl fmt::Debug for ClusterToken {
     }
 }
 
-const CALLER: &[u8] = b"rnacos peer door 1, caller\0";
-const CHANNEL: &[u8] = b"rnacos peer door 1, channel";
-const DOOR: &[u8] = b"rnacos peer door 1, door\0\0\0";
+const CALLER_LABEL: &[u8] = b"rnacos peer door 1, caller\0";
+const CHANNEL_LABEL: &[u8] = b"rnacos peer door 1, channel";
+const SERVER_LABEL: &[u8] = b"rnacos peer door 1, door\0\0\0";
 
 /// 32 unpredictable bytes from a cryptographic generator seeded by the operating system.
 pub(super) fn fresh_nonce() -> Nonce {
@@ -253,7 +263,7 @@ pub(super) fn fresh_nonce() -> Nonce {
 }
 
 /// Splits a list of tokens; `None` if the string is a single token.
-fn list(text: &str) -> Option<Vec<&str>> {
+fn split_token_list(text: &str) -> Option<Vec<&str>> {
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.collect();
     let is_short = |part: &&str| part.len() < PART_BYTES_MIN;
@@ -262,8 +272,8 @@ fn list(text: &str) -> Option<Vec<&str>> {
 }
 
 /// Returns true for a single token that may have been intended as a list.
-fn is_unread_list(text: &str) -> bool {
-    text.contains(',') && list(text).is_none()
+fn looks_like_invalid_list(text: &str) -> bool {
+    text.contains(',') && split_token_list(text).is_none()
 }
 
 #[cfg(test)]
@@ -271,31 +281,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proof_holds_for_its_role_nonce_and_bytes_only() {
+    fn proof_is_bound_to_role_nonce_and_payload() {
         let token = ClusterToken::new("a token");
         let nonce = fresh_nonce();
         let proof = token.caller_proof(&nonce, b"hello");
         let is_proof = |token: &ClusterToken, nonce: &Nonce, hello: &[u8], proof: &Proof| {
-            token.proved_by_caller(nonce, hello, proof).is_some()
+            token.verify_caller_proof(nonce, hello, proof).is_some()
         };
         assert!(is_proof(&token, &nonce, b"hello", &proof));
         assert!(!is_proof(&token, &fresh_nonce(), b"hello", &proof));
         assert!(!is_proof(&token, &nonce, b"hellp", &proof));
-        assert!(!token.is_door_proof(&nonce, b"hello", b"", &proof));
+        assert!(!token.verify_server_proof(&nonce, b"hello", b"", &proof));
         assert!(!is_proof(&ClusterToken::new("another"), &nonce, b"hello", &proof));
         assert!(!is_proof(&ClusterToken::unset(), &nonce, b"hello", &proof));
-        let (here, there) = (token.within(Some(&[1; 32])), token.within(Some(&[2; 32])));
+        let (here, there) = (
+            token.bound_to_channel(Some(&[1; 32])),
+            token.bound_to_channel(Some(&[2; 32])),
+        );
         let bound = here.caller_proof(&nonce, b"hello");
         assert!(is_proof(&here, &nonce, b"hello", &bound));
         assert!(!is_proof(&there, &nonce, b"hello", &bound), "of another channel");
         assert!(!is_proof(&token, &nonce, b"hello", &bound));
-        let answer = token.door_proof(&nonce, b"hello", b"welcome");
-        assert!(token.is_door_proof(&nonce, b"hello", b"welcome", &answer));
-        assert!(!token.is_door_proof(&nonce, b"hellow", b"elcome", &answer));
+        let answer = token.server_proof(&nonce, b"hello", b"welcome");
+        assert!(token.verify_server_proof(&nonce, b"hello", b"welcome", &answer));
+        assert!(!token.verify_server_proof(&nonce, b"hellow", b"elcome", &answer));
     }
 
     #[test]
-    fn a_list_has_several_tokens_and_may_be_a_single_one() {
+    fn token_list_is_also_accepted_as_single_token() {
         let secrets = |text: &str| -> Vec<String> {
             let token = ClusterToken::new(text);
             let texts = token
@@ -318,35 +331,35 @@ mod tests {
         ] {
             assert_eq!(secrets(single), [single]);
             assert_eq!(
-                is_unread_list(single),
+                looks_like_invalid_list(single),
                 single.len() > 1 && single.contains(','),
                 "{single}"
             );
         }
         assert!(secrets("").is_empty());
         let quoted = ClusterToken::new("a-secret").or_quoted(Some("'a-secret'"));
-        assert_eq!((quoted.count(), quoted.order("a:1")), (1, vec![0, 1]));
+        assert_eq!((quoted.count(), quoted.secret_order("a:1")), (1, vec![0, 1]));
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
             .map(|text| ClusterToken::new(text).count());
         assert_eq!(counts, [2, 1, 1, 0]);
     }
 
     #[test]
-    fn the_accepted_token_is_tried_first_unless_it_is_being_replaced() {
+    fn accepted_token_is_tried_first_unless_rotated_out() {
         let token = ClusterToken::new("new-secret,old-secret");
-        assert_eq!(token.order("a:1"), [0, 1, 2]);
-        token.known().accepts("a:1", 1);
-        assert_eq!(token.order("a:1"), [0, 1, 2]);
-        token.known().accepts("a:1", 2);
+        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        token.dial_hints().record_accepted_secret("a:1", 1);
+        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        token.dial_hints().record_accepted_secret("a:1", 2);
         assert_eq!(
-            (token.order("a:1"), token.order("b:1")),
+            (token.secret_order("a:1"), token.secret_order("b:1")),
             (vec![2, 0, 1], vec![0, 1, 2])
         );
-        assert_eq!(ClusterToken::unset().order("a:1"), [0]);
+        assert_eq!(ClusterToken::unset().secret_order("a:1"), [0]);
     }
 
     #[test]
-    fn a_token_is_never_printed() {
+    fn token_is_never_printed() {
         assert_eq!(format!("{:?}", ClusterToken::new("secret")), "ClusterToken(set)");
         assert!(!ClusterToken::new("").is_set());
     }

@@ -13,10 +13,10 @@ use tracing::debug;
 use super::calls::{Call, CallReply};
 use super::client::{CallError, PeerClient};
 use super::dial::Credentials;
-use super::identity::{Identity, PeerIdentity, Target};
-use super::limits::{DIAL_WITHIN, FORWARD_BYTES_MAX, GUESTS_MAX};
-use super::link::Hub;
-use super::peer::{Arrival, Peer, PeerParts, PeerView};
+use super::identity::{ExpectedPeer, Identity, PeerIdentity};
+use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, GUESTS_MAX};
+use super::link::LinkHub;
+use super::peer::{InboundSecurity, Peer, PeerParts, PeerView};
 use super::service::PeerService;
 use super::wire::weight_bytes;
 use crate::clock;
@@ -36,7 +36,7 @@ struct TransportState {
     /// Number of messages to unknown nodes.
     unknown: AtomicU64,
     /// The links that track the membership, once they exist. Weak, because they own this transport.
-    links: OnceLock<Weak<Hub>>,
+    links: OnceLock<Weak<LinkHub>>,
     shutdown: Shutdown,
 }
 
@@ -105,7 +105,7 @@ impl Transport {
             for member in configuration.members.values().filter(|member| member.id != own) {
                 let peer = match before.remove(&member.id) {
                     Some(peer) if peer.incarnation() == member.incarnation => {
-                        peer.readdress(&member.address);
+                        peer.set_address(&member.address);
                         peer
                     }
                     other => {
@@ -114,7 +114,7 @@ impl Transport {
                     }
                 };
                 routes.members.insert(member.id, peer);
-                routes.dismiss_if_member(member);
+                routes.remove_guest_if_member(member);
             }
             before.values().for_each(|peer| peer.leave());
         });
@@ -122,7 +122,7 @@ impl Transport {
     }
 
     /// Subscribes the links to membership changes. Must be called only once.
-    pub(super) fn attach(&self, links: &Arc<Hub>) {
+    pub(super) fn attach(&self, links: &Arc<LinkHub>) {
         let first = self.0.links.set(Arc::downgrade(links));
         assert!(first.is_ok(), "a transport has one set of links");
         // Report the members that were already set. `set_members` reports later changes.
@@ -131,7 +131,7 @@ impl Transport {
 
     fn update_links(&self) {
         if let Some(links) = self.0.links.get().and_then(Weak::upgrade) {
-            links.follow(self.0.routes.load().members.values());
+            links.update_members(self.0.routes.load().members.values());
         }
     }
 
@@ -151,14 +151,14 @@ impl Transport {
     /// See [`CallError`].
     pub async fn call(&self, to: &Member, call: &Call, within: Duration) -> Result<CallReply, CallError> {
         let credentials = &self.0.credentials;
-        let target = Target {
+        let target = ExpectedPeer {
             cluster_id: credentials.identity.cluster_id,
             node_id: Some(to.id),
             incarnation: Some(to.incarnation),
             newest: credentials.starts.newest(to.id, to.incarnation),
         };
         let mut client =
-            PeerClient::connect(&to.address, credentials, target, within.min(DIAL_WITHIN)).await?;
+            PeerClient::connect(&to.address, credentials, target, within.min(DIAL_TIMEOUT)).await?;
         client.call(call, within).await
     }
 
@@ -175,12 +175,12 @@ impl Transport {
     }
 
     /// Number of messages dropped because the receiver was unknown.
-    pub fn unknown(&self) -> u64 {
+    pub fn unknown_receiver_drops(&self) -> u64 {
         self.0.unknown.load(Ordering::Relaxed)
     }
 
     /// Called when a node of this cluster has authenticated on a connection to this node.
-    pub(super) fn arrived(&self, caller: &PeerIdentity, arrival: Arrival) {
+    pub(super) fn on_peer_connected(&self, caller: &PeerIdentity, arrival: InboundSecurity) {
         let Identity {
             node_id: id,
             incarnation,
@@ -194,21 +194,21 @@ impl Transport {
                 // The address that the node itself advertises takes precedence over the one in the membership, which
                 // may be outdated. After a majority has moved, the membership cannot be changed until some of those
                 // nodes have found each other in this way.
-                member.readdress(address);
-                member.note_arrival(arrival);
-                member.called();
+                member.set_address(address);
+                member.record_inbound_security(arrival);
+                member.notify_inbound_connection();
                 return;
             }
             if let Some(guest) = routes.guests.get_mut(&id) {
                 if guest.peer.incarnation() == incarnation {
                     guest.visits += 1;
                     guest.seen = clock::now();
-                    guest.peer.readdress(address);
+                    guest.peer.set_address(address);
                     return;
                 }
                 guest.peer.leave();
             }
-            routes.make_room_for_guest();
+            routes.evict_guest_if_full();
             let peer = self.start(
                 &Member {
                     id,
@@ -229,7 +229,7 @@ impl Transport {
     }
 
     /// Called when an incoming connection from `caller` has closed.
-    pub(super) fn departed(&self, caller: &PeerIdentity) {
+    pub(super) fn on_peer_disconnected(&self, caller: &PeerIdentity) {
         let id = caller.identity.node_id;
         let has_guest = self.0.routes.load().guests.contains_key(&id);
         if !has_guest {
@@ -285,7 +285,7 @@ impl Routes {
         }
     }
 
-    fn dismiss_if_member(&mut self, member: &Member) {
+    fn remove_guest_if_member(&mut self, member: &Member) {
         if self
             .guests
             .get(&member.id)
@@ -296,7 +296,7 @@ impl Routes {
         }
     }
 
-    fn make_room_for_guest(&mut self) {
+    fn evict_guest_if_full(&mut self) {
         while self.guests.len() >= GUESTS_MAX {
             let Some(oldest) = self
                 .guests

@@ -11,17 +11,17 @@ use raft::{Entry, Index, SnapshotMeta};
 use storage::{Snapshots, StorageError};
 use tokio::sync::{mpsc, watch};
 
-use super::node::{NodeEvent, panicked, send_event};
+use super::node::{NodeEvent, panic_reason, send_event};
 use domain::model::OperationId;
-use domain::state::{self, ApplyFault, State};
+use domain::state::{self, ApplyError, State};
 
 /// Maximum number of queued ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least 64
 /// bytes each, so the queue cannot fill up.
-const WORK_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
+const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
 /// A task for the applier.
 #[derive(Debug)]
-pub(super) enum Work {
+pub(super) enum ApplierTask {
     Apply(Vec<Entry>),
     Install(SnapshotMeta),
     MakeSnapshot,
@@ -31,12 +31,12 @@ pub(super) enum Work {
 /// The node loop's handle to the applier thread.
 #[derive(Debug)]
 pub(super) struct Applier {
-    work: Option<mpsc::Sender<Work>>,
+    work: Option<mpsc::Sender<ApplierTask>>,
     thread: Option<JoinHandle<()>>,
 }
 
 /// Dependencies of the applier thread.
-pub(super) struct Parts {
+pub(super) struct ApplierParts {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
     /// Session of this boot. Only operations of this session have their writers on this node.
@@ -50,8 +50,8 @@ pub(super) struct Parts {
 }
 
 impl Applier {
-    pub(super) fn start(parts: Parts) -> std::io::Result<Applier> {
-        let (work, queue) = mpsc::channel(WORK_MAX);
+    pub(super) fn start(parts: ApplierParts) -> std::io::Result<Applier> {
+        let (work, queue) = mpsc::channel(APPLIER_QUEUE_MAX);
         let worker = Worker {
             parts,
             bytes_since_compaction: 0,
@@ -69,16 +69,16 @@ impl Applier {
     }
 
     /// Weak reference to the queue, for measuring its length.
-    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<Work>> {
+    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<ApplierTask>> {
         self.work.as_ref().map(mpsc::Sender::downgrade)
     }
 
-    pub(super) fn submit(&self, work: Work) {
+    pub(super) fn submit(&self, work: ApplierTask) {
         if let Some(sender) = &self.work
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(work)
         {
             panic!(
-                "more than {WORK_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit"
+                "more than {APPLIER_QUEUE_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit"
             );
         }
         // A closed queue means that the applier has failed, which it has already reported to the loop.
@@ -96,7 +96,7 @@ impl Applier {
 }
 
 struct Worker {
-    parts: Parts,
+    parts: ApplierParts,
     bytes_since_compaction: usize,
     /// The last compaction index that was reported to the node loop.
     compacted: Index,
@@ -109,20 +109,20 @@ struct Worker {
 impl Worker {
     /// Reports a panic (a failed assertion in the state machine) like any other failure. Otherwise a leader whose
     /// applier has died would keep committing writes and never respond to them.
-    fn run_guarded(self, queue: mpsc::Receiver<Work>) {
+    fn run_guarded(self, queue: mpsc::Receiver<ApplierTask>) {
         let events = self.parts.events.clone();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run(queue))) {
-            let reason = panicked("the state machine", &*panic);
+            let reason = panic_reason("the state machine", &*panic);
             // The send fails if the loop has exited, in which case the node is stopping anyway.
             drop(events.blocking_send(NodeEvent::Failed(reason)));
         }
     }
 
-    fn run(mut self, mut queue: mpsc::Receiver<Work>) {
+    fn run(mut self, mut queue: mpsc::Receiver<ApplierTask>) {
         while let Some(work) = queue.blocking_recv() {
             let done = match work {
-                Work::Apply(entries) => self.apply(entries, &mut queue),
-                other => self.carry_out(other),
+                ApplierTask::Apply(entries) => self.apply(entries, &mut queue),
+                other => self.execute(other),
             };
             if let Err(reason) = done {
                 self.send_event(NodeEvent::Failed(reason));
@@ -140,32 +140,36 @@ impl Worker {
     }
 
     /// Applies a range as one batch, together with the ranges that were queued meanwhile.
-    fn apply(&mut self, mut entries: Vec<Entry>, queue: &mut mpsc::Receiver<Work>) -> Result<(), String> {
+    fn apply(
+        &mut self,
+        mut entries: Vec<Entry>,
+        queue: &mut mpsc::Receiver<ApplierTask>,
+    ) -> Result<(), String> {
         let mut after = None;
         while entries.len() < APPLY_ENTRIES_MAX && after.is_none() {
             match queue.try_recv() {
-                Ok(Work::Apply(more)) => entries.extend(more),
+                Ok(ApplierTask::Apply(more)) => entries.extend(more),
                 Ok(other) => after = Some(other),
                 Err(_) => break,
             }
         }
         self.apply_batch(&entries)?;
-        after.map_or(Ok(()), |work| self.carry_out(work))
+        after.map_or(Ok(()), |work| self.execute(work))
     }
 
-    fn carry_out(&mut self, work: Work) -> Result<(), String> {
+    fn execute(&mut self, work: ApplierTask) -> Result<(), String> {
         match work {
-            Work::Apply(entries) => self.apply_batch(&entries)?,
-            Work::Install(meta) => self.install(meta)?,
-            Work::MakeSnapshot => self.make_snapshot(),
-            Work::Compact if self.is_damaged() => {}
-            Work::Compact => self.sync_for_compaction(),
+            ApplierTask::Apply(entries) => self.apply_batch(&entries)?,
+            ApplierTask::Install(meta) => self.install(meta)?,
+            ApplierTask::MakeSnapshot => self.create_snapshot(),
+            ApplierTask::Compact if self.is_corrupt() => {}
+            ApplierTask::Compact => self.sync_for_compaction(),
         }
         Ok(())
     }
 
     /// The log of a corrupt state is not compacted, because it may be able to rebuild that state.
-    fn is_damaged(&self) -> bool {
+    fn is_corrupt(&self) -> bool {
         self.parts.state.tables().verifier().is_state_damaged()
     }
 
@@ -178,7 +182,7 @@ impl Worker {
             .map_err(|fault| fault.to_string())?;
         let own = batch.applied.iter().filter_map(|applied| {
             let operation = applied.operation.as_ref()?;
-            let is_own = operation.is_of_session(&self.parts.session);
+            let is_own = operation.is_same_session(&self.parts.session);
             is_own.then_some((operation.counter, applied.outcome))
         });
         let outcomes = own.collect();
@@ -195,7 +199,9 @@ impl Worker {
             outcomes,
         });
         self.bytes_since_compaction += entries.iter().map(Entry::size_bytes).sum::<usize>();
-        if self.bytes_since_compaction >= self.parts.compact_every_bytes / LOOKS && !self.is_damaged() {
+        if self.bytes_since_compaction >= self.parts.compact_every_bytes / COMPACTION_CHECKS
+            && !self.is_corrupt()
+        {
             self.compact();
         }
         Ok(())
@@ -254,7 +260,7 @@ impl Worker {
             size_bytes = meta.size_bytes,
             "installing snapshot"
         );
-        let Some(events) = self.install_with_room(&meta)? else {
+        let Some(events) = self.install_when_space_available(&meta)? else {
             return Ok(());
         };
         self.bytes_since_compaction = 0;
@@ -266,11 +272,14 @@ impl Worker {
 
     /// Installs the snapshot as soon as it fits on the volume. The applier has nothing else to do until then. Returns
     /// `None` if the node stops first.
-    fn install_with_room(&mut self, meta: &SnapshotMeta) -> Result<Option<Vec<state::Event>>, String> {
+    fn install_when_space_available(
+        &mut self,
+        meta: &SnapshotMeta,
+    ) -> Result<Option<Vec<state::Event>>, String> {
         let mut is_logged = false;
         while !self.parts.events.is_closed() {
             let no_room = match self.parts.state.install(&self.parts.snapshots, meta) {
-                Err(ApplyFault::Storage(StorageError::NoRoom(no_room))) => no_room,
+                Err(ApplyError::Storage(StorageError::NoRoom(no_room))) => no_room,
                 installed => return installed.map(Some).map_err(|fault| fault.to_string()),
             };
             if !std::mem::replace(&mut is_logged, true) {
@@ -278,7 +287,7 @@ impl Worker {
                     "cannot install the leader's snapshot, so this node cannot catch up: {no_room}"
                 );
             }
-            std::thread::sleep(ROOM_POLL);
+            std::thread::sleep(FREE_SPACE_POLL_INTERVAL);
         }
         Ok(None)
     }
@@ -287,7 +296,7 @@ impl Worker {
     ///
     /// The core repeats its request after a few seconds, but a large state takes longer. Repeated requests are ignored
     /// until the first one has completed.
-    fn make_snapshot(&mut self) {
+    fn create_snapshot(&mut self) {
         if self.snapshotting.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -299,7 +308,7 @@ impl Worker {
         let spawned = std::thread::Builder::new()
             .name("snapshot".into())
             .spawn(move || {
-                let made = match snapshots.make(&view, &configuration) {
+                let made = match snapshots.create_from_view(&view, &configuration) {
                     Ok(meta) => Some(meta),
                     Err(error) => {
                         tracing::error!(
@@ -329,10 +338,10 @@ impl Worker {
 }
 
 /// Number of times per `compact_every_bytes` that the log may be compacted.
-const LOOKS: usize = 8;
+const COMPACTION_CHECKS: usize = 8;
 
 /// Interval at which a full volume is polled for the free space that a snapshot install needs.
-const ROOM_POLL: Duration = Duration::from_millis(500);
+const FREE_SPACE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Number of entries after which no more ranges are added to a batch.
 const APPLY_ENTRIES_MAX: usize = 4_096;

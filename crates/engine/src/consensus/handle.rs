@@ -7,8 +7,8 @@ use raft::{Change, EntryId, Index, NodeId, ReadId, Refusal};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::pending::{Pending, Ticket};
-use super::queues::{Gauges, QueueLengths, waiting};
+use super::pending::{OperationTicket, PendingOperations};
+use super::queues::{QueueGauges, QueueLengths, queued_count};
 use super::status::NodeStatus;
 use domain::model::OperationId;
 use domain::seeded::{self, Bug};
@@ -20,7 +20,7 @@ pub(crate) const REQUESTS_MAX: usize = 65_536;
 /// Timeout of a reader's first ReadIndex round, after which it retries under a new ID. If the queried leader dies, the
 /// round is lost silently (Raft thesis §6.4). The timeout doubles with each round, because on a busy machine the
 /// response may just be slow.
-const READ_ROUND: std::time::Duration = std::time::Duration::from_millis(400);
+const READ_INDEX_ROUND_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(400);
 
 /// Error of a write that failed or whose outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,7 +68,7 @@ pub enum ReadError {
 /// A request to the node loop.
 #[derive(Debug)]
 pub(crate) enum Request {
-    Propose(Ticket),
+    Propose(OperationTicket),
     Read {
         id: ReadId,
         answer: oneshot::Sender<Result<Index, Refusal>>,
@@ -93,7 +93,7 @@ pub struct Handle {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) requests: mpsc::Sender<Request>,
-    pub(crate) pending: Arc<Pending>,
+    pub(crate) pending: Arc<PendingOperations>,
     /// ID of the newest reader. The first one follows [`super::pending::first_id`].
     pub(crate) reads: AtomicU64,
     /// Session of this boot, from which operation IDs are derived.
@@ -104,7 +104,7 @@ pub(crate) struct Shared {
     /// True once the session of this boot is applied. Nothing else may be proposed until then, because the state would
     /// not accept its operation ID.
     pub(crate) session_open: watch::Receiver<bool>,
-    pub(crate) gauges: Gauges,
+    pub(crate) gauges: QueueGauges,
 }
 
 impl Handle {
@@ -150,14 +150,14 @@ impl Handle {
         let essential = command.frees_space();
         let session = self.shared.session;
         let (ticket, outcome) = self.shared.pending.register(essential, |counter, watermark| {
-            command.encode_checked(
+            command.encode_with_access_revision(
                 author,
                 access_revision,
                 OperationId { counter, ..session },
                 watermark,
             )
         })?;
-        let cancelled = Abandon {
+        let cancelled = AbandonGuard {
             pending: &self.shared.pending,
             ticket: Some(ticket),
         };
@@ -178,7 +178,7 @@ impl Handle {
     /// # Errors
     /// [`ProposeError::TooLarge`] or [`ProposeError::LowOnSpace`].
     pub fn check(&self, author: Option<&Author>, command: &Command) -> Result<(), ProposeError> {
-        let entry = command.encode_by(author, self.shared.session, 0);
+        let entry = command.encode_with_author(author, self.shared.session, 0);
         if entry.len() > raft::Config::default().entry_bytes_max {
             return Err(ProposeError::TooLarge);
         }
@@ -198,7 +198,7 @@ impl Handle {
         if seeded::has(Bug::StaleRead) {
             return Ok(());
         }
-        let mut patience = READ_ROUND;
+        let mut patience = READ_INDEX_ROUND_TIMEOUT;
         loop {
             let round_ends = deadline.min(crate::clock::now() + patience);
             match tokio::time::timeout_at(round_ends, self.read_round()).await {
@@ -215,7 +215,7 @@ impl Handle {
                 Err(_round_over) => patience *= 2,
             }
             if crate::clock::now() >= deadline {
-                return Err(self.why_late());
+                return Err(self.read_timeout_error());
             }
         }
     }
@@ -235,7 +235,7 @@ impl Handle {
 
     /// Returns the error for a read that missed its deadline. The leader of a single-voter cluster needs no response
     /// from other nodes, so only its own work can have been late.
-    fn why_late(&self) -> ReadError {
+    fn read_timeout_error(&self) -> ReadError {
         let status = self.status();
         match status.leads() && status.raft.configuration.voters.len() == 1 {
             true => ReadError::Late,
@@ -329,7 +329,7 @@ impl Handle {
     /// Lengths of the node's queues.
     pub fn queues(&self) -> QueueLengths {
         QueueLengths {
-            requests: waiting(&self.shared.requests),
+            requests: queued_count(&self.shared.requests),
             ..self.shared.gauges.read()
         }
     }
@@ -382,12 +382,12 @@ enum ReadRound {
 }
 
 /// Guard that removes a pending operation if its writer stops waiting.
-struct Abandon<'a> {
-    pending: &'a Pending,
-    ticket: Option<Ticket>,
+struct AbandonGuard<'a> {
+    pending: &'a PendingOperations,
+    ticket: Option<OperationTicket>,
 }
 
-impl Abandon<'_> {
+impl AbandonGuard<'_> {
     fn give_up(mut self) -> ProposeError {
         match self.ticket.take() {
             Some(ticket) if self.pending.abandon(ticket) => ProposeError::NoLeader,
@@ -400,7 +400,7 @@ impl Abandon<'_> {
     }
 }
 
-impl Drop for Abandon<'_> {
+impl Drop for AbandonGuard<'_> {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket.take() {
             self.pending.abandon(ticket);

@@ -3,11 +3,11 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;
 
-use raft::{Load, LoadWhat, Loaded};
+use raft::{Load, LoadTarget, Loaded};
 use storage::{LogReader, ReadError, Snapshots};
 use tokio::sync::mpsc;
 
-use super::node::{NodeEvent, panicked};
+use super::node::{NodeEvent, panic_reason};
 
 /// Maximum number of queued loads. The core requests at most a few per member, so the queue cannot fill up.
 const LOADS_MAX: usize = 4_096;
@@ -31,7 +31,7 @@ impl Loader {
                 let event = match catch_unwind(work) {
                     Ok(Ok(result)) => NodeEvent::Loaded { id: load.id, result },
                     Ok(Err(error)) => NodeEvent::Failed(format!("failed to read the raft log: {error}")),
-                    Err(panic) => NodeEvent::Failed(panicked("the log reader", &*panic)),
+                    Err(panic) => NodeEvent::Failed(panic_reason("the log reader", &*panic)),
                 };
                 if events.blocking_send(event).is_err() {
                     return;
@@ -70,14 +70,14 @@ impl Loader {
     }
 }
 
-fn read(reader: &LogReader, snapshots: &Snapshots, what: LoadWhat) -> Result<Loaded, ReadError> {
+fn read(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<Loaded, ReadError> {
     match what {
-        LoadWhat::Entries { range, bytes_max } => match reader.entries(range, bytes_max) {
+        LoadTarget::Entries { range, bytes_max } => match reader.entries(range, bytes_max) {
             Ok(entries) => Ok(Loaded::Entries(entries)),
             Err(ReadError::Gone { .. }) => Ok(Loaded::Gone),
             Err(error) => Err(error),
         },
-        LoadWhat::Chunk {
+        LoadTarget::Chunk {
             meta,
             offset,
             bytes_max,

@@ -20,17 +20,17 @@ use raft::{
     Body, Effects, EntryId, Identity, Index, Input, LoadId, Loaded, Message, NodeId, Proposal, ProposalId,
     Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotWork, Space, Token,
 };
-use storage::{Completion, LogReader, LogWriter, SnapshotRefusal, Snapshots, WriterHandle, WriterMetrics};
+use storage::{Completion, LogReader, LogWriter, SnapshotRejection, Snapshots, WriterHandle, WriterMetrics};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::applier::{Applier, Parts, Work};
+use super::applier::{Applier, ApplierParts, ApplierTask};
 use super::handle::{Handle, ProposeError, REQUESTS_MAX, Request, Shared};
 use super::loader::Loader;
-use super::pending::{Pending, Ready, first_id};
+use super::pending::{PendingOperations, ReadyAttempt, first_id};
 use super::ports::Transport;
-use super::queues::{Batch, Gauges, Inbox, InboxLoad, MESSAGES_MAX};
-use super::rounds::Rounds;
+use super::queues::{Batch, Inbox, InboxLoad, MESSAGES_MAX, QueueGauges};
+use super::rounds::RoundBatcher;
 use super::status::{self, Counts, NodeStatus};
 use super::ticks::{TICK, Ticks};
 use crate::clock;
@@ -40,20 +40,20 @@ use domain::seeded;
 use domain::state::{self, Command, Outcome, State};
 
 /// Maximum number of inputs taken from each queue per iteration, so that a flood of one kind cannot delay ticks.
-const TURN_MAX: usize = 1_024;
+const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 
 /// Maximum number of queued events from the disk threads. When the queue is full these threads block; the loop never
 /// does.
 const EVENTS_MAX: usize = 65_536;
 
 /// Smallest ID of a control request. All attempt IDs are below it.
-const CONTROL_IDS: u64 = 1 << 63;
+const FIRST_CONTROL_ID: u64 = 1 << 63;
 
 /// Ticks between scans for operations that need a retry (100 ms).
 const RETRY_TICKS: u64 = 5;
 
 /// Ticks between updates of how much log the core may retain for members that still need it (1 s).
-const ROOM_TICKS: u64 = 50;
+const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
 
 /// Events that the worker threads report to the loop.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ pub(super) enum NodeEvent {
     /// A snapshot from the leader was rejected.
     SnapshotRefused {
         meta: SnapshotMeta,
-        reason: SnapshotRefusal,
+        reason: SnapshotRejection,
     },
     /// The log or the state has failed. The node cannot recover from this without a restart.
     Failed(String),
@@ -125,7 +125,7 @@ pub struct Node {
     transport: Arc<dyn Transport>,
     applier: Applier,
     loader: Loader,
-    pending: Arc<Pending>,
+    pending: Arc<PendingOperations>,
     messages: mpsc::Receiver<Batch>,
     inbox: Arc<InboxLoad>,
     unreachable: mpsc::Receiver<NodeId>,
@@ -137,7 +137,7 @@ pub struct Node {
     /// Number of writes submitted to the log writer since the start.
     submitted: Arc<AtomicU64>,
     reads: HashMap<ReadId, oneshot::Sender<Result<Index, Refusal>>>,
-    control: HashMap<ProposalId, Control>,
+    control: HashMap<ProposalId, ControlRequest>,
     next_control: u64,
     /// Ticks since the start, used to schedule retries.
     tick: u64,
@@ -152,7 +152,7 @@ pub struct Node {
     /// Messages with writes forwarded by other nodes that are waiting to be passed to the core.
     forwards: Vec<Message>,
     /// Decides how long `proposals` and `forwards` wait.
-    rounds: Rounds,
+    rounds: RoundBatcher,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
     space: Space,
@@ -171,17 +171,17 @@ impl std::fmt::Debug for Node {
     }
 }
 
-enum Control {
+enum ControlRequest {
     Change(oneshot::Sender<Result<EntryId, Refusal>>),
     Transfer(oneshot::Sender<Refusal>),
 }
 
-impl Control {
+impl ControlRequest {
     /// True if the caller is no longer waiting for the response.
     fn is_closed(&self) -> bool {
         match self {
-            Control::Change(answer) => answer.is_closed(),
-            Control::Transfer(answer) => answer.is_closed(),
+            ControlRequest::Change(answer) => answer.is_closed(),
+            ControlRequest::Transfer(answer) => answer.is_closed(),
         }
     }
 }
@@ -213,7 +213,7 @@ impl Node {
             counter: 0,
         };
         let applied_at_start = recovered.applied;
-        seeded::in_core(&mut config);
+        seeded::enable_in_raft(&mut config);
         let raft = Raft::new(config, identity, recovered, seed)?;
         let (message_sender, messages) = mpsc::channel(MESSAGES_MAX);
         let (unreachable_sender, unreachable) = mpsc::channel(MESSAGES_MAX);
@@ -221,10 +221,10 @@ impl Node {
         let (request_sender, requests) = mpsc::channel(REQUESTS_MAX);
         let (applied_sender, applied) = watch::channel(applied_at_start);
         let events_weak = event_sender.downgrade();
-        let pending = Arc::new(Pending::new(&identity));
+        let pending = Arc::new(PendingOperations::new(&identity));
         let log = start_log(writer, transport.clone(), event_sender.clone())?;
         let loader = Loader::start(reader, snapshots.clone(), event_sender.clone())?;
-        let applier = Applier::start(Parts {
+        let applier = Applier::start(ApplierParts {
             state,
             snapshots,
             session,
@@ -239,7 +239,7 @@ impl Node {
             load: Arc::default(),
         };
         let submitted = Arc::new(AtomicU64::new(0));
-        let gauges = Gauges {
+        let gauges = QueueGauges {
             messages: inbox.messages.downgrade(),
             inbox: Arc::clone(&inbox.load),
             events: events_weak,
@@ -288,7 +288,7 @@ impl Node {
             submitted,
             reads: HashMap::new(),
             control: HashMap::new(),
-            next_control: CONTROL_IDS,
+            next_control: FIRST_CONTROL_ID,
             tick: 0,
             ticks: Ticks::new(clock::now()),
             published_at: clock::now(),
@@ -296,7 +296,7 @@ impl Node {
             role,
             proposals: Vec::new(),
             forwards: Vec::new(),
-            rounds: Rounds::default(),
+            rounds: RoundBatcher::default(),
             readers: Vec::new(),
             status,
             space: Space::Ample,
@@ -319,14 +319,14 @@ impl Node {
     pub async fn run(mut self) {
         let stop = self.shutdown.begun();
         tokio::pin!(stop);
-        let next_tick = sleep_until(self.ticks.next());
+        let next_tick = sleep_until(self.ticks.next_deadline());
         tokio::pin!(next_tick);
-        let mut turn = Turn::default();
+        let mut turn = InputBatch::default();
         loop {
-            if next_tick.deadline() != self.ticks.next() {
-                next_tick.as_mut().reset(self.ticks.next());
+            if next_tick.deadline() != self.ticks.next_deadline() {
+                next_tick.as_mut().reset(self.ticks.next_deadline());
             }
-            let round_ends = self.rounds.next();
+            let round_ends = self.rounds.next_deadline();
             tokio::select! {
                 biased;
                 () = &mut stop => break,
@@ -337,16 +337,16 @@ impl Node {
                 Some(peer) = self.unreachable.recv() => turn.unreachable.push(peer),
                 Some(request) = self.requests.recv() => turn.requests.push(request),
             }
-            if turn.is_shared() {
+            if turn.is_bursty() {
                 // Requests and messages often arrive in bursts. Let ready tasks run first and add their inputs to this
                 // iteration, so that all share one write and one message per peer.
                 tokio::task::yield_now().await;
             }
             // After a failed assertion the core cannot be trusted. The loop must not continue as if the node were
             // healthy: it responds to all waiting callers, and the server stops.
-            let work = AssertUnwindSafe(|| self.take_turn(&mut turn));
+            let work = AssertUnwindSafe(|| self.run_iteration(&mut turn));
             if let Err(panic) = catch_unwind(work) {
-                self.fail(panicked("the raft core", &*panic));
+                self.fail(panic_reason("the raft core", &*panic));
             }
             if self.failure.is_some() {
                 break;
@@ -355,14 +355,14 @@ impl Node {
         self.close().await;
     }
 
-    fn take_turn(&mut self, turn: &mut Turn) {
+    fn run_iteration(&mut self, turn: &mut InputBatch) {
         self.drain(turn);
         self.step_all(turn);
-        self.carry_out();
-        self.rest();
+        self.execute_effects();
+        self.defer_ticks_if_idle();
     }
 
-    fn pass_ticks(&mut self) {
+    fn deliver_ticks(&mut self) {
         let due = self.ticks.take(clock::now());
         for _ in 0..due {
             self.tick += 1;
@@ -373,32 +373,37 @@ impl Node {
             if self.tick.is_multiple_of(RETRY_TICKS) {
                 self.retry_operations();
             }
-            if self.tick.is_multiple_of(ROOM_TICKS) {
-                self.limit_kept_log();
+            if self.tick.is_multiple_of(LOG_RETENTION_UPDATE_TICKS) {
+                self.limit_retained_log();
             }
         }
         if due > 0 {
-            self.publish();
+            self.publish_status();
         }
     }
 
     /// Defers ticks while the node is idle. The status is updated first, because the idle period may be long.
-    fn rest(&mut self) {
-        let has_callers = !self.reads.is_empty() || !self.control.is_empty() || self.rounds.next().is_some();
-        let mut spare = if has_callers { 0 } else { self.raft.spare_ticks() };
+    fn defer_ticks_if_idle(&mut self) {
+        let has_callers =
+            !self.reads.is_empty() || !self.control.is_empty() || self.rounds.next_deadline().is_some();
+        let mut spare = if has_callers {
+            0
+        } else {
+            self.raft.deferrable_ticks()
+        };
         let is_soon = !self.is_published && self.published_at.elapsed() < TICK;
         if spare > 0 && (is_soon || self.pending.load().0 > 0) {
             spare = 0;
         }
         if spare > 0 && !self.is_published {
-            self.publish();
+            self.publish_status();
         }
-        self.ticks.hold_back(spare);
+        self.ticks.defer(spare);
     }
 
     /// Limits the log that the core retains for members that still need it to a third of the available space, which is
     /// half of the space that then remains free.
-    fn limit_kept_log(&mut self) {
+    fn limit_retained_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
         if free > 0 {
@@ -407,37 +412,37 @@ impl Node {
     }
 
     /// Takes the remaining queued inputs, up to a limit, so that one iteration handles all of them.
-    fn drain(&mut self, turn: &mut Turn) {
-        while turn.events.len() < TURN_MAX
+    fn drain(&mut self, turn: &mut InputBatch) {
+        while turn.events.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(event) = self.events.try_recv()
         {
             turn.events.push(event);
         }
-        while turn.messages.len() < TURN_MAX
+        while turn.messages.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(batch) = self.messages.try_recv()
         {
             turn.messages.push(batch);
         }
-        while turn.unreachable.len() < TURN_MAX
+        while turn.unreachable.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(peer) = self.unreachable.try_recv()
         {
             turn.unreachable.push(peer);
         }
-        while turn.requests.len() < TURN_MAX
+        while turn.requests.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(request) = self.requests.try_recv()
         {
             turn.requests.push(request);
         }
     }
 
-    fn step_all(&mut self, turn: &mut Turn) {
-        self.pass_ticks();
-        self.is_published &= !turn.is_shared() && turn.unreachable.is_empty();
+    fn step_all(&mut self, turn: &mut InputBatch) {
+        self.deliver_ticks();
+        self.is_published &= !turn.is_bursty() && turn.unreachable.is_empty();
         for event in turn.events.drain(..) {
             self.on_event(event);
         }
         for batch in turn.messages.drain(..) {
-            self.inbox.taken(&batch);
+            self.inbox.on_dequeued(&batch);
             for message in batch.messages {
                 if matches!(message.body, Body::Forward(_)) {
                     self.forwards.push(message);
@@ -472,7 +477,7 @@ impl Node {
         // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during a sync
         // share the next one anyway.
         if self.status.borrow().raft.peers.is_empty() {
-            self.rounds = Rounds::default();
+            self.rounds = RoundBatcher::default();
             return true;
         }
         let forwarded = self.forwards.iter().map(|message| match &message.body {
@@ -514,20 +519,20 @@ impl Node {
                 self.counts.snapshots_installed += 1;
                 self.raft.step(Input::Installed(meta));
             }
-            NodeEvent::SnapshotRefused { meta, reason } => self.refuse_snapshot(&meta, reason),
+            NodeEvent::SnapshotRefused { meta, reason } => self.reject_snapshot(&meta, reason),
             NodeEvent::Failed(reason) => self.fail(reason),
         }
     }
 
     /// Logs each rejected snapshot only once, since the leader resends it until it arrives intact.
-    fn refuse_snapshot(&mut self, meta: &SnapshotMeta, reason: SnapshotRefusal) {
+    fn reject_snapshot(&mut self, meta: &SnapshotMeta, reason: SnapshotRejection) {
         let is_news = self.refused_snapshot.as_ref() != Some(meta);
         if is_news {
             self.refused_snapshot = Some(meta.clone());
         }
         let (index, leader) = (meta.last.index.0, self.role.leader.map(|leader| leader.0));
         match reason {
-            SnapshotRefusal::Damaged(reason) => {
+            SnapshotRejection::Damaged(reason) => {
                 self.counts.snapshots_refused += 1;
                 if is_news {
                     tracing::error!(
@@ -539,12 +544,12 @@ impl Node {
                     );
                 }
             }
-            SnapshotRefusal::NoRoom(no_room) if is_news => tracing::error!(
+            SnapshotRejection::NoRoom(no_room) if is_news => tracing::error!(
                 index,
                 leader,
                 "cannot receive the leader's snapshot, so this node cannot catch up: {no_room}"
             ),
-            SnapshotRefusal::NoRoom(_) => {}
+            SnapshotRejection::NoRoom(_) => {}
         }
         self.raft.step(Input::SnapshotRefused(meta.clone()));
     }
@@ -570,18 +575,18 @@ impl Node {
                 self.readers.push(id);
             }
             Request::Change { change, answer } => {
-                let id = self.control_id(Control::Change(answer));
+                let id = self.control_id(ControlRequest::Change(answer));
                 self.raft.step(Input::Change { id, change });
             }
             Request::Transfer { to, answer } => {
-                let id = self.control_id(Control::Transfer(answer));
+                let id = self.control_id(ControlRequest::Transfer(answer));
                 self.raft.step(Input::Transfer { id, to });
             }
-            Request::Compact => self.applier.submit(Work::Compact),
+            Request::Compact => self.applier.submit(ApplierTask::Compact),
         }
     }
 
-    fn control_id(&mut self, control: Control) -> ProposalId {
+    fn control_id(&mut self, control: ControlRequest) -> ProposalId {
         self.next_control += 1;
         let id = ProposalId(self.next_control);
         self.control.insert(id, control);
@@ -602,16 +607,16 @@ impl Node {
         }
     }
 
-    fn carry_out(&mut self) {
+    fn execute_effects(&mut self) {
         // Executing an effect may produce another one, for example when a proposal is rejected. This always terminates
         // after a few rounds.
         while self.raft.has_effects() {
             let effects = self.raft.take_effects();
-            self.carry_out_once(effects);
+            self.execute_effects_once(effects);
         }
     }
 
-    fn carry_out_once(&mut self, effects: Effects) {
+    fn execute_effects_once(&mut self, effects: Effects) {
         let Effects {
             send,
             persist,
@@ -645,14 +650,14 @@ impl Node {
             self.log.submit(persist);
         }
         if !apply.is_empty() {
-            self.applier.submit(Work::Apply(apply));
+            self.applier.submit(ApplierTask::Apply(apply));
         }
         for load in load {
             self.loader.submit(load);
         }
         match snapshot {
-            Some(SnapshotWork::Make { .. }) => self.applier.submit(Work::MakeSnapshot),
-            Some(SnapshotWork::Install(meta)) => self.applier.submit(Work::Install(meta)),
+            Some(SnapshotWork::Make { .. }) => self.applier.submit(ApplierTask::MakeSnapshot),
+            Some(SnapshotWork::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
             None => {}
         }
         for read in reads {
@@ -668,22 +673,22 @@ impl Node {
             self.on_role(role);
         }
         if role.is_some() || configuration.is_some() {
-            self.publish();
+            self.publish_status();
         }
     }
 
     fn on_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
-        if id.0 < CONTROL_IDS {
+        if id.0 < FIRST_CONTROL_ID {
             match result {
-                Ok(at) => self.pending.appended(id, at.term),
-                Err(refusal) => self.pending.refused(id, refusal),
+                Ok(at) => self.pending.on_appended(id, at.term),
+                Err(refusal) => self.pending.on_rejected(id, refusal),
             }
             return;
         }
         match (self.control.remove(&id), result) {
-            (Some(Control::Change(answer)), result) => drop(answer.send(result)),
-            (Some(Control::Transfer(answer)), Err(refusal)) => drop(answer.send(refusal)),
-            (Some(Control::Transfer(_)), Ok(_)) | (None, _) => {}
+            (Some(ControlRequest::Change(answer)), result) => drop(answer.send(result)),
+            (Some(ControlRequest::Transfer(answer)), Err(refusal)) => drop(answer.send(refusal)),
+            (Some(ControlRequest::Transfer(_)), Ok(_)) | (None, _) => {}
         }
     }
 
@@ -711,7 +716,7 @@ impl Node {
         }
     }
 
-    fn publish(&mut self) {
+    fn publish_status(&mut self) {
         (self.published_at, self.is_published) = (clock::now(), true);
         // Requests whose callers have stopped waiting are removed here.
         self.reads.retain(|_, answer| !answer.is_closed());
@@ -721,7 +726,7 @@ impl Node {
             // After a failure the core may be inconsistent, so its last status is kept.
             Some(_) => self.status.borrow().raft.clone(),
         };
-        status::log_losses(&self.status.borrow().raft, &raft);
+        status::log_data_loss_changes(&self.status.borrow().raft, &raft);
         let next = NodeStatus {
             identity: self.identity,
             raft,
@@ -750,7 +755,7 @@ impl Node {
             }
         }
         self.pending.close(&reason);
-        self.publish();
+        self.publish_status();
         self.requests.close();
         self.reads.clear();
         self.control.clear();
@@ -771,22 +776,22 @@ impl Node {
 
 /// Inputs that one iteration has taken from the queues. The buffers are reused.
 #[derive(Default)]
-struct Turn {
+struct InputBatch {
     events: Vec<NodeEvent>,
     messages: Vec<Batch>,
     unreachable: Vec<NodeId>,
     requests: Vec<Request>,
 }
 
-impl Turn {
+impl InputBatch {
     /// True if the iteration has inputs that often arrive in bursts.
-    fn is_shared(&self) -> bool {
+    fn is_bursty(&self) -> bool {
         !self.requests.is_empty() || !self.messages.is_empty() || !self.events.is_empty()
     }
 }
 
 /// Formats a panic as a failure reason. A panic is a failed assertion, which means a bug in the server.
-pub(super) fn panicked(what: &str, panic: &(dyn Any + Send)) -> String {
+pub(super) fn panic_reason(what: &str, panic: &(dyn Any + Send)) -> String {
     let said = panic
         .downcast_ref::<String>()
         .map(String::as_str)
@@ -795,7 +800,7 @@ pub(super) fn panicked(what: &str, panic: &(dyn Any + Send)) -> String {
     format!("internal error in {what} ({said}): restart the node and report this bug")
 }
 
-fn proposal(ready: Ready) -> Proposal {
+fn proposal(ready: ReadyAttempt) -> Proposal {
     Proposal {
         id: ready.id,
         payload: ready.payload,
@@ -836,7 +841,7 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
 /// Opens the session of this boot. The state rejects other operations of this boot until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
     /// Number of rejections after which they are logged; this takes at least 10 s.
-    const REFUSALS_LOGGED_AFTER: u64 = 100;
+    const REJECTIONS_BEFORE_LOGGING: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;
     loop {
@@ -868,7 +873,7 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
             // be rejected because of low disk space.
             Ok(refusal) => {
                 refusals += 1;
-                if refusals == REFUSALS_LOGGED_AFTER {
+                if refusals == REJECTIONS_BEFORE_LOGGING {
                     tracing::warn!(
                         ?refusal,
                         "this node cannot write yet: its session was rejected; retrying"

@@ -25,7 +25,7 @@ pub(crate) const PENDING_BYTES_MAX: usize = 128 << 20;
 
 /// The operations in flight, by counter.
 #[derive(Debug)]
-pub(crate) struct Pending {
+pub(crate) struct PendingOperations {
     inner: Mutex<Inner>,
 }
 
@@ -70,7 +70,7 @@ enum Attempt {
 
 /// An attempt that is ready to be passed to the core.
 #[derive(Debug)]
-pub(crate) struct Ready {
+pub(crate) struct ReadyAttempt {
     pub(crate) id: ProposalId,
     pub(crate) payload: Bytes,
     pub(crate) essential: bool,
@@ -78,7 +78,7 @@ pub(crate) struct Ready {
 
 /// Identifies the operation of a waiting writer by its counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ticket(u64);
+pub(crate) struct OperationTicket(u64);
 
 /// Ticks after which a forwarded attempt that is not applied is considered lost and is retried (1 s). The timeout
 /// doubles with each attempt, so that retries do not keep adding load to a slow cluster.
@@ -100,9 +100,9 @@ pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
     boot << NUMBER_BITS | start
 }
 
-impl Pending {
-    pub(crate) fn new(identity: &Identity) -> Pending {
-        Pending {
+impl PendingOperations {
+    pub(crate) fn new(identity: &Identity) -> PendingOperations {
+        PendingOperations {
             inner: Mutex::new(Inner {
                 next: 0,
                 operations: BTreeMap::new(),
@@ -119,7 +119,7 @@ impl Pending {
         &self,
         essential: bool,
         encode: impl FnOnce(u64, u64) -> Bytes,
-    ) -> Result<(Ticket, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
+    ) -> Result<(OperationTicket, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
         let mut inner = self.lock();
         if let Some(reason) = &inner.closed {
             return Err(reason.clone());
@@ -141,21 +141,21 @@ impl Pending {
             open_attempts: Vec::new(),
         };
         inner.operations.insert(counter, operation);
-        Ok((Ticket(counter), outcome))
+        Ok((OperationTicket(counter), outcome))
     }
 
     /// Begins the first attempt of an operation. Returns `None` if its writer has stopped waiting.
-    pub(crate) fn start(&self, ticket: Ticket, term: Term, tick: u64) -> Option<Ready> {
+    pub(crate) fn start(&self, ticket: OperationTicket, term: Term, tick: u64) -> Option<ReadyAttempt> {
         let mut inner = self.lock();
         let operation = inner.operations.get(&ticket.0)?;
         if operation.attempt != Attempt::None {
             return None;
         }
-        inner.hand_over(ticket.0, term, tick)
+        inner.begin_attempt(ticket.0, term, tick)
     }
 
     /// Begins another attempt for every operation that needs one. Must only be called while a leader is known.
-    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<Ready> {
+    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ReadyAttempt> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
             .operations
@@ -165,12 +165,12 @@ impl Pending {
             .collect();
         again
             .into_iter()
-            .filter_map(|counter| inner.hand_over(counter, term, tick))
+            .filter_map(|counter| inner.begin_attempt(counter, term, tick))
             .collect()
     }
 
     /// Records that this node has appended the attempt as the leader of `term`.
-    pub(crate) fn appended(&self, id: ProposalId, term: Term) {
+    pub(crate) fn on_appended(&self, id: ProposalId, term: Term) {
         let mut inner = self.lock();
         let counter = inner.open_attempts.get(&id).copied();
         if let Some(operation) = counter.and_then(|counter| inner.operations.get_mut(&counter)) {
@@ -187,7 +187,7 @@ impl Pending {
     /// Records that a leader rejected an attempt, or that the core did because it knows no leader. After a transient
     /// rejection the operation waits for its next attempt. Any other rejection is reported to the writer, as `Unknown`
     /// if another attempt may be in a log.
-    pub(crate) fn refused(&self, id: ProposalId, refusal: Refusal) {
+    pub(crate) fn on_rejected(&self, id: ProposalId, refusal: Refusal) {
         let mut inner = self.lock();
         let Some(counter) = inner.open_attempts.remove(&id) else {
             return;
@@ -228,7 +228,7 @@ impl Pending {
     /// Afterwards the low watermark of the session may pass the operation. If a command with that watermark is applied
     /// first, a late attempt of this operation has no effect. The writer has received "unknown", which covers that
     /// case.
-    pub(crate) fn abandon(&self, ticket: Ticket) -> bool {
+    pub(crate) fn abandon(&self, ticket: OperationTicket) -> bool {
         match self.lock().remove(ticket.0) {
             Some(operation) => operation.open_attempts.is_empty(),
             None => false,
@@ -286,14 +286,14 @@ impl Inner {
         Some(operation)
     }
 
-    fn hand_over(&mut self, counter: u64, term: Term, tick: u64) -> Option<Ready> {
+    fn begin_attempt(&mut self, counter: u64, term: Term, tick: u64) -> Option<ReadyAttempt> {
         let operation = self.operations.get_mut(&counter)?;
         self.last_attempt += 1;
         let id = ProposalId(self.last_attempt);
         operation.attempt = Attempt::Sent { term, tick };
         operation.open_attempts.push(id);
         self.open_attempts.insert(id, counter);
-        Some(Ready {
+        Some(ReadyAttempt {
             id,
             payload: operation.payload.clone(),
             essential: operation.essential,
@@ -323,7 +323,7 @@ mod tests {
 
     const TERM: Term = Term(3);
 
-    fn life(incarnation: u64, boot: u64) -> Identity {
+    fn identity_with(incarnation: u64, boot: u64) -> Identity {
         Identity {
             id: raft::NodeId(1),
             incarnation: Incarnation(incarnation),
@@ -331,66 +331,70 @@ mod tests {
         }
     }
 
-    fn pending() -> (Pending, Ticket, oneshot::Receiver<Result<Outcome, ProposeError>>) {
-        let pending = Pending::new(&life(1, 7));
+    fn pending() -> (
+        PendingOperations,
+        OperationTicket,
+        oneshot::Receiver<Result<Outcome, ProposeError>>,
+    ) {
+        let pending = PendingOperations::new(&identity_with(1, 7));
         let (ticket, outcome) = pending.register(false, |_, _| Bytes::from_static(b"x")).unwrap();
         (pending, ticket, outcome)
     }
 
     #[test]
-    fn a_refused_first_attempt_is_definite() {
+    fn rejected_first_attempt_is_definite_failure() {
         let (pending, ticket, mut outcome) = pending();
         let ready = pending.start(ticket, TERM, 0).unwrap();
-        pending.refused(ready.id, Refusal::Overloaded);
+        pending.on_rejected(ready.id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Overloaded));
         assert_eq!(pending.load(), (0, 0));
     }
 
     #[test]
-    fn a_refusal_after_a_lost_attempt_is_unknown() {
+    fn rejection_after_lost_attempt_is_unknown() {
         let (pending, ticket, mut outcome) = pending();
         let _lost = pending.start(ticket, TERM, 0).unwrap();
         let again = pending.retry(TERM.next(), 1, false);
-        pending.refused(again[0].id, Refusal::Overloaded);
+        pending.on_rejected(again[0].id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Unknown));
     }
 
     #[test]
-    fn a_passing_refusal_waits_for_the_next_leader() {
+    fn transient_rejection_waits_for_next_leader() {
         let (pending, ticket, mut outcome) = pending();
         let first = pending.start(ticket, TERM, 0).unwrap();
-        pending.refused(first.id, Refusal::NoLeader);
+        pending.on_rejected(first.id, Refusal::NoLeader);
         assert!(outcome.try_recv().is_err());
         assert_eq!(pending.retry(TERM, 1, true).len(), 1);
         assert!(pending.retry(TERM, 2, true).is_empty(), "it is under way");
     }
 
     #[test]
-    fn a_refusal_of_another_life_is_not_ours() {
+    fn rejection_for_other_boot_is_ignored() {
         let (pending, ticket, mut outcome) = pending();
         let ready = pending.start(ticket, TERM, 0).unwrap();
         // An earlier boot; then two other incarnations, whose boots are counted from 1 again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
-            let other = Pending::new(&life(incarnation, boot));
+            let other = PendingOperations::new(&identity_with(incarnation, boot));
             let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();
             let old = other.start(old_ticket, TERM, 0).unwrap();
             assert_ne!(old.id, ready.id);
             assert!(old.id.0 < 1 << 63, "ids of control requests begin there");
-            pending.refused(old.id, Refusal::Overloaded);
+            pending.on_rejected(old.id, Refusal::Overloaded);
             assert!(outcome.try_recv().is_err());
         }
         assert!(!pending.abandon(ticket), "it may be in a log");
     }
 
     #[test]
-    fn an_operation_nobody_was_given_is_given_up_definitely() {
+    fn abandoning_unsent_operation_is_definite_failure() {
         let (pending, ticket, _outcome) = pending();
         assert!(pending.abandon(ticket));
         assert_eq!(pending.load(), (0, 0));
     }
 
     #[test]
-    fn a_forwarded_attempt_is_sent_again_ever_more_seldom() {
+    fn forwarded_attempt_is_retried_with_backoff() {
         let (pending, ticket, _outcome) = pending();
         let _first = pending.start(ticket, TERM, 0).unwrap();
         assert!(pending.retry(TERM, FORWARD_LOST_TICKS - 1, false).is_empty());
@@ -400,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn the_watermark_is_the_oldest_operation_in_flight() {
+    fn watermark_is_oldest_operation_in_flight() {
         let (pending, ticket, _outcome) = pending();
         let mut seen = (0, 0);
         let (_second, _waiting) = pending
@@ -421,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn closing_tells_every_writer_what_is_known() {
+    fn close_reports_known_outcome_to_every_writer() {
         let (pending, ticket, mut under_way) = pending();
         let _ready = pending.start(ticket, TERM, 0).unwrap();
         let (_second, mut waiting) = pending.register(false, |_, _| Bytes::new()).unwrap();

@@ -7,7 +7,7 @@ use raft::{Body, Entry, Message, NodeId};
 use storage::WriterMetrics;
 use tokio::sync::mpsc;
 
-use super::applier::Work;
+use super::applier::ApplierTask;
 use super::node::NodeEvent;
 
 /// Maximum number of queued batches of peer messages. Additional ones are dropped, and raft resends the messages.
@@ -45,7 +45,7 @@ pub(super) struct InboxLoad {
 
 impl InboxLoad {
     /// Subtracts a batch that was dequeued.
-    pub(super) fn taken(&self, batch: &Batch) {
+    pub(super) fn on_dequeued(&self, batch: &Batch) {
         self.bytes.fetch_sub(batch.bytes, Relaxed);
     }
 }
@@ -93,11 +93,11 @@ fn bytes(message: &Message) -> usize {
 
 /// References to the queues, from which their lengths are read on demand.
 #[derive(Debug)]
-pub(crate) struct Gauges {
+pub(crate) struct QueueGauges {
     pub(super) messages: mpsc::WeakSender<Batch>,
     pub(super) inbox: Arc<InboxLoad>,
     pub(super) events: mpsc::WeakSender<NodeEvent>,
-    pub(super) apply: Option<mpsc::WeakSender<Work>>,
+    pub(super) apply: Option<mpsc::WeakSender<ApplierTask>>,
     pub(super) load: Option<mpsc::WeakSender<raft::Load>>,
     pub(super) log: Arc<WriterMetrics>,
     /// Number of writes submitted to the log writer.
@@ -125,7 +125,7 @@ pub struct QueueLengths {
     pub load: usize,
 }
 
-impl Gauges {
+impl QueueGauges {
     /// Reads all lengths except that of `requests`, which [`super::Handle`] adds.
     pub(super) fn read(&self) -> QueueLengths {
         let written = self.log.persists.load(Relaxed);
@@ -145,11 +145,11 @@ impl Gauges {
 /// Length of the queue; zero if its receiver no longer exists.
 fn length<T>(queue: Option<&mpsc::WeakSender<T>>) -> usize {
     let queue = queue.and_then(mpsc::WeakSender::upgrade);
-    queue.map_or(0, |queue| waiting(&queue))
+    queue.map_or(0, |queue| queued_count(&queue))
 }
 
 /// Number of elements in a queue.
-pub(super) fn waiting<T>(queue: &mpsc::Sender<T>) -> usize {
+pub(super) fn queued_count<T>(queue: &mpsc::Sender<T>) -> usize {
     queue.max_capacity() - queue.capacity()
 }
 
@@ -182,7 +182,7 @@ mod tests {
     /// Peers must not exhaust memory while the loop is blocked, for example by a stalled disk or a debugger. The batch
     /// limit alone would allow 4,096 batches of 1 MiB each.
     #[tokio::test]
-    async fn waiting_messages_are_bounded_by_bytes_and_what_is_taken_makes_room() {
+    async fn inbox_is_bounded_by_bytes_and_dequeue_frees_capacity() {
         let (messages, mut queue) = mpsc::channel(MESSAGES_MAX);
         let (unreachable, _notes) = mpsc::channel(1);
         let load = Arc::new(InboxLoad::default());
@@ -198,10 +198,10 @@ mod tests {
         }
         assert_eq!(taken, 63, "with what each takes besides its payload");
         assert_eq!(load.dropped.load(Relaxed), 1);
-        load.taken(&queue.recv().await.expect("a batch"));
+        load.on_dequeued(&queue.recv().await.expect("a batch"));
         assert!(inbox.deliver(forward(1 << 20)));
         while let Ok(batch) = queue.try_recv() {
-            load.taken(&batch);
+            load.on_dequeued(&batch);
         }
         assert_eq!(load.bytes.load(Relaxed), 0);
         assert!(

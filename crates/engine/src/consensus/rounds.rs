@@ -29,7 +29,7 @@ const RETURN_WAIT: Duration = Duration::from_millis(8);
 
 /// Batching state of a leader.
 #[derive(Debug, Default)]
-pub(super) struct Rounds {
+pub(super) struct RoundBatcher {
     /// When the oldest batched write began to wait; `None` if there is none.
     gathers_since: Option<Instant>,
     phase: Phase,
@@ -46,7 +46,7 @@ enum Phase {
     Expecting { writes: usize, until: Instant },
 }
 
-impl Rounds {
+impl RoundBatcher {
     /// True if the batched writes must be appended now. Must be called in each iteration of the node loop.
     pub(super) fn is_due(&mut self, gathered: usize, is_committing: bool, now: Instant) -> bool {
         if let Phase::Committing { writes, since } = self.phase
@@ -70,7 +70,7 @@ impl Rounds {
             Phase::Expecting { writes, .. } => gathered < writes,
             Phase::Idle | Phase::Committing { .. } => is_committing,
         };
-        if wants_more && gathered < WRITES_MAX && self.next().is_some_and(|end| now < end) {
+        if wants_more && gathered < WRITES_MAX && self.next_deadline().is_some_and(|end| now < end) {
             return false;
         }
         let earlier = match self.phase {
@@ -86,7 +86,7 @@ impl Rounds {
     }
 
     /// Deadline for appending the batched writes; `None` if there are none.
-    pub(super) fn next(&self) -> Option<Instant> {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
         let since = self.gathers_since?;
         Some(match self.phase {
             Phase::Expecting { until, .. } => until,
@@ -105,21 +105,21 @@ mod tests {
     }
 
     #[test]
-    fn few_writers_wait_for_the_commit_only_and_not_for_long() {
-        let (mut rounds, at) = (Rounds::default(), clock());
+    fn small_batch_waits_only_for_commit_with_timeout() {
+        let (mut rounds, at) = (RoundBatcher::default(), clock());
         assert!(rounds.is_due(1, false, at(0)));
         assert!(!rounds.is_due(1, true, at(1)));
         assert!(rounds.is_due(2, false, at(2)), "the first round is committed");
         assert!(!rounds.is_due(1, true, at(3)));
-        assert_eq!(rounds.next(), Some(at(8)));
+        assert_eq!(rounds.next_deadline(), Some(at(8)));
         assert!(rounds.is_due(1, true, at(8)), "members that are far away");
-        assert_eq!(rounds.next(), None);
+        assert_eq!(rounds.next_deadline(), None);
         assert!(rounds.is_due(WRITES_MAX, true, at(9)));
     }
 
     #[test]
-    fn the_writers_of_a_large_round_share_the_next_one() {
-        let (mut rounds, at) = (Rounds::default(), clock());
+    fn writers_of_large_round_share_next_round() {
+        let (mut rounds, at) = (RoundBatcher::default(), clock());
         assert!(rounds.is_due(12, false, at(0)));
         assert!(!rounds.is_due(10, false, at(2)), "nine of twelve are expected");
         assert!(!rounds.is_due(18, false, at(3)));
@@ -127,14 +127,14 @@ mod tests {
     }
 
     #[test]
-    fn writers_that_do_not_return_delay_others_for_a_short_time() {
+    fn missing_writers_delay_others_only_briefly() {
         for (committed, end) in [(1, 3), (100, 108)] {
-            let (mut rounds, at) = (Rounds::default(), clock());
+            let (mut rounds, at) = (RoundBatcher::default(), clock());
             assert!(rounds.is_due(20, false, at(0)));
             assert!(!rounds.is_due(0, false, at(committed)));
-            assert_eq!(rounds.next(), None, "an idle leader needs no timer");
+            assert_eq!(rounds.next_deadline(), None, "an idle leader needs no timer");
             assert!(!rounds.is_due(1, false, at(committed)));
-            assert_eq!(rounds.next(), Some(at(end)));
+            assert_eq!(rounds.next_deadline(), Some(at(end)));
             assert!(rounds.is_due(1, false, at(end)));
         }
     }

@@ -65,7 +65,7 @@ impl NodeStatus {
 }
 
 /// Logs when the node becomes suspect or its data conflicts with the leader's, and when either is resolved.
-pub(super) fn log_losses(before: &Status, now: &Status) {
+pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
     log_suspicion(before.suspicion, now.suspicion);
     log_conflict(before.conflict, now.conflict);
 }

@@ -9,7 +9,7 @@ use raft::{
     Body, Boot, Configuration, EntryId, Incarnation, Index, Member, Message, NodeId, Refusal, Sender, Space,
     Term, VoteRequest,
 };
-use storage::{ClusterId, Folder, Options, Volume};
+use storage::{ClusterId, DataDir, Options, Volume};
 
 use super::{Handle, Inbox, Node, NodeParts, NodeStatus, ProposeError, Transport};
 use crate::clock;
@@ -19,15 +19,15 @@ use domain::namespace::NamespaceData;
 use domain::state::{Command, Event, Outcome, State};
 
 /// Timeout that is only exceeded if there is a bug.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Drops every message, or panics if the test requests it.
 #[derive(Default)]
-struct Stub {
+struct StubTransport {
     panics: AtomicBool,
 }
 
-impl Transport for Stub {
+impl Transport for StubTransport {
     fn send(&self, to: NodeId, _: Message) {
         assert!(!self.panics.load(Ordering::Relaxed), "a message to {to}");
     }
@@ -35,21 +35,21 @@ impl Transport for Stub {
     fn set_members(&self, _: &Configuration) {}
 }
 
-struct Running {
+struct RunningNode {
     handle: Handle,
     inbox: Inbox,
-    stub: Arc<Stub>,
+    stub: Arc<StubTransport>,
     shutdown: Shutdown,
     _folder: tempfile::TempDir,
 }
 
-impl Running {
+impl RunningNode {
     /// Starts node 1 of a cluster with these voters.
-    fn start(voters: &[u64], on_change: impl FnMut(Vec<Event>) + Send + 'static) -> Running {
+    fn start(voters: &[u64], on_change: impl FnMut(Vec<Event>) + Send + 'static) -> RunningNode {
         let folder = tempfile::tempdir().unwrap();
         let opened = open(folder.path(), voters);
         let (state, _) = State::open(opened.tables.clone()).unwrap();
-        let (stub, shutdown) = (Arc::new(Stub::default()), Shutdown::new());
+        let (stub, shutdown) = (Arc::new(StubTransport::default()), Shutdown::new());
         let (node, handle, inbox) = Node::start(NodeParts {
             config: raft::Config::default(),
             identity: opened.identity,
@@ -66,7 +66,7 @@ impl Running {
         })
         .unwrap();
         drop(shutdown.spawn(node.run()));
-        Running {
+        RunningNode {
             handle,
             inbox,
             stub,
@@ -82,7 +82,7 @@ impl Running {
             description: String::new(),
             now_ms: 0,
         };
-        let deadline = clock::now() + PATIENCE;
+        let deadline = clock::now() + TEST_TIMEOUT;
         self.handle
             .propose(Command::NamespaceCreate(wanted), deadline)
             .await
@@ -91,7 +91,7 @@ impl Running {
     async fn failure(&self) -> String {
         let mut status = self.handle.status_changes();
         let failed = status.wait_for(|status: &Arc<NodeStatus>| status.failure.is_some());
-        let status = tokio::time::timeout(PATIENCE, failed)
+        let status = tokio::time::timeout(TEST_TIMEOUT, failed)
             .await
             .expect("it says so")
             .unwrap();
@@ -100,11 +100,11 @@ impl Running {
 
     async fn stop(self) {
         self.shutdown.begin();
-        assert!(self.shutdown.drained(PATIENCE).await);
+        assert!(self.shutdown.drained(TEST_TIMEOUT).await);
     }
 }
 
-fn open(folder: &Path, voters: &[u64]) -> storage::Opened {
+fn open(folder: &Path, voters: &[u64]) -> storage::OpenedStorage {
     let members = voters.iter().map(|id| {
         let member = Member {
             id: NodeId(*id),
@@ -118,7 +118,7 @@ fn open(folder: &Path, voters: &[u64]) -> storage::Opened {
         voters: voters.iter().copied().map(NodeId).collect(),
         ..Configuration::default()
     };
-    let mut folder = Folder::open(folder).unwrap();
+    let mut folder = DataDir::open(folder).unwrap();
     folder
         .begin(NodeId(1), Incarnation(1), Some(ClusterId(7)))
         .unwrap();
@@ -135,22 +135,22 @@ fn open(folder: &Path, voters: &[u64]) -> storage::Opened {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lone_node_writes_reads_and_stops() {
-    let node = Running::start(&[1], |_| {});
+async fn single_node_writes_reads_and_stops() {
+    let node = RunningNode::start(&[1], |_| {});
     assert_eq!(node.create("dev").await, Ok(Outcome::NamespaceDone));
-    node.handle.read_index(clock::now() + PATIENCE).await.unwrap();
+    node.handle.read_index(clock::now() + TEST_TIMEOUT).await.unwrap();
     let handle = node.handle.clone();
     node.stop().await;
     let after = handle
-        .propose(Command::OpenSession, clock::now() + PATIENCE)
+        .propose(Command::OpenSession, clock::now() + TEST_TIMEOUT)
         .await;
     assert_eq!(after, Err(ProposeError::Stopping));
 }
 
 /// If the state machine failed silently, a leader would keep committing writes and never respond to them.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_panic_of_the_state_machine_fails_the_node() {
-    let node = Running::start(&[1], |events| assert!(events.is_empty(), "a seeded fault"));
+async fn state_machine_panic_fails_node() {
+    let node = RunningNode::start(&[1], |events| assert!(events.is_empty(), "a seeded fault"));
     let unanswered = node.create("dev").await;
     assert!(
         matches!(unanswered, Err(ProposeError::Unknown)),
@@ -167,8 +167,8 @@ async fn a_panic_of_the_state_machine_fails_the_node() {
 
 /// If the node loop panics, the server must be notified of the failure and stop.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_panic_of_the_core_fails_the_node() {
-    let node = Running::start(&[1], |_| {});
+async fn core_panic_fails_node() {
+    let node = RunningNode::start(&[1], |_| {});
     assert!(node.create("dev").await.is_ok());
     node.stub.panics.store(true, Ordering::Relaxed);
     let question = Message {
@@ -200,11 +200,11 @@ async fn a_panic_of_the_core_fails_the_node() {
 
 /// A node that is not the leader must not report a successful leadership transfer.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_does_not_lead_hands_nothing_over() {
-    let node = Running::start(&[1, 2], |_| {});
+async fn non_leader_cannot_transfer_leadership() {
+    let node = RunningNode::start(&[1, 2], |_| {});
     let result = node
         .handle
-        .transfer(Some(NodeId(2)), clock::now() + PATIENCE)
+        .transfer(Some(NodeId(2)), clock::now() + TEST_TIMEOUT)
         .await;
     assert_eq!(result, Err(Refusal::NoLeader));
     node.stop().await;

@@ -24,12 +24,12 @@ impl Ticks {
     }
 
     /// Deadline by which the loop must deliver ticks, even without other input.
-    pub(super) fn next(&self) -> Instant {
+    pub(super) fn next_deadline(&self) -> Instant {
         self.last + TICK * (self.spare + 1)
     }
 
     /// Allows the loop to defer this many ticks.
-    pub(super) fn hold_back(&mut self, spare: u32) {
+    pub(super) fn defer(&mut self, spare: u32) {
         self.spare = spare;
     }
 
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ticks_come_one_by_one_or_together_and_a_pause_counts_as_one() {
+    fn deferred_ticks_are_batched_and_suspension_counts_as_one() {
         let start = crate::clock::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
         let mut ticks = Ticks::new(start);
@@ -62,17 +62,21 @@ mod tests {
             (ticks.take(at(19)), ticks.take(at(20)), ticks.take(at(21))),
             (0, 1, 0)
         );
-        assert_eq!(ticks.next(), at(40), "a little late: the next one is not");
+        assert_eq!(
+            ticks.next_deadline(),
+            at(40),
+            "a little late: the next one is not"
+        );
         assert_eq!(ticks.take(at(10_000)), 1, "the process was suspended");
-        assert_eq!(ticks.next(), at(10_020));
+        assert_eq!(ticks.next_deadline(), at(10_020));
 
-        ticks.hold_back(4);
-        assert_eq!(ticks.next(), at(10_100));
+        ticks.defer(4);
+        assert_eq!(ticks.next_deadline(), at(10_100));
         assert_eq!(ticks.take(at(10_065)), 3, "another input came before");
-        ticks.hold_back(4);
-        assert_eq!(ticks.next(), at(10_160));
+        ticks.defer(4);
+        assert_eq!(ticks.next_deadline(), at(10_160));
         assert_eq!(ticks.take(at(20_000)), 5);
-        ticks.hold_back(0);
-        assert_eq!(ticks.next(), at(20_020));
+        ticks.defer(0);
+        assert_eq!(ticks.next_deadline(), at(20_020));
     }
 }

@@ -24,31 +24,31 @@ use domain::distro::{GRACE_MS, Message};
 use domain::naming::{Batch, Origin, Registry, Revision};
 
 /// Interval between writes on a single node.
-const EVERY: Duration = Duration::from_millis(100);
+const SINGLE_NODE_SAVE_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval between writes in a cluster. There the file is only needed if all nodes stop at the same time. A longer
 /// interval combines more changes of the same record, which saves a tenth of a registration's CPU.
-const EVERY_OF_MANY: Duration = Duration::from_secs(1);
+const CLUSTER_SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Polling interval while there are no known changes.
-const REST: Duration = Duration::from_millis(500);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of changes per frame of the file. Each frame is read from the registry in one lock acquisition.
 const BATCH_COUNT: usize = 256;
 /// Maximum number of batches restored per lock acquisition; this takes about 8 ms.
-const BATCHES_A_TURN: usize = 16;
+const RESTORE_BATCHES_PER_LOCK: usize = 16;
 /// The file is rewritten when it exceeds twice its size after the last rewrite, plus this many bytes. It is not
 /// rewritten while at least half of its changes are still valid, for example when instances are only added: that would
 /// save little.
 const SLACK_BYTES: u64 = 4 << 20;
 /// Retry delay after a disk error, in milliseconds.
-const AGAIN_MS: u64 = 10_000;
+const RETRY_DELAY_MS: u64 = 10_000;
 /// Maximum age of saved records, in milliseconds. Older ones are ignored.
-const AWAY_MAX_MS: u64 = 600_000;
+const DOWNTIME_MAX_MS: u64 = 600_000;
 
 /// Changes saved by the previous run, in order. Empty once they were restored or have become obsolete.
-pub(super) type LastKnown = std::collections::VecDeque<Batch>;
+pub(super) type SavedRecords = std::collections::VecDeque<Batch>;
 
 /// Writes this node's records to the file.
 #[derive(Debug)]
-pub(super) struct Keeper {
+pub(super) struct RecordFileWriter {
     path: PathBuf,
     /// `None` before the first write and after an error.
     file: Option<FrameFile>,
@@ -66,10 +66,15 @@ pub(super) struct Keeper {
     failed: bool,
 }
 
-impl Keeper {
+impl RecordFileWriter {
     /// Reads the changes of previous runs of `me`, which ended `away_ms` ago. Blocks.
-    pub(super) fn open(path: PathBuf, me: Origin, away_ms: u64, now_ms: u64) -> (Keeper, LastKnown) {
-        let mut found = LastKnown::new();
+    pub(super) fn open(
+        path: PathBuf,
+        me: Origin,
+        away_ms: u64,
+        now_ms: u64,
+    ) -> (RecordFileWriter, SavedRecords) {
+        let mut found = SavedRecords::new();
         let mut malformed = None;
         let opened = FrameFile::open(&path, |frame| match wire::decode_message(frame) {
             Ok(Some(Message::Changes(batch)))
@@ -99,11 +104,11 @@ impl Keeper {
         });
         // The old content stays in the file for now: it is needed again if this run ends before the clients have
         // returned.
-        let file = opened.filter(|_| away_ms <= AWAY_MAX_MS);
+        let file = opened.filter(|_| away_ms <= DOWNTIME_MAX_MS);
         if file.is_none() {
             found.clear();
         }
-        let keeper = Keeper {
+        let keeper = RecordFileWriter {
             path,
             file,
             of: None,
@@ -117,7 +122,7 @@ impl Keeper {
     }
 
     /// Writes all changes that are missing from the file. Blocks.
-    fn round(&mut self, node: &Discovery) {
+    fn save_changes(&mut self, node: &Discovery) {
         let kept = match self.write(node) {
             Ok(()) => {
                 self.failed = false;
@@ -125,7 +130,7 @@ impl Keeper {
             }
             Err(error) => {
                 self.file = None;
-                self.anew_ms = node.now_ms() + AGAIN_MS;
+                self.anew_ms = node.now_ms() + RETRY_DELAY_MS;
                 if !self.failed {
                     self.failed = true;
                     tracing::error!(
@@ -137,11 +142,12 @@ impl Keeper {
                 None
             }
         };
-        node.lock().distro.set_kept(kept);
+        node.lock().distro.set_persisted(kept);
     }
 
     fn is_due(&self, node: &Discovery) -> bool {
-        let read = |registry: &Registry, now_ms| (registry.me(), registry.newest(), now_ms);
+        let read =
+            |registry: &Registry, now_ms| (registry.local_origin(), registry.newest_revision(), now_ms);
         let (me, newest, now_ms) = node.with_registry(read);
         match self.file {
             Some(_) => self.of != Some(me) || self.known != newest || now_ms >= self.anew_ms,
@@ -150,22 +156,22 @@ impl Keeper {
     }
 
     fn write(&mut self, node: &Discovery) -> io::Result<()> {
-        let me = node.with_registry(|registry, _| registry.me());
+        let me = node.with_registry(|registry, _| registry.local_origin());
         let first = self.of.is_none();
         if self.of.replace(me) != Some(me) {
             self.known = Revision::default();
         }
         let file = self.file.take();
-        let serves = |file: &FrameFile| !self.is_long(file, node) && node.now_ms() < self.anew_ms;
+        let serves = |file: &FrameFile| !self.needs_rewrite(file, node) && node.now_ms() < self.anew_ms;
         let mut file = match file.filter(|file| first || serves(file)) {
             Some(file) => file,
-            None => self.write_anew(node)?,
+            None => self.rewrite(node)?,
         };
         loop {
             let known = self.known;
             let Some(batch) = node.with_registry(|registry, _| registry.batch(known, BATCH_COUNT)) else {
                 // The registry no longer remembers some removals that are missing from the file.
-                file = self.write_anew(node)?;
+                file = self.rewrite(node)?;
                 break;
             };
             if batch.origin != me || batch.through <= known {
@@ -180,18 +186,19 @@ impl Keeper {
     }
 
     /// True if a large part of the file is outdated.
-    fn is_long(&self, file: &FrameFile, node: &Discovery) -> bool {
+    fn needs_rewrite(&self, file: &FrameFile, node: &Discovery) -> bool {
         let is_longer = file.bytes() > 2 * self.whole_bytes + SLACK_BYTES;
         is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.own_records())
     }
 
-    fn write_anew(&mut self, node: &Discovery) -> io::Result<FrameFile> {
+    fn rewrite(&mut self, node: &Discovery) -> io::Result<FrameFile> {
         let mut file = FrameFile::draft(&self.path)?;
-        let all = node.with_registry(|registry, _| registry.newest());
+        let all = node.with_registry(|registry, _| registry.newest_revision());
         let mut known = Revision::default();
         self.changes = 0;
         while known < all {
-            let batch = node.with_registry(|registry, _| registry.written_batch(known, all, BATCH_COUNT));
+            let batch =
+                node.with_registry(|registry, _| registry.initial_sync_batch(known, all, BATCH_COUNT));
             known = batch.through;
             self.changes += batch.deltas.len();
             append(&mut file, batch)?;
@@ -205,7 +212,7 @@ impl Keeper {
 }
 
 /// The highest stamp that the previous run assigned to an operation; 0 if there are no saved records.
-pub(super) fn newest_record(last_known: &LastKnown) -> u64 {
+pub(super) fn newest_record_stamp(last_known: &SavedRecords) -> u64 {
     let deltas = last_known.iter().flat_map(|batch| &batch.deltas);
     let written = deltas.filter_map(|delta| delta.written.as_ref());
     written.map(|(stamp, _)| stamp.0).max().unwrap_or_default()
@@ -220,53 +227,53 @@ impl Discovery {
     ///
     /// # Cancel safety
     /// Changes that were not written yet may be lost.
-    pub async fn keep(self: Arc<Self>) {
-        self.lock().distro.set_kept(Some(Revision::default()));
+    pub async fn run_save_loop(self: Arc<Self>) {
+        self.lock().distro.set_persisted(Some(Revision::default()));
         loop {
             tokio::select! {
                 () = self.unsaved.notified() => {}
-                () = sleep(REST) => {}
+                () = sleep(IDLE_POLL_INTERVAL) => {}
             }
-            let every = if self.lock().is_alone() {
-                EVERY
+            let every = if self.lock().is_single_node() {
+                SINGLE_NODE_SAVE_INTERVAL
             } else {
-                EVERY_OF_MANY
+                CLUSTER_SAVE_INTERVAL
             };
             sleep(every).await;
-            if !self.lock_keeper().is_due(&self) {
+            if !self.lock_record_writer().is_due(&self) {
                 continue;
             }
             let this = Arc::clone(&self);
-            let round = tokio::task::spawn_blocking(move || this.keep_now());
+            let round = tokio::task::spawn_blocking(move || this.save_now());
             if round.await.is_err() {
                 tracing::error!(
                     "stopped saving instances for the next start because the thread panicked: please report this bug"
                 );
-                self.lock().distro.set_kept(None);
+                self.lock().distro.set_persisted(None);
                 return;
             }
         }
     }
 
     /// Writes all changes that are missing from the file, if there are any. Blocks.
-    pub(super) fn keep_now(&self) {
-        let mut keeper = self.lock_keeper();
+    pub(super) fn save_now(&self) {
+        let mut keeper = self.lock_record_writer();
         if keeper.is_due(self) {
-            keeper.round(self);
+            keeper.save_changes(self);
         }
     }
 
     /// Restores a portion of the saved records once it is certain that no other node can provide them. Returns true if
     /// more remain.
-    pub(super) fn take_back(shared: &mut DiscoveryState, now_ms: u64) -> bool {
+    pub(super) fn restore_saved_records(shared: &mut DiscoveryState, now_ms: u64) -> bool {
         if shared.last_known.is_empty() || shared.distro.is_loading() {
             return false;
         }
         if !shared.distro.awaits_clients(now_ms) {
-            shared.last_known = LastKnown::new();
+            shared.last_known = SavedRecords::new();
             return false;
         }
-        let count = shared.last_known.len().min(BATCHES_A_TURN);
+        let count = shared.last_known.len().min(RESTORE_BATCHES_PER_LOCK);
         for batch in shared.last_known.drain(..count) {
             if let Err(error) = shared.registry.apply(now_ms, batch) {
                 tracing::warn!(

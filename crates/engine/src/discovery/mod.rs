@@ -12,7 +12,7 @@
 //!
 //! **The lock is shared by all clients, so no code may block while holding it.** A single operation takes microseconds.
 //! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`reading`)
-//! and then cached for all readers (`answers`).
+//! and then cached for all readers (`response_cache`).
 //!
 //! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
 //! ([`InstanceOperation`]) is forwarded to the node that is responsible for the service (`forward`). If that node does
@@ -23,22 +23,24 @@
 //! This module does not handle request parameters (`service`, `http`, `grpc`), subscriptions (`push`), or the choice
 //! among several records of an instance (`naming`).
 
-mod answers;
 pub mod forward;
 mod last_known;
 mod network;
 mod node;
+mod oversized;
 mod reading;
-mod reserve;
+mod response_cache;
 mod rows;
-mod wide;
+mod watermark;
 pub mod wire;
 
-pub use answers::{CACHE_MS, Form, instance_id};
 pub use forward::{InstanceOperation, OperationKind, OperationResult};
-pub use network::LinkEnd;
-pub use node::{Discovery, DiscoveryParts, Figures, HangUp, OnEvents, Readiness, Rows};
-pub use wide::WIDE_BYTES;
+pub use network::DiscoveryLinkService;
+pub use node::{
+    DisconnectClients, Discovery, DiscoveryParts, DiscoveryStats, OnEvents, ReadNamingRows, Readiness,
+};
+pub use oversized::OVERSIZED_LIST_BYTES;
+pub use response_cache::{CACHE_MS, ResponseFormat, instance_id};
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
 //! Peer communication of the registry: replication streams, and operations forwarded to the responsible node.
 //!
-//! **Late operations are not executed.** Once a forwarded operation has been in flight for [`FORWARD_WITHIN`], its
+//! **Late operations are not executed.** Once a forwarded operation has been in flight for [`FORWARD_TIMEOUT`], its
 //! sender has executed it locally, and the client may already have reverted it. The receiver therefore rejects it. It
 //! determines the age from the logical clock that nodes share, and also checks that this process was not suspended. An
 //! operation is also rejected if a newer record of the same instance exists.
@@ -16,29 +16,29 @@ use tokio::sync::oneshot;
 use super::forward::{Frame, InstanceOperation, OperationResult, Reply, Request};
 use super::node::{Discovery, DiscoveryState};
 use super::wire;
-use crate::cluster::{Link, LinkId, LinkKind, LinkService, Malformed};
+use crate::cluster::{Link, LinkId, LinkKind, LinkService, MalformedFrame};
 use domain::distro::Message;
 use domain::naming::{Batch, Stamp};
 
 /// Timeout for the response to a forwarded operation, after which the operation is executed locally.
-pub(super) const FORWARD_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of forwarded operations awaiting a response. Above it, operations are executed locally.
-const WAITING_MAX: usize = 65_536;
+const PENDING_FORWARDS_MAX: usize = 65_536;
 
 /// Operations that were forwarded to other nodes.
 #[derive(Debug, Default)]
-pub(super) struct Forwards(Mutex<Waiting>);
+pub(super) struct PendingForwards(Mutex<PendingForwardsState>);
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct PendingForwardsState {
     /// Open streams by node.
     links: BTreeMap<u64, Link>,
     newest: u64,
     requests: HashMap<u64, (LinkId, oneshot::Sender<OperationResult>)>,
 }
 
-impl Forwards {
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+impl PendingForwards {
+    fn lock(&self) -> MutexGuard<'_, PendingForwardsState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -71,7 +71,7 @@ impl Forwards {
         operation: &InstanceOperation,
     ) -> Option<PendingForward<'_>> {
         let mut waiting = self.lock();
-        if waiting.requests.len() >= WAITING_MAX {
+        if waiting.requests.len() >= PENDING_FORWARDS_MAX {
             return None;
         }
         let link = waiting.links.get(&to)?.clone();
@@ -93,7 +93,7 @@ impl Forwards {
         })
     }
 
-    fn answered(&self, link: LinkId, reply: Reply) {
+    fn on_reply(&self, link: LinkId, reply: Reply) {
         let waits = {
             let mut waiting = self.lock();
             match waiting.requests.get(&reply.id) {
@@ -108,14 +108,14 @@ impl Forwards {
     }
 
     /// Number of forwarded operations awaiting a response.
-    pub(super) fn under_way(&self) -> usize {
+    pub(super) fn in_flight_count(&self) -> usize {
         self.lock().requests.len()
     }
 }
 
 /// A forwarded operation. Dropping it discards the response, for example when the client has closed its connection.
 struct PendingForward<'a> {
-    forwards: &'a Forwards,
+    forwards: &'a PendingForwards,
     id: u64,
     answered: oneshot::Receiver<OperationResult>,
 }
@@ -139,7 +139,7 @@ impl Discovery {
         let Some(mut under_way) = self.forwards.send(to, asked, above, &operation) else {
             return self.execute(operation);
         };
-        let answer = tokio::time::timeout(FORWARD_WITHIN, &mut under_way.answered).await;
+        let answer = tokio::time::timeout(FORWARD_TIMEOUT, &mut under_way.answered).await;
         // A response that arrives later is ignored.
         drop(under_way);
         match answer {
@@ -150,10 +150,10 @@ impl Discovery {
 
     /// Sends the queued protocol messages in order. A stream whose queue is full is closed. The next stream resumes
     /// from what the peer has acknowledged.
-    pub(super) fn send_out(&self, shared: &mut DiscoveryState) {
+    pub(super) fn flush_messages(&self, shared: &mut DiscoveryState) {
         // Peers that need the same changes share one batch, which is encoded once.
         let mut encoded: Vec<(Arc<Batch>, Bytes)> = Vec::new();
-        for out in shared.distro.take_out() {
+        for out in shared.distro.take_outgoing() {
             let Some(link) = shared.links.get(&out.to) else {
                 continue;
             };
@@ -176,23 +176,23 @@ impl Discovery {
         }
     }
 
-    fn on_message(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed> {
-        let message = wire::decode_message(frame).map_err(|error| Malformed(error.to_string()))?;
+    fn on_message(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
+        let message = wire::decode_message(frame).map_err(|error| MalformedFrame(error.to_string()))?;
         let Some(message) = message else { return Ok(()) };
         let mut shared = self.lock();
         let this = &mut *shared;
         if this.links.get(&peer.0).is_some_and(|open| open.id() == link) {
             this.distro
                 .on_message(self.now_ms(), &mut this.registry, peer.0, message);
-            self.send_out(this);
+            self.flush_messages(this);
             self.publish_events(this);
             self.wake_if_due(this);
         }
         Ok(())
     }
 
-    fn on_forwarded(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed> {
-        match wire::decode_forward(frame).map_err(|error| Malformed(error.to_string()))? {
+    fn on_forwarded(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
+        match wire::decode_forward(frame).map_err(|error| MalformedFrame(error.to_string()))? {
             // A message kind that only newer versions know. The sender gets no response and executes the operation
             // locally.
             None => {}
@@ -201,13 +201,13 @@ impl Discovery {
                 if let Some((origin, record)) = record.filter(|(origin, _)| origin.node == peer.0) {
                     self.apply_record(origin, record);
                 }
-                self.forwards.answered(link, reply);
+                self.forwards.on_reply(link, reply);
             }
             Some(Frame::Request(request)) => {
                 let Some(link) = self.forwards.link(peer, link) else {
                     return Ok(());
                 };
-                let Some(reply) = self.execute_in_time(request) else {
+                let Some(reply) = self.execute_forwarded(request) else {
                     link.close();
                     return Ok(());
                 };
@@ -231,7 +231,7 @@ impl Discovery {
             return link.close();
         }
         this.links.insert(peer.0, link);
-        self.send_out(this);
+        self.flush_messages(this);
     }
 
     fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
@@ -248,23 +248,29 @@ impl Discovery {
 
 /// Receives the events of all streams. It holds only a weak reference, because the registry holds the streams.
 #[derive(Debug)]
-pub struct LinkEnd(Weak<Discovery>);
+pub struct DiscoveryLinkService(Weak<Discovery>);
 
-impl LinkEnd {
+impl DiscoveryLinkService {
     /// Creates the handler for a registry.
-    pub fn of(discovery: &Arc<Discovery>) -> Arc<LinkEnd> {
-        Arc::new(LinkEnd(Arc::downgrade(discovery)))
+    pub fn new(discovery: &Arc<Discovery>) -> Arc<DiscoveryLinkService> {
+        Arc::new(DiscoveryLinkService(Arc::downgrade(discovery)))
     }
 }
 
-impl LinkService for LinkEnd {
+impl LinkService for DiscoveryLinkService {
     fn opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
         if let Some(discovery) = self.0.upgrade() {
             discovery.opened(kind, peer, link);
         }
     }
 
-    fn received(&self, kind: LinkKind, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed> {
+    fn received(
+        &self,
+        kind: LinkKind,
+        peer: NodeId,
+        link: LinkId,
+        frame: Bytes,
+    ) -> Result<(), MalformedFrame> {
         match (self.0.upgrade(), kind) {
             (None, _) => Ok(()),
             (Some(discovery), LinkKind::Distro) => discovery.on_message(peer, link, frame),
@@ -278,9 +284,9 @@ impl LinkService for LinkEnd {
         }
     }
 
-    fn is_late(&self, kind: LinkKind) -> bool {
+    fn was_suspended(&self, kind: LinkKind) -> bool {
         let discovery = self.0.upgrade();
-        discovery.is_some_and(|discovery| discovery.is_late_for(kind))
+        discovery.is_some_and(|discovery| discovery.was_suspended_for(kind))
     }
 }
 
@@ -290,8 +296,8 @@ mod tests {
 
     /// HTTP drops the future of a request whose client has closed the connection.
     #[test]
-    fn an_act_that_nobody_waits_for_is_forgotten() {
-        let forwards = Forwards::default();
+    fn abandoned_operation_is_removed() {
+        let forwards = PendingForwards::default();
         let (answer, answered) = oneshot::channel();
         forwards.lock().requests.insert(7, (LinkId(1), answer));
         let under_way = PendingForward {
@@ -299,15 +305,15 @@ mod tests {
             id: 7,
             answered,
         };
-        assert_eq!(forwards.under_way(), 1);
+        assert_eq!(forwards.in_flight_count(), 1);
         drop(under_way);
-        assert_eq!(forwards.under_way(), 0);
+        assert_eq!(forwards.in_flight_count(), 0);
         // The response still arrives.
         let reply = Reply {
             id: 7,
             done: OperationResult::Yes,
             record: None,
         };
-        forwards.answered(LinkId(1), reply);
+        forwards.on_reply(LinkId(1), reply);
     }
 }

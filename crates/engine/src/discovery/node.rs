@@ -11,48 +11,48 @@ use storage::WatermarkFile;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::answers::Answers;
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use super::last_known::{Keeper, LastKnown, newest_record};
-use super::network::{FORWARD_WITHIN, Forwards};
-use super::reserve::{Left, Reserve, RestartInfo};
-use super::rows::{Fed, Reads};
+use super::last_known::{RecordFileWriter, SavedRecords, newest_record_stamp};
+use super::network::{FORWARD_TIMEOUT, PendingForwards};
+use super::response_cache::ResponseCache;
+use super::rows::{RowLoadState, RowLoader};
+use super::watermark::{PreviousRun, RestartInfo, StampWatermark};
 use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
 use crate::error::{Error, Result};
-use domain::distro::{BEGINNING_MS, Distro, GRACE_MS, REDO_MS, Sizes, responsible};
+use domain::distro::{CLOCK_START_MS, Distro, DistroStats, GRACE_MS, REDO_MS, responsible};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Beat, Clocks, Delta, Instance, Kind, Origin, Owner, Registration, Registry, RegistryEvent,
-    Replicated, Stamp, StampClock, WrongKind,
+    BUCKETS, Clocks, Delta, HeartbeatResult, Instance, Kind, Origin, Owner, Registration, Registry,
+    RegistryEvent, Replicated, Stamp, StampClock, WrongKind,
 };
 use domain::seeded::{self, Bug};
 
 /// Interval at which timers and the replication protocol are run.
 const TICK: Duration = Duration::from_millis(100);
-/// Tick interval while idle. It is shorter than [`FORWARD_WITHIN`], after which this process is considered suspended.
-const REST: Duration = Duration::from_millis(500);
+/// Tick interval while idle. It is shorter than [`FORWARD_TIMEOUT`], after which this process is considered suspended.
+const IDLE_TICK: Duration = Duration::from_millis(500);
 /// Changes in quick succession are batched for this long; a single change is sent immediately. Each message costs a
 /// wake-up and a system call at both ends, 15 µs in total. Sending every millisecond would cost more than the content
 /// of the messages. Doubling this delay would save only 3% of a registration's CPU time, and delay each change.
-const GATHER: Duration = Duration::from_millis(10);
+const SEND_BATCH_DELAY: Duration = Duration::from_millis(10);
 /// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
 /// 10 s.
 const SWEEP_MS: u64 = 10_000 / BUCKETS as u64;
 /// Maximum number of buckets swept in one step after a pause.
 const SWEEP_COUNT: u64 = 16;
 /// Duration of a suspension after which other nodes may have dropped this node's records, in milliseconds.
-const GIVEN_UP_MS: u64 = GRACE_MS - 5_000;
+const SUSPENSION_MAX_MS: u64 = GRACE_MS - 5_000;
 
 /// Called with the events of each change, in order. It is called under the lock, so it must not block.
 pub type OnEvents = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
 
 /// Reads all naming data from the replicated state. Blocks.
-pub type Rows = Box<dyn Fn() -> Result<Vec<Replicated>> + Send + Sync>;
+pub type ReadNamingRows = Box<dyn Fn() -> Result<Vec<Replicated>> + Send + Sync>;
 
 /// Closes all client connections, because this node has lost their registrations.
-pub type HangUp = Box<dyn Fn() + Send + Sync>;
+pub type DisconnectClients = Box<dyn Fn() + Send + Sync>;
 
 /// Arguments of [`Discovery::open`].
 pub struct DiscoveryParts {
@@ -63,7 +63,7 @@ pub struct DiscoveryParts {
     /// Receives events.
     pub on_events: OnEvents,
     /// Reads the replicated state.
-    pub rows: Rows,
+    pub rows: ReadNamingRows,
     /// Limits the memory of instances and cached responses.
     pub capacity: Arc<Capacity>,
 }
@@ -92,17 +92,17 @@ pub struct Discovery {
     /// Wakes the task that saves records.
     pub(super) unsaved: Notify,
     on_events: OnEvents,
-    pub(super) rows: Rows,
-    hang_up: OnceLock<HangUp>,
-    reserve: Mutex<Reserve>,
-    keeper: Mutex<Keeper>,
+    pub(super) rows: ReadNamingRows,
+    hang_up: OnceLock<DisconnectClients>,
+    reserve: Mutex<StampWatermark>,
+    keeper: Mutex<RecordFileWriter>,
     capacity: Arc<Capacity>,
     node: u64,
     /// When timers were last run, in monotonic milliseconds.
     ticked_ms: AtomicU64,
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
-    pub(super) forwards: Forwards,
+    pub(super) forwards: PendingForwards,
     /// Held while rendering a response that takes milliseconds.
     pub(super) long_jobs: Mutex<()>,
     /// True once reads can be served. It stays true unless the registry has to restart.
@@ -120,10 +120,10 @@ pub(super) struct DiscoveryState {
     /// Replication streams by node.
     pub(super) links: BTreeMap<u64, Link>,
     members: BTreeSet<u64>,
-    pub(super) answers: Answers,
-    pub(super) fed: Fed,
+    pub(super) answers: ResponseCache,
+    pub(super) fed: RowLoadState,
     swept_ms: u64,
-    pub(super) last_known: LastKnown,
+    pub(super) last_known: SavedRecords,
     /// True once all saved records of the previous run are in the registry.
     pub(super) taken_back: bool,
     /// Number of the bucket to sweep next.
@@ -132,19 +132,19 @@ pub(super) struct DiscoveryState {
 
 impl DiscoveryState {
     /// True if the cluster has no other nodes.
-    pub(super) fn is_alone(&self) -> bool {
+    pub(super) fn is_single_node(&self) -> bool {
         self.members.len() == 1
     }
 
     fn readiness(&self, now_ms: u64) -> Readiness {
-        if self.distro.is_loading() || !matches!(self.fed, Fed::Yes) {
+        if self.distro.is_loading() || !matches!(self.fed, RowLoadState::Yes) {
             return Readiness::Loading;
         }
         if !self.distro.awaits_clients(now_ms) {
             return Readiness::Ready;
         }
         // In a cluster, this node has restored only its own part of the records.
-        if self.taken_back && self.is_alone() {
+        if self.taken_back && self.is_single_node() {
             return Readiness::Provisional;
         }
         Readiness::AwaitingClients
@@ -155,18 +155,19 @@ impl DiscoveryState {
     /// override the newer one. The instance is treated as unknown instead, and the client registers again with complete
     /// data.
     fn may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
-        let outdated = |origin: Origin| origin != self.registry.me() && !self.distro.hears(origin);
-        !self.is_alone()
+        let outdated =
+            |origin: Origin| origin != self.registry.local_origin() && !self.distro.is_connected_to(origin);
+        !self.is_single_node()
             && self.distro.awaits_clients(now_ms)
             && self
                 .registry
-                .said_by(&operation.service, &operation.endpoint)
+                .winning_origin(&operation.service, &operation.endpoint)
                 .is_some_and(outdated)
     }
 
     /// The member that handles the HTTP writes of a service.
     fn responsible(&self, service: &ServiceKey) -> u64 {
-        responsible(service, self.distro.living()).unwrap_or(self.registry.me().node)
+        responsible(service, self.distro.live_members()).unwrap_or(self.registry.local_origin().node)
     }
 
     /// Removes empty services and unused cached responses, a few buckets at a time.
@@ -196,7 +197,7 @@ impl fmt::Debug for Discovery {
 
 /// Registry statistics for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct DiscoveryStats {
     /// Number of known services.
     pub services: usize,
     /// Number of records written by this node.
@@ -212,7 +213,7 @@ pub struct Figures {
     /// Number of forwarded operations awaiting a response.
     pub forwarded: usize,
     /// Statistics of the replication protocol.
-    pub distro: Sizes,
+    pub distro: DistroStats,
 }
 
 impl Discovery {
@@ -222,9 +223,9 @@ impl Discovery {
     /// The high-water mark cannot be written, or the replicated state cannot be read.
     pub fn open(parts: DiscoveryParts) -> Result<Arc<Discovery>> {
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
-        let file = WatermarkFile::in_folder(&parts.folder);
-        let opened = Reserve::open(file, wall_ms);
-        let Left {
+        let file = WatermarkFile::in_directory(&parts.folder);
+        let opened = StampWatermark::open(file, wall_ms);
+        let PreviousRun {
             reserve,
             floor,
             records_floor,
@@ -238,20 +239,23 @@ impl Discovery {
             boot: floor,
         };
         let members = BTreeSet::new();
-        let mut distro = Distro::new(me, [], BEGINNING_MS);
+        let mut distro = Distro::new(me, [], CLOCK_START_MS);
         let instances = parts.folder.join("instances");
-        let (keeper, last_known) = Keeper::open(instances, me, away_ms, BEGINNING_MS);
+        let (keeper, last_known) = RecordFileWriter::open(instances, me, away_ms, CLOCK_START_MS);
         // New operations must rank above those of the previous run, even if the wall clock was set back in the
         // meantime.
         let clocks = Clocks {
-            lists: StampClock::new(floor, BEGINNING_MS),
-            records: StampClock::new(records_floor.max(newest_record(&last_known)), BEGINNING_MS),
+            lists: StampClock::new(floor, CLOCK_START_MS),
+            records: StampClock::new(
+                records_floor.max(newest_record_stamp(&last_known)),
+                CLOCK_START_MS,
+            ),
         };
         let mut registry = Registry::new(me, clocks);
         registry.set_bytes_max(parts.capacity.registry_bytes_max());
-        registry.feed_all(BEGINNING_MS, (parts.rows)()?);
+        registry.replace_replicated(CLOCK_START_MS, (parts.rows)()?);
         if held || !last_known.is_empty() {
-            distro.await_clients(BEGINNING_MS + REDO_MS);
+            distro.await_clients(CLOCK_START_MS + REDO_MS);
         }
         Ok(Arc::new(Discovery {
             shared: Mutex::new(DiscoveryState {
@@ -259,9 +263,9 @@ impl Discovery {
                 distro,
                 links: BTreeMap::new(),
                 members,
-                answers: Answers::new(Arc::clone(&parts.capacity)),
-                fed: Fed::Yes,
-                swept_ms: BEGINNING_MS,
+                answers: ResponseCache::new(Arc::clone(&parts.capacity)),
+                fed: RowLoadState::Yes,
+                swept_ms: CLOCK_START_MS,
                 last_known,
                 taken_back: false,
                 sweeps: 0,
@@ -276,9 +280,9 @@ impl Discovery {
             keeper: Mutex::new(keeper),
             capacity: parts.capacity,
             node: me.node,
-            ticked_ms: AtomicU64::new(BEGINNING_MS),
+            ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),
-            forwards: Forwards::default(),
+            forwards: PendingForwards::default(),
             long_jobs: Mutex::default(),
             ready: AtomicBool::new(false),
             expires: AtomicBool::new(true),
@@ -293,7 +297,7 @@ impl Discovery {
 
     /// Sets the callback that closes client connections when the registry has to restart. Only the first call has an
     /// effect.
-    pub fn set_hang_up(&self, hang_up: HangUp) {
+    pub fn set_disconnect_clients(&self, hang_up: DisconnectClients) {
         let _first = self.hang_up.set(hang_up);
     }
 
@@ -304,7 +308,7 @@ impl Discovery {
 
     /// Monotonic time of the registry, in milliseconds.
     pub fn now_ms(&self) -> u64 {
-        BEGINNING_MS + millis(clock::now() - self.started)
+        CLOCK_START_MS + millis(clock::now() - self.started)
     }
 
     /// Updates the registry and publishes the resulting events.
@@ -337,9 +341,10 @@ impl Discovery {
         above: Stamp,
     ) -> OperationResult {
         if matches!(operation.what, OperationKind::Beat { .. }) {
-            operation.endpoint = shared
-                .registry
-                .beaten(now_ms, &operation.service, &operation.endpoint);
+            operation.endpoint =
+                shared
+                    .registry
+                    .heartbeat_target(now_ms, &operation.service, &operation.endpoint);
         }
         if matches!(operation.what, OperationKind::Beat { full: None })
             && shared.may_be_outdated(now_ms, &operation)
@@ -358,7 +363,7 @@ impl Discovery {
 
     /// Like [`Discovery::execute`], for an operation forwarded by another node. `None` if this process was suspended
     /// for so long that the other node may have executed the operation itself.
-    pub(super) fn execute_in_time(&self, request: Request) -> Option<Reply> {
+    pub(super) fn execute_forwarded(&self, request: Request) -> Option<Reply> {
         let Request {
             id,
             asked,
@@ -367,16 +372,16 @@ impl Discovery {
         } = request;
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        if self.late_ms(now_ms) > millis(FORWARD_WITHIN) {
+        if self.since_last_tick_ms(now_ms) > millis(FORWARD_TIMEOUT) {
             return None;
         }
         let registry = &mut shared.registry;
-        registry.hear_operation(now_ms, asked);
-        let old = registry.times(now_ms).records.0.saturating_sub(asked.0) >= millis(FORWARD_WITHIN);
-        let places = places(registry, now_ms, &operation);
+        registry.observe_operation_stamp(now_ms, asked);
+        let old = registry.logical_times(now_ms).records.0.saturating_sub(asked.0) >= millis(FORWARD_TIMEOUT);
+        let places = affected_endpoints(registry, now_ms, &operation);
         let beaten = places
             .iter()
-            .any(|place| registry.highest(&operation.service, place) > asked);
+            .any(|place| registry.highest_stamp(&operation.service, place) > asked);
         if old || (beaten && !matches!(operation.what, OperationKind::Beat { .. })) {
             let (done, record) = (OperationResult::NotHere, None);
             return Some(Reply { id, done, record });
@@ -390,16 +395,16 @@ impl Discovery {
         );
         // Most heartbeats change nothing, so no record has to be returned.
         let known = match operation.what {
-            OperationKind::Beat { .. } => Some(registry.newest()),
+            OperationKind::Beat { .. } => Some(registry.newest_revision()),
             OperationKind::Register { .. }
             | OperationKind::Deregister
             | OperationKind::DeregisterAnywhere => None,
         };
         let done = self.execute_at(&mut shared, now_ms, operation, above);
         let registry = &shared.registry;
-        let is_news = known != Some(registry.newest());
+        let is_news = known != Some(registry.newest_revision());
         let record = is_news.then(|| registry.record_of(&service, &endpoint)).flatten();
-        let record = record.map(|record| (registry.me(), record));
+        let record = record.map(|record| (registry.local_origin(), record));
         Some(Reply { id, done, record })
     }
 
@@ -412,17 +417,17 @@ impl Discovery {
     }
 
     /// Time since timers were last run, in milliseconds.
-    fn late_ms(&self, now_ms: u64) -> u64 {
+    fn since_last_tick_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.ticked_ms.load(Ordering::Acquire))
     }
 
     /// See [`crate::cluster::LinkService::is_late`].
-    pub(super) fn is_late_for(&self, kind: LinkKind) -> bool {
+    pub(super) fn was_suspended_for(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
-            LinkKind::Forward => millis(FORWARD_WITHIN),
-            LinkKind::Distro => GIVEN_UP_MS,
+            LinkKind::Forward => millis(FORWARD_TIMEOUT),
+            LinkKind::Distro => SUSPENSION_MAX_MS,
         };
-        self.late_ms(self.now_ms()) > bound_ms
+        self.since_last_tick_ms(self.now_ms()) > bound_ms
     }
 
     /// Returns the node that must execute an operation, this node's logical time, and the highest stamp that this node
@@ -431,11 +436,11 @@ impl Discovery {
         let shared = self.lock();
         let registry = &shared.registry;
         let to = shared.responsible(&operation.service);
-        let asked = registry.times(self.now_ms()).records;
+        let asked = registry.logical_times(self.now_ms()).records;
         (
             to,
             asked,
-            registry.highest(&operation.service, &operation.endpoint),
+            registry.highest_stamp(&operation.service, &operation.endpoint),
         )
     }
 
@@ -445,8 +450,8 @@ impl Discovery {
     }
 
     /// This node and the members that it is connected to.
-    pub fn living(&self) -> BTreeSet<u64> {
-        self.lock().distro.living().collect()
+    pub fn reachable_members(&self) -> BTreeSet<u64> {
+        self.lock().distro.live_members().collect()
     }
 
     /// The member reported to operators as responsible for an HTTP client, given as `ip:port`. This exists only for
@@ -502,17 +507,17 @@ impl Discovery {
     }
 
     /// Returns statistics for metrics.
-    pub fn figures(&self) -> Figures {
+    pub fn stats(&self) -> DiscoveryStats {
         let shared = self.lock();
         let registry = &shared.registry;
-        Figures {
+        DiscoveryStats {
             services: registry.service_count(),
             own_records: registry.own_records(),
             copies: registry.origins().map(|(_, _, records)| records).sum(),
             registry_bytes: registry.bytes(),
-            room_bytes: registry.room_bytes(OWN_RECORDS_MIN),
+            room_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
             answer_bytes: shared.answers.bytes(),
-            forwarded: self.forwards.under_way(),
+            forwarded: self.forwards.in_flight_count(),
             distro: shared.distro.sizes(registry),
         }
     }
@@ -531,18 +536,18 @@ impl Discovery {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn run(self: Arc<Self>) {
-        let (mut turned, mut reads) = (clock::now(), Reads::default());
+        let (mut turned, mut reads) = (clock::now(), RowLoader::default());
         loop {
             tokio::select! {
-                () = self.changed.notified() => sleep_until(turned + GATHER).await,
-                () = sleep(if self.rests() { REST } else { TICK }) => {}
+                () = self.changed.notified() => sleep_until(turned + SEND_BATCH_DELAY).await,
+                () = sleep(if self.is_idle() { IDLE_TICK } else { TICK }) => {}
             }
-            self.turn();
+            self.run_tick();
             turned = clock::now();
             self.read_rows(&mut reads);
-            if let Some(known) = self.reserve_due() {
+            if let Some(known) = self.watermark_update_due() {
                 let this = Arc::clone(&self);
-                let renewed = tokio::task::spawn_blocking(move || this.renew(known));
+                let renewed = tokio::task::spawn_blocking(move || this.renew_watermark(known));
                 if renewed.await.is_err() {
                     tracing::error!(
                         "failed to write the last timestamp of the service registry because the thread panicked: \
@@ -554,11 +559,11 @@ impl Discovery {
     }
 
     /// True if no timer is needed: this node knows no instances and no other nodes. The first instance wakes the task.
-    fn rests(&self) -> bool {
+    fn is_idle(&self) -> bool {
         let shared = self.lock();
         let registry = &shared.registry;
         shared.links.is_empty()
-            && shared.is_alone()
+            && shared.is_single_node()
             && shared.last_known.is_empty()
             && registry.service_count() == 0
             && registry.own_records() == 0
@@ -566,11 +571,12 @@ impl Discovery {
     }
 
     /// Runs the timers and sends the messages that are due.
-    pub(super) fn turn(&self) {
+    pub(super) fn run_tick(&self) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        let late_ms = self.late_ms(now_ms);
-        let begun_anew = late_ms > millis(FORWARD_WITHIN) && self.woke_late(&mut shared, now_ms, late_ms);
+        let late_ms = self.since_last_tick_ms(now_ms);
+        let begun_anew =
+            late_ms > millis(FORWARD_TIMEOUT) && self.handle_suspension(&mut shared, now_ms, late_ms);
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
         this.registry.set_bytes_max(self.capacity.registry_bytes_max());
@@ -585,10 +591,10 @@ impl Discovery {
                 link.close();
             }
         }
-        if Discovery::take_back(this, now_ms) {
+        if Discovery::restore_saved_records(this, now_ms) {
             self.wake();
         }
-        self.send_out(this);
+        self.flush_messages(this);
         self.publish_events(this);
         if more_rings {
             self.wake();
@@ -603,7 +609,7 @@ impl Discovery {
     /// Handles a suspension of this process. Forwarded operations that arrived in the meantime are dropped. If other
     /// nodes may have dropped this node's records, restarts the registry and returns true; clients then register again
     /// as after a server restart.
-    fn woke_late(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
+    fn handle_suspension(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
         tracing::warn!(
             late_ms,
             "this process was stalled (paused or overloaded): dropping the requests that other nodes forwarded \
@@ -613,7 +619,7 @@ impl Discovery {
             links.reset(LinkKind::Forward);
         }
         // Without other members, no node can have dropped the records.
-        if late_ms <= GIVEN_UP_MS || shared.is_alone() {
+        if late_ms <= SUSPENSION_MAX_MS || shared.is_single_node() {
             // Heartbeats could not be received during the suspension.
             shared.registry.renew_deadlines(now_ms);
             return false;
@@ -628,7 +634,7 @@ impl Discovery {
         self.ready.store(false, Ordering::Release);
         // List stamps must continue above all stamps of this run, as after a restart. Operation stamps continue
         // normally.
-        let times = shared.registry.times(now_ms);
+        let times = shared.registry.logical_times(now_ms);
         let boot = times.lists.0;
         let me = Origin {
             node: self.node,
@@ -641,19 +647,19 @@ impl Discovery {
                 records: StampClock::new(times.records.0, now_ms),
             },
         );
-        shared.fed = Fed::No;
+        shared.fed = RowLoadState::No;
         shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
         shared.links.clear();
-        shared.answers = Answers::new(Arc::clone(&self.capacity));
-        shared.last_known = LastKnown::new();
+        shared.answers = ResponseCache::new(Arc::clone(&self.capacity));
+        shared.last_known = SavedRecords::new();
         shared.taken_back = false;
         shared.distro.await_clients(now_ms + REDO_MS);
         true
     }
 
-    fn reserve_due(&self) -> Option<RestartInfo> {
+    fn watermark_update_due(&self) -> Option<RestartInfo> {
         let known = self.restart_info();
-        self.lock_reserve().is_due(known).then_some(known)
+        self.lock_watermark().is_due(known).then_some(known)
     }
 
     fn restart_info(&self) -> RestartInfo {
@@ -662,7 +668,7 @@ impl Discovery {
             let registry = &shared.registry;
             let copies = registry.origins().any(|(_, _, records)| records > 0);
             let in_use = copies || registry.own_records() > 0;
-            (registry.times(self.now_ms()), in_use)
+            (registry.logical_times(self.now_ms()), in_use)
         };
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
         RestartInfo {
@@ -673,15 +679,15 @@ impl Discovery {
     }
 
     /// Writes the high-water mark. Blocks.
-    fn renew(&self, known: RestartInfo) {
+    fn renew_watermark(&self, known: RestartInfo) {
         self.marked.store(known.in_use, Ordering::Relaxed);
-        self.lock_reserve().renew(known);
+        self.lock_watermark().renew(known);
     }
 
     /// Persists the state that the next run needs. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
-        self.lock_reserve().settle(self.restart_info());
-        self.keep_now();
+        self.lock_watermark().release_unused(self.restart_info());
+        self.save_now();
     }
 
     /// Publishes events and wakes the sending task.
@@ -693,7 +699,7 @@ impl Discovery {
         self.unsaved.notify_one();
         for event in &events {
             if let RegistryEvent::Vanished { service, .. } = event {
-                shared.answers.forget(service);
+                shared.answers.remove_service(service);
             }
         }
         (self.on_events)(events);
@@ -717,11 +723,11 @@ impl Discovery {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn lock_keeper(&self) -> MutexGuard<'_, Keeper> {
+    pub(super) fn lock_record_writer(&self) -> MutexGuard<'_, RecordFileWriter> {
         self.keeper.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock_reserve(&self) -> MutexGuard<'_, Reserve> {
+    fn lock_watermark(&self) -> MutexGuard<'_, StampWatermark> {
         self.reserve.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -732,12 +738,14 @@ fn millis(duration: Duration) -> u64 {
 }
 
 /// The instances that an operation applies to.
-fn places(registry: &Registry, now_ms: u64, operation: &InstanceOperation) -> Vec<Endpoint> {
+fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOperation) -> Vec<Endpoint> {
     match operation.what {
         OperationKind::DeregisterAnywhere => {
-            registry.wherever(&operation.service, &operation.endpoint, Kind::Ephemeral)
+            registry.find_in_any_cluster(&operation.service, &operation.endpoint, Kind::Ephemeral)
         }
-        OperationKind::Beat { .. } => vec![registry.beaten(now_ms, &operation.service, &operation.endpoint)],
+        OperationKind::Beat { .. } => {
+            vec![registry.heartbeat_target(now_ms, &operation.service, &operation.endpoint)]
+        }
         OperationKind::Register { .. } | OperationKind::Deregister => vec![operation.endpoint.clone()],
     }
 }
@@ -754,7 +762,7 @@ fn execute(
         endpoint,
         what,
     } = operation;
-    let full = registry.room(OWN_RECORDS_MIN) == 0;
+    let full = registry.remaining_capacity(OWN_RECORDS_MIN) == 0;
     let goes = matches!(
         what,
         OperationKind::Deregister | OperationKind::DeregisterAnywhere
@@ -769,21 +777,21 @@ fn execute(
                 healthy,
                 above,
             };
-            match registry.register_over(now_ms, &Owner::Beats, &service, &endpoint, registration) {
+            match registry.register_forwarded(now_ms, &Owner::Beats, &service, &endpoint, registration) {
                 Ok(()) => {
-                    registry.move_here(now_ms, &service, &endpoint);
+                    registry.remove_from_other_clusters(now_ms, &service, &endpoint);
                     OperationResult::Yes
                 }
                 Err(WrongKind { holds, .. }) => OperationResult::WrongKind(holds),
             }
         }
         OperationKind::Deregister => {
-            registry.leave(now_ms, &service, &endpoint);
+            registry.deregister_http(now_ms, &service, &endpoint);
             OperationResult::Yes
         }
         OperationKind::DeregisterAnywhere => {
-            for place in registry.wherever(&service, &endpoint, Kind::Ephemeral) {
-                registry.leave(now_ms, &service, &place);
+            for place in registry.find_in_any_cluster(&service, &endpoint, Kind::Ephemeral) {
+                registry.deregister_http(now_ms, &service, &place);
             }
             OperationResult::Yes
         }
@@ -798,9 +806,9 @@ fn execute(
         }
         OperationKind::Beat { full } => {
             let full = full.map(|instance| Instance::clone(&instance));
-            match registry.beat(now_ms, &service, &endpoint, full) {
-                Beat::Taken { interval_ms } => OperationResult::Beat { interval_ms },
-                Beat::Unknown => OperationResult::UnknownBeat,
+            match registry.heartbeat(now_ms, &service, &endpoint, full) {
+                HeartbeatResult::Taken { interval_ms } => OperationResult::Beat { interval_ms },
+                HeartbeatResult::Unknown => OperationResult::UnknownBeat,
             }
         }
     }

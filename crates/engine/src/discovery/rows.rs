@@ -17,13 +17,13 @@ use crate::error::Result;
 use domain::naming::Replicated;
 
 /// Retry delay after a failed read.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of changes recorded during a read. Above it, the read is discarded and restarted.
 const MISSED_MAX: usize = 10_000;
 
 /// Whether the registry contains the replicated state.
 #[derive(Debug)]
-pub(super) enum Fed {
+pub(super) enum RowLoadState {
     /// The replicated state is loaded.
     Yes,
     /// The entire replicated state has to be read.
@@ -32,12 +32,14 @@ pub(super) enum Fed {
     Reading(Vec<Replicated>),
 }
 
-impl Fed {
+impl RowLoadState {
     /// Records changes that arrive during a read.
-    fn note(&mut self, changes: &[Replicated]) {
-        let Fed::Reading(missed) = self else { return };
+    fn record(&mut self, changes: &[Replicated]) {
+        let RowLoadState::Reading(missed) = self else {
+            return;
+        };
         if missed.len() + changes.len() > MISSED_MAX {
-            *self = Fed::No;
+            *self = RowLoadState::No;
         } else {
             missed.extend_from_slice(changes);
         }
@@ -46,7 +48,7 @@ impl Fed {
 
 /// The read in progress, if any.
 #[derive(Debug, Default)]
-pub(super) struct Reads {
+pub(super) struct RowLoader {
     under_way: Option<JoinHandle<()>>,
     /// Earliest time of the next read.
     next: Option<Instant>,
@@ -54,18 +56,18 @@ pub(super) struct Reads {
 
 impl Discovery {
     /// Applies changes of the replicated state. They must come in log order, from one thread.
-    pub fn feed(&self, changes: &[Replicated]) {
+    pub fn apply_replicated(&self, changes: &[Replicated]) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         for change in changes {
-            shared.registry.feed(now_ms, change);
+            shared.registry.apply_replicated(now_ms, change);
         }
-        shared.fed.note(changes);
+        shared.fed.record(changes);
         self.publish_events(&mut shared);
     }
 
     /// Reloads the replicated state after it was replaced entirely. Blocks. Must be called from the thread that calls
-    /// [`Discovery::feed`].
+    /// [`Discovery::apply_replicated`].
     ///
     /// # Errors
     /// The state cannot be read. Readers still see the previous content, and the read is retried.
@@ -75,27 +77,27 @@ impl Discovery {
         let now_ms = self.now_ms();
         // On an error, a read that is already in progress is discarded too: it may have begun before the state was
         // replaced.
-        let rows = rows.inspect_err(|_| shared.fed = Fed::No)?;
-        shared.registry.feed_all(now_ms, rows);
-        shared.fed = Fed::Yes;
+        let rows = rows.inspect_err(|_| shared.fed = RowLoadState::No)?;
+        shared.registry.replace_replicated(now_ms, rows);
+        shared.fed = RowLoadState::Yes;
         self.publish_events(&mut shared);
         Ok(())
     }
 
     /// Starts a read if one is needed and none is in progress. Called regularly.
-    pub(super) fn read_rows(self: &Arc<Self>, reads: &mut Reads) {
+    pub(super) fn read_rows(self: &Arc<Self>, reads: &mut RowLoader) {
         let busy = reads.under_way.as_ref().is_some_and(|read| !read.is_finished());
         if busy || reads.next.is_some_and(|next| clock::now() < next) {
             return;
         }
         {
             let mut shared = self.lock();
-            if matches!(shared.fed, Fed::Yes) {
+            if matches!(shared.fed, RowLoadState::Yes) {
                 return;
             }
-            shared.fed = Fed::Reading(Vec::new());
+            shared.fed = RowLoadState::Reading(Vec::new());
         }
-        reads.next = Some(clock::now() + AGAIN);
+        reads.next = Some(clock::now() + RETRY_DELAY);
         let this = Arc::clone(self);
         reads.under_way = Some(tokio::task::spawn_blocking(move || this.read_rows_now()));
     }
@@ -105,21 +107,21 @@ impl Discovery {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         // If the state is no longer `Reading`, newer data has been applied.
-        let Fed::Reading(missed) = &mut shared.fed else {
+        let RowLoadState::Reading(missed) = &mut shared.fed else {
             return;
         };
         let missed = std::mem::take(missed);
         match rows {
             Ok(rows) => {
-                shared.registry.feed_all(now_ms, rows);
+                shared.registry.replace_replicated(now_ms, rows);
                 for change in &missed {
-                    shared.registry.feed(now_ms, change);
+                    shared.registry.apply_replicated(now_ms, change);
                 }
-                shared.fed = Fed::Yes;
+                shared.fed = RowLoadState::Yes;
                 self.publish_events(&mut shared);
             }
             Err(error) => {
-                shared.fed = Fed::No;
+                shared.fed = RowLoadState::No;
                 tracing::error!(
                     %error,
                     "failed to read persistent instances, so service queries are rejected; will retry"

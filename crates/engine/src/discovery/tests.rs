@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::rows::{Fed, Reads};
+use super::rows::{RowLoadState, RowLoader};
 use super::*;
 use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use storage::{Watermark, WatermarkFile};
 
-use domain::naming::{Body, Filter, Instance, Persistent, RegistryEvent, Replicated};
+use domain::naming::{Body, Filter, Instance, RegistryEvent, Replicated, StoredInstance};
 
 fn service() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
@@ -35,7 +35,7 @@ fn open(folder: &std::path::Path) -> Arc<Discovery> {
     open_with(folder, Box::new(|| Ok(Vec::new())))
 }
 
-fn open_with(folder: &std::path::Path, rows: Rows) -> Arc<Discovery> {
+fn open_with(folder: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery> {
     let parts = DiscoveryParts {
         capacity: Arc::default(),
         node: 1,
@@ -54,13 +54,13 @@ fn stamp(answer: &[u8]) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_instance_lives_as_long_as_its_beats() {
+async fn instance_expires_without_heartbeats() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
-    node.turn();
+    node.run_tick();
     let running = tokio::spawn(Arc::clone(&node).run());
     let hosts = || {
-        let answer = node.query(&service(), &Filter::default(), Form::Http);
+        let answer = node.query(&service(), &Filter::default(), ResponseFormat::Http);
         let answer: serde_json::Value = serde_json::from_slice(&answer).expect("JSON");
         let hosts = answer["hosts"].as_array().expect("an array").clone();
         hosts
@@ -87,7 +87,7 @@ async fn an_instance_lives_as_long_as_its_beats() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_goes_while_an_operator_keeps_it() {
+async fn nothing_expires_while_expiry_is_disabled() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
@@ -111,19 +111,22 @@ async fn nothing_goes_while_an_operator_keeps_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn answers_are_shared_until_something_changes() {
+async fn responses_are_cached_until_service_changes() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     node.execute(register());
     let filter = Filter::default();
-    let first = node.query(&service(), &filter, Form::Http);
-    let again = node.query(&service(), &filter, Form::Http);
+    let first = node.query(&service(), &filter, ResponseFormat::Http);
+    let again = node.query(&service(), &filter, ResponseFormat::Http);
     assert_eq!(first.as_ptr(), again.as_ptr(), "the same bytes");
-    let grpc = node.query(&service(), &filter, Form::Grpc);
+    let grpc = node.query(&service(), &filter, ResponseFormat::Grpc);
     let name = |answer: &[u8]| serde_json::from_slice::<serde_json::Value>(answer).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
     // A new subscriber gets the same response with a higher stamp.
-    let raised = node.first_answer(&service(), &filter, Form::Http).1.into_bytes();
+    let raised = node
+        .initial_response(&service(), &filter, ResponseFormat::Http)
+        .1
+        .into_bytes();
     assert!(stamp(&raised) > stamp(&first));
     let strip = |answer: &[u8]| {
         let text = String::from_utf8(answer.to_vec()).unwrap();
@@ -131,18 +134,18 @@ async fn answers_are_shared_until_something_changes() {
     };
     assert_eq!(strip(&raised), strip(&first));
     node.execute(operation(OperationKind::Deregister));
-    let gone = node.query(&service(), &filter, Form::Http);
+    let gone = node.query(&service(), &filter, ResponseFormat::Http);
     assert!(stamp(&gone) > stamp(&raised));
 }
 
 #[tokio::test(start_paused = true)]
-async fn answers_that_nobody_asks_for_are_dropped() {
+async fn unused_responses_are_evicted() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let asked = |name: &str| {
         let service = ServiceKey::new(&NamespaceId::default(), "g", name);
-        node.query(&service, &Filter::default(), Form::Http)
+        node.query(&service, &Filter::default(), ResponseFormat::Http)
     };
     for name in ["s", "t"] {
         node.update(|registry, now_ms| {
@@ -155,16 +158,16 @@ async fn answers_that_nobody_asks_for_are_dropped() {
     }
     let (one, other) = (asked("s").len(), asked("t").len());
     for _ in 0..10 {
-        assert!(node.figures().answer_bytes >= one);
+        assert!(node.stats().answer_bytes >= one);
         tokio::time::sleep(Duration::from_secs(10)).await;
         asked("s");
     }
-    assert_eq!(node.figures().answer_bytes, one, "without {other}");
+    assert_eq!(node.stats().answer_bytes, one, "without {other}");
     running.abort();
 }
 
 #[test]
-fn what_clients_call_themselves_does_not_move_the_stamp() {
+fn client_supplied_strings_do_not_affect_stamp() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let metadata = [("lastRefTime", "1"), ("x\"lastRefTime\":", "2")];
@@ -176,9 +179,9 @@ fn what_clients_call_themselves_does_not_move_the_stamp() {
         instance: Arc::new(instance),
         healthy: true,
     }));
-    let first = node.query(&service(), &Filter::default(), Form::Http);
+    let first = node.query(&service(), &Filter::default(), ResponseFormat::Http);
     let raised = node
-        .first_answer(&service(), &Filter::default(), Form::Http)
+        .initial_response(&service(), &Filter::default(), ResponseFormat::Http)
         .1
         .into_bytes();
     let parsed: serde_json::Value = serde_json::from_slice(&raised).unwrap();
@@ -187,16 +190,16 @@ fn what_clients_call_themselves_does_not_move_the_stamp() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restarted_node_waits_for_its_clients() {
+async fn restarted_node_waits_for_clients() {
     let folder = tempfile::tempdir().unwrap();
     let first = open(folder.path());
-    first.turn();
+    first.run_tick();
     assert_eq!(first.readiness(), Readiness::Ready, "nobody was ever here");
     let running = tokio::spawn(Arc::clone(&first).run());
     first.execute(register());
-    let before = stamp(&first.query(&service(), &Filter::default(), Form::Http));
+    let before = stamp(&first.query(&service(), &Filter::default(), ResponseFormat::Http));
     // The mark is written by another thread.
-    while storage::WatermarkFile::in_folder(folder.path())
+    while storage::WatermarkFile::in_directory(folder.path())
         .load()
         .expect("it can be read")
         .is_none_or(|mark| !mark.in_use)
@@ -205,17 +208,17 @@ async fn a_restarted_node_waits_for_its_clients() {
     }
     running.abort();
     let second = open(folder.path());
-    second.turn();
+    second.run_tick();
     assert_eq!(second.readiness(), Readiness::AwaitingClients);
     second.execute(register());
-    let after = stamp(&second.query(&service(), &Filter::default(), Form::Http));
+    let after = stamp(&second.query(&service(), &Filter::default(), ResponseFormat::Http));
     assert!(after > before, "{after} {before}");
     tokio::time::sleep(Duration::from_secs(15)).await;
     assert_eq!(second.readiness(), Readiness::Ready);
 }
 
 #[test]
-fn events_are_told_as_they_happen() {
+fn events_are_published_immediately() {
     let folder = tempfile::tempdir().unwrap();
     let told = Arc::new(std::sync::Mutex::new(Vec::new()));
     let notes = Arc::clone(&told);
@@ -243,22 +246,22 @@ fn forwarded(asked: domain::naming::Stamp, operation: InstanceOperation) -> forw
     }
 }
 
-fn done_in_time(node: &Discovery, request: forward::Request) -> Option<OperationResult> {
-    Some(node.execute_in_time(request)?.done)
+fn forwarded_result(node: &Discovery, request: forward::Request) -> Option<OperationResult> {
+    Some(node.execute_forwarded(request)?.done)
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_forwards_an_act_is_told_what_came_of_it_and_nothing_of_beats_that_change_nothing() {
+async fn forward_reply_has_record_except_for_noop_heartbeat() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
-    node.turn();
+    node.run_tick();
     let says = |what: OperationKind| {
-        let asked = node.with_registry(|registry, now_ms| registry.times(now_ms).records);
+        let asked = node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
         let reply = node
-            .execute_in_time(forwarded(asked, operation(what)))
+            .execute_forwarded(forwarded(asked, operation(what)))
             .expect("in time");
         let record = reply.record.map(|(origin, delta)| {
-            assert_eq!(origin, node.with_registry(|registry, _| registry.me()));
+            assert_eq!(origin, node.with_registry(|registry, _| registry.local_origin()));
             delta.written.expect("a record").1
         });
         (reply.done, record)
@@ -282,49 +285,50 @@ async fn who_forwards_an_act_is_told_what_came_of_it_and_nothing_of_beats_that_c
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_act_that_was_long_under_way_is_not_done() {
+async fn late_forwarded_operation_is_not_executed() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
-    let now = || node.with_registry(|registry, now_ms| registry.times(now_ms).records);
+    let now = || node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
     let asked = now();
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(
-        done_in_time(&node, forwarded(asked, register())),
+        forwarded_result(&node, forwarded(asked, register())),
         Some(OperationResult::Yes)
     );
     let deregistered = forwarded(asked, operation(OperationKind::Deregister));
     assert_eq!(
-        done_in_time(&node, deregistered.clone()),
+        forwarded_result(&node, deregistered.clone()),
         Some(OperationResult::NotHere),
         "the registration is newer"
     );
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert_eq!(
-        done_in_time(&node, forwarded(asked, register())),
+        forwarded_result(&node, forwarded(asked, register())),
         Some(OperationResult::NotHere),
         "its sender has done it by now"
     );
     assert_eq!(
-        done_in_time(&node, forwarded(now(), operation(OperationKind::Deregister))),
+        forwarded_result(&node, forwarded(now(), operation(OperationKind::Deregister))),
         Some(OperationResult::Yes)
     );
     running.abort();
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_registration_stands_above_what_its_forwarder_knows() {
+async fn registration_stamp_exceeds_forwarder_stamp() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     node.execute(register());
-    let highest = || node.with_registry(|registry, _| registry.highest(&service(), &register().endpoint));
+    let highest =
+        || node.with_registry(|registry, _| registry.highest_stamp(&service(), &register().endpoint));
     let first = highest();
     let above = domain::naming::Stamp(first.0 + 5);
     let again = forward::Request {
         above,
         ..forwarded(above, register())
     };
-    assert_eq!(done_in_time(&node, again), Some(OperationResult::Yes));
+    assert_eq!(forwarded_result(&node, again), Some(OperationResult::Yes));
     assert!(
         highest() > above,
         "no redo: a deregistration of that stamp would hide it"
@@ -342,7 +346,7 @@ fn clusters(node: &Discovery) -> Vec<String> {
 
 /// Over HTTP, a client is identified by its address and has one instance in a service.
 #[tokio::test(start_paused = true)]
-async fn an_address_that_beats_is_in_one_cluster() {
+async fn heartbeat_instance_belongs_to_one_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let within = |cluster: &str, mut operation: InstanceOperation| {
@@ -376,11 +380,11 @@ async fn an_address_that_beats_is_in_one_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_names_no_cluster_goes_from_where_it_is() {
+async fn deregistration_without_cluster_finds_instance() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
-    let now = || node.with_registry(|registry, now_ms| registry.times(now_ms).records);
+    let now = || node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
     let before = now();
     tokio::time::sleep(Duration::from_millis(10)).await;
     let in_c = InstanceOperation {
@@ -392,13 +396,13 @@ async fn who_names_no_cluster_goes_from_where_it_is() {
     assert_eq!(clusters(&node), ["c"], "it named the default one");
     let goes = operation(OperationKind::DeregisterAnywhere);
     assert_eq!(
-        done_in_time(&node, forwarded(before, goes.clone())),
+        forwarded_result(&node, forwarded(before, goes.clone())),
         Some(OperationResult::NotHere),
         "the registration is newer"
     );
     assert_eq!(clusters(&node), ["c"]);
     let reply = node
-        .execute_in_time(forwarded(now(), goes.clone()))
+        .execute_forwarded(forwarded(now(), goes.clone()))
         .expect("in time");
     let (_, record) = reply.record.expect("a tombstone");
     assert_eq!(
@@ -442,17 +446,17 @@ async fn who_names_no_cluster_goes_from_where_it_is() {
 }
 
 #[derive(Clone, Copy)]
-enum Kept {
+enum RecordFileCondition {
     Whole,
     Damaged,
     Old,
 }
 
 /// The number of instances that the node lists for a service, or its readiness if it cannot serve the list.
-async fn listed(node: &Arc<Discovery>) -> Result<usize, Readiness> {
+async fn listed_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
     match node.readiness_of(&service()) {
         Readiness::Ready => {
-            let answer = node.query(&service(), &Filter::default(), Form::Http);
+            let answer = node.query(&service(), &Filter::default(), ResponseFormat::Http);
             let answer: serde_json::Value = serde_json::from_slice(&answer).expect("JSON");
             Ok(answer["hosts"].as_array().expect("an array").len())
         }
@@ -462,11 +466,11 @@ async fn listed(node: &Arc<Discovery>) -> Result<usize, Readiness> {
 
 /// Runs a node with two services of two instances each, removes both instances of the second service, and kills the
 /// node.
-async fn killed(folder: &std::path::Path) {
+async fn run_and_kill(folder: &std::path::Path) {
     let node = open(folder);
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
-        tokio::spawn(Arc::clone(&node).keep()),
+        tokio::spawn(Arc::clone(&node).run_save_loop()),
     ];
     let place = |port| Endpoint::new("10.0.0.1", port, "");
     let mut said = register();
@@ -491,7 +495,7 @@ async fn killed(folder: &std::path::Path) {
     .expect("of one kind");
     tokio::time::sleep(Duration::from_secs(60)).await;
     // All instances without heartbeats have expired; only the connection's instance remains.
-    assert_eq!(listed(&node).await, Ok(1));
+    assert_eq!(listed_count(&node).await, Ok(1));
     for port in [80, 81] {
         said.service = service();
         said.endpoint = place(port);
@@ -505,7 +509,7 @@ async fn killed(folder: &std::path::Path) {
 
 /// The node is stopped gracefully, but before any timer has fired.
 #[tokio::test(start_paused = true)]
-async fn what_was_said_last_before_a_stop_is_known_afterwards() {
+async fn last_changes_survive_graceful_restart() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     node.execute(register());
@@ -513,15 +517,15 @@ async fn what_was_said_last_before_a_stop_is_known_afterwards() {
     let node = open(folder.path());
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
-        tokio::spawn(Arc::clone(&node).keep()),
+        tokio::spawn(Arc::clone(&node).run_save_loop()),
     ];
     tokio::time::sleep(Duration::from_millis(300)).await;
-    assert_eq!(listed(&node).await, Ok(1));
+    assert_eq!(listed_count(&node).await, Ok(1));
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_dies_soon_after_its_first_registration_waits_for_clients() {
+async fn node_killed_after_first_registration_waits_for_clients() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
@@ -530,20 +534,24 @@ async fn a_node_that_dies_soon_after_its_first_registration_waits_for_clients() 
     tokio::time::sleep(Duration::from_millis(5)).await;
     running.abort();
     let node = open(folder.path());
-    node.turn();
-    assert_eq!(listed(&node).await, Err(Readiness::AwaitingClients));
+    node.run_tick();
+    assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lone_node_knows_after_a_restart_what_it_knew() {
-    for kept in [Kept::Whole, Kept::Damaged, Kept::Old] {
+async fn single_node_restores_records_after_restart() {
+    for kept in [
+        RecordFileCondition::Whole,
+        RecordFileCondition::Damaged,
+        RecordFileCondition::Old,
+    ] {
         let folder = tempfile::tempdir().unwrap();
-        killed(folder.path()).await;
+        run_and_kill(folder.path()).await;
         let file = folder.path().join("instances");
         match kept {
-            Kept::Whole => {}
-            Kept::Damaged => std::fs::write(&file, b"rnacosFR, but then").unwrap(),
-            Kept::Old => WatermarkFile::in_folder(folder.path())
+            RecordFileCondition::Whole => {}
+            RecordFileCondition::Damaged => std::fs::write(&file, b"rnacosFR, but then").unwrap(),
+            RecordFileCondition::Old => WatermarkFile::in_directory(folder.path())
                 .store(Watermark {
                     reserved: 1_000,
                     in_use: true,
@@ -553,7 +561,7 @@ async fn a_lone_node_knows_after_a_restart_what_it_knew() {
         }
         let node = open(folder.path());
         let running = tokio::spawn(Arc::clone(&node).run());
-        let keeping = tokio::spawn(Arc::clone(&node).keep());
+        let keeping = tokio::spawn(Arc::clone(&node).run_save_loop());
         tokio::time::sleep(Duration::from_millis(300)).await;
         let unknown = ServiceKey::new(&NamespaceId::default(), "g", "gone");
         assert_eq!(
@@ -561,41 +569,41 @@ async fn a_lone_node_knows_after_a_restart_what_it_knew() {
             Readiness::AwaitingClients,
             "never empty"
         );
-        let Kept::Whole = kept else {
-            assert_eq!(listed(&node).await, Err(Readiness::AwaitingClients));
+        let RecordFileCondition::Whole = kept else {
+            assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
             continue;
         };
         assert_eq!(node.readiness(), Readiness::Provisional);
-        assert_eq!(listed(&node).await, Ok(3));
+        assert_eq!(listed_count(&node).await, Ok(3));
         // One instance keeps sending light heartbeats, one is deregistered, and one never returns.
         let beaten = node.execute(operation(OperationKind::Beat { full: None }));
         assert_eq!(beaten, OperationResult::Beat { interval_ms: 5_000 });
         let mut gone = operation(OperationKind::Deregister);
         gone.endpoint = Endpoint::new("10.0.0.1", 81, "");
         node.execute(gone);
-        assert_eq!(listed(&node).await, Ok(2));
+        assert_eq!(listed_count(&node).await, Ok(2));
         // Killed again before the clients had time to return.
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
         let node = open(folder.path());
         let running = tokio::spawn(Arc::clone(&node).run());
-        let keeping = tokio::spawn(Arc::clone(&node).keep());
+        let keeping = tokio::spawn(Arc::clone(&node).run_save_loop());
         tokio::time::sleep(Duration::from_millis(300)).await;
-        assert_eq!(listed(&node).await, Ok(2));
+        assert_eq!(listed_count(&node).await, Ok(2));
         for _ in 0..10 {
             tokio::time::sleep(Duration::from_secs(5)).await;
             node.execute(operation(OperationKind::Beat { full: None }));
         }
         assert_eq!(node.readiness(), Readiness::Ready);
-        assert_eq!(listed(&node).await, Ok(1), "the grace is over");
+        assert_eq!(listed_count(&node).await, Ok(1), "the grace is over");
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
         // The file was rewritten in the meantime and contains only these instances.
         let node = open(folder.path());
-        node.turn();
-        assert_eq!(listed(&node).await, Ok(1));
+        node.run_tick();
+        assert_eq!(listed_count(&node).await, Ok(1));
     }
 }
 
@@ -610,7 +618,7 @@ fn inode(folder: &std::path::Path) -> u64 {
 
 #[cfg(unix)]
 #[tokio::test(start_paused = true)]
-async fn what_is_kept_is_written_anew_when_most_of_it_is_outdated_and_not_for_its_length() {
+async fn record_file_is_rewritten_only_when_mostly_outdated() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let say = |record: &str| {
@@ -626,9 +634,9 @@ async fn what_is_kept_is_written_anew_when_most_of_it_is_outdated_and_not_for_it
             operation.endpoint = Endpoint::new("10.0.0.1", port, "");
             assert_eq!(node.execute(operation), OperationResult::Yes);
         }
-        node.keep_now();
+        node.save_now();
     };
-    node.keep_now();
+    node.save_now();
     let first = inode(folder.path());
     for record in ["a", "b"] {
         say(record);
@@ -638,22 +646,22 @@ async fn what_is_kept_is_written_anew_when_most_of_it_is_outdated_and_not_for_it
     say("d");
     assert_ne!(inode(folder.path()), first);
     let again = open(folder.path());
-    again.turn();
-    assert_eq!(again.figures().copies, 1_200);
+    again.run_tick();
+    assert_eq!(again.stats().copies, 1_200);
 }
 
 #[tokio::test(start_paused = true)]
-async fn in_a_cluster_clients_are_waited_for_and_then_the_last_list_counts() {
+async fn cluster_waits_for_clients_before_serving_saved_records() {
     let folder = tempfile::tempdir().unwrap();
-    killed(folder.path()).await;
+    run_and_kill(folder.path()).await;
     let node = open(folder.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(14)).await;
-    assert_eq!(listed(&node).await, Err(Readiness::AwaitingClients));
+    assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(
-        listed(&node).await,
+        listed_count(&node).await,
         Ok(3),
         "nobody came back, and nobody said otherwise"
     );
@@ -663,9 +671,9 @@ async fn in_a_cluster_clients_are_waited_for_and_then_the_last_list_counts() {
 /// Another node that was restarted at the same time may have a newer record of the instance. A light heartbeat carries
 /// no instance data; it would make the older local record override the newer one.
 #[tokio::test(start_paused = true)]
-async fn in_a_cluster_that_begins_a_beat_confirms_no_word_of_the_last_run() {
+async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
     let folder = tempfile::tempdir().unwrap();
-    killed(folder.path()).await;
+    run_and_kill(folder.path()).await;
     let node = open(folder.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
@@ -680,7 +688,7 @@ async fn in_a_cluster_that_begins_a_beat_confirms_no_word_of_the_last_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_begins_anew_answers_only_with_what_the_log_keeps() {
+async fn restarted_registry_serves_only_after_loading_replicated_state() {
     let folder = tempfile::tempdir().unwrap();
     let (reads, fails) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
     let (count, broken) = (Arc::clone(&reads), Arc::clone(&fails));
@@ -688,7 +696,7 @@ async fn who_begins_anew_answers_only_with_what_the_log_keeps() {
         count.fetch_add(1, Relaxed);
         match broken.load(Relaxed) {
             true => Err(Error::Internal("the disk".to_owned())),
-            false => Ok(vec![kept_in_the_log(80)]),
+            false => Ok(vec![persistent_instance(80)]),
         }
     };
     let node = open_with(folder.path(), Box::new(rows));
@@ -715,12 +723,12 @@ async fn who_begins_anew_answers_only_with_what_the_log_keeps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lone_node_that_stood_still_goes_on_where_it_was() {
+async fn suspended_single_node_resumes_with_its_records() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let hung_up = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&hung_up);
-    node.set_hang_up(Box::new(move || flag.store(true, Relaxed)));
+    node.set_disconnect_clients(Box::new(move || flag.store(true, Relaxed)));
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
@@ -743,7 +751,7 @@ async fn a_lone_node_that_stood_still_goes_on_where_it_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_expiry_instances_stay_and_tombstones_end() {
+async fn disabled_expiry_keeps_instances_but_not_tombstones() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
@@ -765,7 +773,7 @@ async fn without_expiry_instances_stay_and_tombstones_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_applied_during_a_read_stands_above_it() {
+async fn changes_applied_during_read_take_precedence() {
     let folder = tempfile::tempdir().unwrap();
     // The read has fetched its data but is slow to return it; the applier continues in the meantime.
     let (begun, begins) = std::sync::mpsc::sync_channel(1);
@@ -777,13 +785,13 @@ async fn what_is_applied_during_a_read_stands_above_it() {
             begun.send(()).expect("the test waits");
             go_on.lock().unwrap().recv().expect("the test goes on");
         }
-        Ok(vec![kept_in_the_log(80), kept_in_the_log(81)])
+        Ok(vec![persistent_instance(80), persistent_instance(81)])
     };
     let node = open_with(folder.path(), Box::new(rows));
-    node.lock().fed = Fed::No;
-    node.read_rows(&mut Reads::default());
+    node.lock().fed = RowLoadState::No;
+    node.read_rows(&mut RowLoader::default());
     begins.recv().expect("it is read");
-    let gone = match kept_in_the_log(80) {
+    let gone = match persistent_instance(80) {
         Replicated::Instance {
             service, endpoint, ..
         } => Replicated::Instance {
@@ -793,9 +801,9 @@ async fn what_is_applied_during_a_read_stands_above_it() {
         },
         other => other,
     };
-    node.feed(&[gone, kept_in_the_log(82)]);
+    node.apply_replicated(&[gone, persistent_instance(82)]);
     goes_on.send(()).expect("the read waits");
-    while !matches!(node.lock().fed, Fed::Yes) {
+    while !matches!(node.lock().fed, RowLoadState::Yes) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     let view = node.with_registry(|registry, _| registry.view(&service(), &Filter::default()));
@@ -806,11 +814,11 @@ async fn what_is_applied_during_a_read_stands_above_it() {
     );
 }
 
-fn kept_in_the_log(port: u16) -> Replicated {
+fn persistent_instance(port: u16) -> Replicated {
     Replicated::Instance {
         service: service(),
         endpoint: Endpoint::new("10.0.0.1", port, ""),
-        set: Some(Persistent {
+        set: Some(StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy: true,
         }),

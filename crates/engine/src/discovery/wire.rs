@@ -12,10 +12,11 @@ use prost::Message as _;
 use proto::naming as pb;
 
 use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use domain::distro::{Heard, Lacks, Message};
+use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Batch, Body, Bucket, Delta, Instance, Kind, Origin, Owner, RecordKey, Revision, Stamp, Times,
+    BUCKETS, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
+    Revision, Stamp,
 };
 
 /// Error when decoding a frame.
@@ -34,20 +35,20 @@ pub fn encode_message(message: &Message) -> Bytes {
     use pb::distro::Message as Wire;
     let wire = match message {
         Message::Hello { origin, knows, lacks } => Wire::Hello(pb::Hello {
-            origin: some_origin(*origin),
-            knows_origin: knows.and_then(|(origin, _)| some_origin(origin)),
+            origin: origin_to_wire(*origin),
+            knows_origin: knows.and_then(|(origin, _)| origin_to_wire(origin)),
             knows_revision: knows.map(|(_, revision)| revision.0).unwrap_or_default(),
             lacks: lacks.is_some(),
             awaits_ms: awaits_ms(lacks),
         }),
         Message::Changes(batch) => Wire::Changes(pb::Batch {
-            origin: some_origin(batch.origin),
+            origin: origin_to_wire(batch.origin),
             from: batch.from.0,
             through: batch.through.0,
             services: deltas_to_wire(&batch.deltas),
         }),
         Message::Known { origin, known, go_on } => Wire::Known(pb::Known {
-            origin: some_origin(*origin),
+            origin: origin_to_wire(*origin),
             known: known.0,
             go_on: *go_on,
         }),
@@ -74,12 +75,12 @@ pub fn encode_message(message: &Message) -> Bytes {
             buckets,
             after,
         } => Wire::Ask(pb::Ask {
-            origin: some_origin(*origin),
+            origin: origin_to_wire(*origin),
             buckets: buckets.iter().map(|bucket| *bucket as u32).collect(),
             after: after.as_ref().map(name_to_wire),
         }),
         Message::Bucket(bucket) => Wire::Bucket(pb::Bucket {
-            origin: some_origin(bucket.origin),
+            origin: origin_to_wire(bucket.origin),
             bucket: bucket.bucket as u32,
             through: bucket.through.0,
             services: deltas_to_wire(&bucket.deltas),
@@ -108,7 +109,7 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
             origin: origin(hello.origin)?,
             knows: hello
                 .knows_origin
-                .map(|origin| (of_wire(origin), Revision(hello.knows_revision))),
+                .map(|origin| (origin_from_wire(origin), Revision(hello.knows_revision))),
             lacks: lacks(hello.lacks, hello.awaits_ms),
         },
         Wire::Changes(batch) => Message::Changes(Arc::new(Batch {
@@ -137,7 +138,7 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
             buckets: buckets(ask.buckets)?,
             after: ask.after.map(name).transpose()?,
         },
-        Wire::Bucket(all) => Message::Bucket(Bucket {
+        Wire::Bucket(all) => Message::Bucket(BucketPage {
             origin: origin(all.origin)?,
             bucket: bucket(all.bucket)?,
             through: Revision(all.through),
@@ -187,7 +188,7 @@ pub fn decode_forward(frame: Bytes) -> Result<Option<Frame>, WireError> {
     } = pb::Forward::decode(frame)?;
     Ok(match frame {
         None => None,
-        Some(Wire::Act(operation)) => operation_of_wire(operation)?.map(|operation| {
+        Some(Wire::Act(operation)) => operation_from_wire(operation)?.map(|operation| {
             Frame::Request(Request {
                 id,
                 asked: Stamp(asked),
@@ -195,22 +196,24 @@ pub fn decode_forward(frame: Bytes) -> Result<Option<Frame>, WireError> {
                 operation,
             })
         }),
-        Some(Wire::Done(done)) => Some(Frame::Reply(reply_of_wire(id, done)?)),
+        Some(Wire::Done(done)) => Some(Frame::Reply(reply_from_wire(id, done)?)),
     })
 }
 
-fn some_origin(origin: Origin) -> Option<pb::Origin> {
+fn origin_to_wire(origin: Origin) -> Option<pb::Origin> {
     let Origin { node, boot } = origin;
     Some(pb::Origin { node, boot })
 }
 
-fn of_wire(origin: pb::Origin) -> Origin {
+fn origin_from_wire(origin: pb::Origin) -> Origin {
     let pb::Origin { node, boot } = origin;
     Origin { node, boot }
 }
 
 fn origin(origin: Option<pb::Origin>) -> Result<Origin, WireError> {
-    origin.map(of_wire).ok_or(WireError::Impossible("missing origin"))
+    origin
+        .map(origin_from_wire)
+        .ok_or(WireError::Impossible("missing origin"))
 }
 
 fn bucket(bucket: u32) -> Result<usize, WireError> {
@@ -227,24 +230,24 @@ fn buckets(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
     asked.into_iter().map(bucket).collect()
 }
 
-fn awaits_ms(lacks: &Option<Lacks>) -> u64 {
+fn awaits_ms(lacks: &Option<IncompleteData>) -> u64 {
     lacks.map(|lacks| lacks.awaits_ms).unwrap_or_default()
 }
 
-fn times(lists: u64, records: u64) -> Times {
-    Times {
+fn times(lists: u64, records: u64) -> LogicalTimes {
+    LogicalTimes {
         lists: Stamp(lists),
         records: Stamp(records),
     }
 }
 
-fn lacks(lacks: bool, awaits_ms: u64) -> Option<Lacks> {
-    lacks.then_some(Lacks { awaits_ms })
+fn lacks(lacks: bool, awaits_ms: u64) -> Option<IncompleteData> {
+    lacks.then_some(IncompleteData { awaits_ms })
 }
 
-fn heard_to_wire(heard: &Heard) -> pb::Heard {
+fn heard_to_wire(heard: &OriginDigest) -> pb::Heard {
     pb::Heard {
-        origin: some_origin(heard.origin),
+        origin: origin_to_wire(heard.origin),
         known: heard.known.0,
         sums: heard.sums.to_vec(),
         absent_ms: heard.absent_ms,
@@ -257,9 +260,9 @@ fn heard_to_wire(heard: &Heard) -> pb::Heard {
     }
 }
 
-fn heard(heard: pb::Heard) -> Result<Heard, WireError> {
+fn heard(heard: pb::Heard) -> Result<OriginDigest, WireError> {
     let sums: Result<Box<[u64; BUCKETS]>, _> = heard.sums.into_boxed_slice().try_into();
-    Ok(Heard {
+    Ok(OriginDigest {
         origin: origin(heard.origin)?,
         known: Revision(heard.known),
         newest: Revision(heard.newest.max(heard.known)),
@@ -337,7 +340,7 @@ fn deltas(services: Vec<pb::Deltas>) -> Result<Vec<Delta>, WireError> {
     for group in services {
         let service = service(group.service)?;
         for delta in group.deltas {
-            all.push(delta_of_wire(&service, Stamp(group.service_stamp), delta)?);
+            all.push(delta_from_wire(&service, Stamp(group.service_stamp), delta)?);
         }
     }
     Ok(all)
@@ -376,12 +379,12 @@ fn owner(connection: &str) -> Owner {
     }
 }
 
-fn delta_of_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta) -> Result<Delta, WireError> {
+fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta) -> Result<Delta, WireError> {
     let owner = owner(&delta.connection);
     let body = match delta.written {
         None => None,
         Some(pb::delta::Written::Live(live)) => {
-            let (instance, healthy) = live_of_wire(live)?;
+            let (instance, healthy) = live_from_wire(live)?;
             let instance = Arc::new(instance);
             Some(Body::Live { instance, healthy })
         }
@@ -416,7 +419,7 @@ fn instance_to_wire(instance: &Instance) -> pb::Instance {
     }
 }
 
-fn instance_of_wire(instance: pb::Instance) -> Result<Instance, WireError> {
+fn instance_from_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     if !instance.weight.is_finite() {
         return Err(WireError::Impossible("weight is not a finite number"));
     }
@@ -435,9 +438,9 @@ fn live_to_wire(instance: &Instance, healthy: bool) -> pb::Live {
     }
 }
 
-fn live_of_wire(live: pb::Live) -> Result<(Instance, bool), WireError> {
+fn live_from_wire(live: pb::Live) -> Result<(Instance, bool), WireError> {
     let instance = live.instance.ok_or(WireError::Impossible("missing instance"))?;
-    Ok((instance_of_wire(instance)?, !live.unhealthy))
+    Ok((instance_from_wire(instance)?, !live.unhealthy))
 }
 
 fn operation_to_wire(operation: &InstanceOperation) -> pb::Act {
@@ -458,12 +461,12 @@ fn operation_to_wire(operation: &InstanceOperation) -> pb::Act {
     }
 }
 
-fn operation_of_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, WireError> {
+fn operation_from_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, WireError> {
     use pb::act::What as Wire;
     let what = match operation.what {
         None => return Ok(None),
         Some(Wire::Register(live)) => {
-            let (instance, healthy) = live_of_wire(live)?;
+            let (instance, healthy) = live_from_wire(live)?;
             OperationKind::Register {
                 instance: Arc::new(instance),
                 healthy,
@@ -472,7 +475,7 @@ fn operation_of_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, Wi
         Some(Wire::Deregister(pb::Deregister { anywhere: false })) => OperationKind::Deregister,
         Some(Wire::Deregister(pb::Deregister { anywhere: true })) => OperationKind::DeregisterAnywhere,
         Some(Wire::Beat(pb::Beat { full })) => OperationKind::Beat {
-            full: full.map(instance_of_wire).transpose()?.map(Arc::new),
+            full: full.map(instance_from_wire).transpose()?.map(Arc::new),
         },
     };
     Ok(Some(InstanceOperation {
@@ -497,12 +500,12 @@ fn reply_to_wire(Reply { id: _, done, record }: &Reply) -> pb::Done {
     pb::Done {
         outcome: outcome.into(),
         interval_ms,
-        origin: record.as_ref().and_then(|(origin, _)| some_origin(*origin)),
+        origin: record.as_ref().and_then(|(origin, _)| origin_to_wire(*origin)),
         word: record.as_ref().and_then(|(_, delta)| group(delta)),
     }
 }
 
-fn reply_of_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
+fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
     use pb::Outcome as Wire;
     let outcome = match done.outcome() {
         Wire::Yes => OperationResult::Yes,

@@ -17,23 +17,23 @@ use tokio::sync::watch;
 use tokio::time::{Sleep, sleep_until};
 use tracing::debug;
 
-use super::line::{Line, Order, Wire};
-use super::own_waker::OwnWaker;
-use super::{GrpcStatus, Guest, STOPPING, Server, TLS_ONLY, TOO_MANY, refuse};
+use super::coalescing_waker::CoalescingWaker;
+use super::connection_handle::{ConnectionCommand, ConnectionHandle, ConnectionStream};
+use super::{ConnectionHandler, GrpcStatus, STOPPING, Server, TLS_REQUIRED, TOO_MANY_CONNECTIONS, reject};
 use crate::clock;
-use crate::cluster::{Exchange, Standing, Visit, WINDOW_BYTES as PEER_WINDOW_BYTES};
+use crate::cluster::{Exchange, InboundConnection, PeerAuthState, WINDOW_BYTES as PEER_WINDOW_BYTES};
 use crate::urgent::urgent;
 
 /// The HTTP/2 connection.
-pub(super) type Http = h2::server::Connection<Wire, Bytes>;
+pub(super) type Http2Connection = h2::server::Connection<ConnectionStream, Bytes>;
 
 /// Maximum number of requests accepted per poll, after which the task yields.
-const REQUESTS_PER_TURN: usize = 64;
-/// Time from [`Line::hang_up`] until the connection is closed.
-const HANG_UP_WITHIN: Duration = Duration::from_secs(1);
+const REQUESTS_PER_POLL: usize = 64;
+/// Time from [`ConnectionHandle::hang_up`] until the connection is closed.
+const DISCONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// Response to clients that use TLS without the required client certificate.
-const CERTIFICATE_ONLY: GrpcStatus = GrpcStatus {
+const CERTIFICATE_REQUIRED: GrpcStatus = GrpcStatus {
     code: "16",
     message: "a client certificate signed by a trusted CA is required (RNACOS_TLS_CLIENT_CA_FILE)",
 };
@@ -41,10 +41,10 @@ const CERTIFICATE_ONLY: GrpcStatus = GrpcStatus {
 /// Completes when the connection has ended. Dropping it closes the connection.
 pub(super) struct ConnectionTask {
     server: Arc<Server>,
-    line: Arc<Line>,
-    http: Http,
+    line: Arc<ConnectionHandle>,
+    http: Http2Connection,
     /// The waker passed to everything that this task polls.
-    own: Arc<OwnWaker>,
+    own: Arc<CoalescingWaker>,
     /// Counts the requests being handled: each holds a clone. A semaphore would need a lock twice per request.
     tasks: Arc<()>,
     /// Whether only peers may use this connection, because it belongs to the reserve or clients are being disconnected.
@@ -56,25 +56,33 @@ pub(super) struct ConnectionTask {
     /// Whether the connection has received a request.
     has_asked: bool,
     draining: bool,
-    /// Time at which the connection is closed, unless [`ConnectionTask::may_stay`].
+    /// Time at which the connection is closed, unless [`ConnectionTask::may_stay_open`].
     deadline: Option<Pin<Box<Sleep>>>,
-    visit: Option<Arc<Visit>>,
-    standing: Option<watch::Receiver<Standing>>,
+    visit: Option<Arc<InboundConnection>>,
+    standing: Option<watch::Receiver<PeerAuthState>>,
     is_peer: bool,
-    guest: Option<Arc<dyn Guest>>,
+    guest: Option<Arc<dyn ConnectionHandler>>,
 }
 
 impl ConnectionTask {
-    pub(super) fn new(server: Arc<Server>, line: Arc<Line>, http: Http, reserved: bool) -> ConnectionTask {
-        let visit = server.door.as_ref().map(|door| door.open(line.remote));
-        if let (Some(visit), Some(channel)) = (&visit, line.channel()) {
-            visit.is_within(channel);
+    pub(super) fn new(
+        server: Arc<Server>,
+        line: Arc<ConnectionHandle>,
+        http: Http2Connection,
+        reserved: bool,
+    ) -> ConnectionTask {
+        let visit = server
+            .door
+            .as_ref()
+            .map(|door| door.register_connection(line.remote));
+        if let (Some(visit), Some(channel)) = (&visit, line.channel_binding()) {
+            visit.set_tls_binding(channel);
         }
         let mut task = ConnectionTask {
             server,
             line,
             http,
-            own: OwnWaker::new(),
+            own: CoalescingWaker::new(),
             tasks: Arc::new(()),
             reserved,
             beyond_limit: reserved,
@@ -87,7 +95,7 @@ impl ConnectionTask {
             is_peer: false,
             guest: None,
         };
-        task.line.listen(&Waker::from(task.own.clone()));
+        task.line.register_waker(&Waker::from(task.own.clone()));
         task.close_in(if reserved {
             task.server.limits.proof_within
         } else {
@@ -113,15 +121,15 @@ impl ConnectionTask {
     }
 
     /// Executes the commands sent by other tasks.
-    fn obey(&mut self) {
-        let orders = self.line.take_orders();
-        if orders.has(Order::LookAtStanding) {
-            self.poll_standing();
+    fn execute_commands(&mut self) {
+        let orders = self.line.take_commands();
+        if orders.has(ConnectionCommand::LookAtStanding) {
+            self.poll_auth_state();
         }
-        if orders.has(Order::AllGo) {
+        if orders.has(ConnectionCommand::AllGo) {
             self.drain(self.server.limits.drain_within);
         }
-        if orders.has(Order::ClientsGo) && !self.is_peer {
+        if orders.has(ConnectionCommand::ClientsGo) && !self.is_peer {
             self.reserved = true;
             if self.guest.is_some() {
                 self.drain(self.server.limits.drain_within);
@@ -129,9 +137,9 @@ impl ConnectionTask {
                 self.close_in(self.server.limits.proof_within);
             }
         }
-        if orders.has(Order::HangUp) {
+        if orders.has(ConnectionCommand::HangUp) {
             self.draining = false;
-            self.drain(HANG_UP_WITHIN);
+            self.drain(DISCONNECT_GRACE_PERIOD);
         }
     }
 
@@ -142,20 +150,20 @@ impl ConnectionTask {
             self.close_in(within);
             self.http.graceful_shutdown();
             if let Some(guest) = &self.guest {
-                guest.leave();
+                guest.on_closing();
             }
         }
     }
 
-    fn poll_standing(&mut self) {
+    fn poll_auth_state(&mut self) {
         let Some(standing) = &mut self.standing else {
             return;
         };
         let standing = standing.borrow_and_update().clone();
         match standing {
-            Standing::Stranger => {}
-            Standing::Proven(_) if self.is_peer => {}
-            Standing::Proven(_) => {
+            PeerAuthState::Stranger => {}
+            PeerAuthState::Proven(_) if self.is_peer => {}
+            PeerAuthState::Proven(_) => {
                 self.is_peer = true;
                 self.server.metrics.peers.fetch_add(1, Ordering::Relaxed);
                 self.reserved = false;
@@ -163,14 +171,14 @@ impl ConnectionTask {
                     self.deadline = None;
                 }
                 if let (Some(visit), Some(pings)) = (&self.visit, self.http.ping_pong()) {
-                    visit.attach(pings);
+                    visit.attach_pings(pings);
                 }
                 self.http.set_target_window_size(PEER_WINDOW_BYTES);
                 if let Err(error) = self.http.set_initial_window_size(PEER_WINDOW_BYTES) {
                     debug!("failed to increase the flow control window of a peer: {error}");
                 }
             }
-            Standing::Failed => self.drain(self.server.limits.drain_within),
+            PeerAuthState::Failed => self.drain(self.server.limits.drain_within),
         }
     }
 
@@ -194,7 +202,7 @@ impl ConnectionTask {
         let tasks = self.tasks.clone();
         match routed {
             Ok(work) => {
-                self.follow_standing();
+                self.watch_auth_state();
                 drop(self.server.network.spawn(async move {
                     work.await;
                     drop(tasks);
@@ -202,28 +210,35 @@ impl ConnectionTask {
             }
             Err(exchange) if self.reserved => {
                 if std::mem::take(&mut self.beyond_limit) {
-                    self.server.turn_away(self.line.remote);
+                    self.server.reject_over_limit(self.line.remote);
                 }
                 let is_stopping = self.server.clients.has_begun();
-                refuse(exchange.1, if is_stopping { STOPPING } else { TOO_MANY });
+                reject(
+                    exchange.1,
+                    if is_stopping {
+                        STOPPING
+                    } else {
+                        TOO_MANY_CONNECTIONS
+                    },
+                );
             }
             Err(exchange) if self.kept_out && !self.is_peer => {
-                refuse(exchange.1, TLS_ONLY);
+                reject(exchange.1, TLS_REQUIRED);
                 if !self.draining {
                     self.server.metrics.kept_out.fetch_add(1, Ordering::Relaxed);
                 }
                 let why = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
-                self.server.complain(self.line.remote, "was rejected", &why);
-                self.drain(HANG_UP_WITHIN);
+                self.server.log_violation(self.line.remote, "was rejected", &why);
+                self.drain(DISCONNECT_GRACE_PERIOD);
             }
-            Err(exchange) if self.line.lacks_certificate() && !self.is_peer => {
-                refuse(exchange.1, CERTIFICATE_ONLY);
+            Err(exchange) if self.line.is_missing_certificate() && !self.is_peer => {
+                reject(exchange.1, CERTIFICATE_REQUIRED);
                 if !self.draining {
                     self.server.metrics.uncertified.fetch_add(1, Ordering::Relaxed);
                 }
                 let why = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
-                self.server.complain(self.line.remote, "was rejected", &why);
-                self.drain(HANG_UP_WITHIN);
+                self.server.log_violation(self.line.remote, "was rejected", &why);
+                self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {
                 let guest = match &self.guest {
@@ -243,7 +258,7 @@ impl ConnectionTask {
 
     /// Returns whether the connection may stay open after its deadline: it belongs to a registered client or a peer, or
     /// a request is being handled. Without this check, a client that never registers could keep a connection forever.
-    fn may_stay(&self) -> bool {
+    fn may_stay_open(&self) -> bool {
         let is_guest = self.guest.as_ref().is_some_and(|guest| guest.is_registered());
         let is_busy = Arc::strong_count(&self.tasks) > 1;
         self.has_asked && !self.draining && !self.reserved && (is_guest || is_busy || self.is_peer)
@@ -251,21 +266,21 @@ impl ConnectionTask {
 
     /// Starts watching the authentication state, on the first peer protocol request. A separate task does this, so that
     /// client connections need not check it.
-    fn follow_standing(&mut self) {
+    fn watch_auth_state(&mut self) {
         let Some(visit) = self.visit.as_ref().filter(|_| self.standing.is_none()) else {
             return;
         };
-        let mut standing = visit.standing();
+        let mut standing = visit.auth_state();
         self.standing = Some(standing.clone());
         let line = self.line.clone();
         // The task exits when the sender of the changes is dropped, which this connection owns.
         drop(self.server.network.spawn(async move {
             while standing.changed().await.is_ok() {
-                line.order(Order::LookAtStanding);
+                line.send_command(ConnectionCommand::LookAtStanding);
             }
         }));
         // The state may have changed before the task began to wait.
-        self.line.order(Order::LookAtStanding);
+        self.line.send_command(ConnectionCommand::LookAtStanding);
     }
 }
 
@@ -274,30 +289,30 @@ impl Future for ConnectionTask {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
-        this.own.begin(cx.waker());
+        this.own.begin_poll(cx.waker());
         let waker = Waker::from(this.own.clone());
         let own = &mut Context::from_waker(&waker);
-        for _ in 0..REQUESTS_PER_TURN {
+        for _ in 0..REQUESTS_PER_POLL {
             this.own.clear_wakeups();
-            this.obey();
+            this.execute_commands();
             if let Some(deadline) = &mut this.deadline
                 && deadline.as_mut().poll(own).is_ready()
             {
-                if !this.may_stay() {
+                if !this.may_stay_open() {
                     return Poll::Ready(());
                 }
                 this.close_in(this.server.limits.registered_within);
                 continue;
             }
             match this.http.poll_accept(own) {
-                Poll::Pending if this.own.rest() => return Poll::Pending,
+                Poll::Pending if this.own.try_park() => return Poll::Pending,
                 Poll::Pending => {}
                 Poll::Ready(Some(Ok(exchange))) => this.dispatch(own, exchange),
                 Poll::Ready(Some(Err(error))) => {
                     if error.is_io() {
                         debug!(remote = %this.line.remote, "connection error: {error}");
                     } else {
-                        this.server.complain(
+                        this.server.log_violation(
                             this.line.remote,
                             "failed with an HTTP/2 protocol error",
                             &error,
@@ -308,7 +323,7 @@ impl Future for ConnectionTask {
                 Poll::Ready(None) => return Poll::Ready(()),
             }
         }
-        this.own.give_way(cx.waker());
+        this.own.yield_now(cx.waker());
         Poll::Pending
     }
 }
@@ -318,7 +333,7 @@ impl Drop for ConnectionTask {
         if self.is_peer {
             self.server.metrics.peers.fetch_sub(1, Ordering::Relaxed);
         } else if self.beyond_limit {
-            self.server.turn_away(self.line.remote);
+            self.server.reject_over_limit(self.line.remote);
         }
         if let Some(guest) = &self.guest {
             guest.closed();

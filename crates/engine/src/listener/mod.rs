@@ -26,10 +26,10 @@
 //!
 //! TLS is detected from the first byte of a connection. Without a certificate, TLS connections are closed.
 
-mod arrivals;
+mod coalescing_waker;
+mod connection_handle;
 mod connection_task;
-mod line;
-mod own_waker;
+mod handshake_queue;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -48,14 +48,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use self::arrivals::Arrivals;
-use self::connection_task::{ConnectionTask, Http};
-pub use self::line::{Line, WireKind};
-use self::line::{Order, Wire};
-use crate::addresses::{Addresses, Held, with_tenth};
+use self::connection_handle::{ConnectionCommand, ConnectionStream};
+pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
+use self::connection_task::{ConnectionTask, Http2Connection};
+use self::handshake_queue::HandshakeQueue;
+use crate::addresses::{ConnectionsByAddress, CountedConnection, with_headroom};
 use crate::capacity::Capacity;
 use crate::clock;
-use crate::cluster::{BoxFuture, Door, Exchange, Failures};
+use crate::cluster::{BoxFuture, Exchange, FailureLogLimiter, PeerServer};
 use crate::metrics::{Grpc, process};
 use crate::open_files::{OpenFile, OpenFiles, Protocol};
 use crate::shutdown::Shutdown;
@@ -106,18 +106,18 @@ impl Default for Limits {
 impl Limits {
     /// Number of connections outside the reserve for peers.
     fn slots(&self) -> usize {
-        with_tenth(self.connections_max).min(Semaphore::MAX_PERMITS)
+        with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
     }
 }
 
 /// Handles all requests that are not part of the peer protocol.
 pub trait Handler: Send + Sync + 'static {
     /// Called once for each connection, before its first request outside the peer protocol.
-    fn open(self: Arc<Self>, line: &Arc<Line>) -> Arc<dyn Guest>;
+    fn open(self: Arc<Self>, line: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler>;
 }
 
 /// One connection, as seen by its [`Handler`].
-pub trait Guest: Send + Sync {
+pub trait ConnectionHandler: Send + Sync {
     /// Returns the future that handles a request. The connection's task polls it once, so that requests which complete
     /// immediately need no task of their own. Otherwise it is spawned as a task, which is dropped when the listener
     /// stops.
@@ -125,7 +125,7 @@ pub trait Guest: Send + Sync {
 
     /// Called when the connection is to be closed. Long-lived streams should be ended; requests being handled should be
     /// completed. May be called more than once.
-    fn leave(&self) {}
+    fn on_closing(&self) {}
 
     /// Returns whether the client has registered, so that the connection may stay open without requests.
     fn is_registered(&self) -> bool {
@@ -141,21 +141,21 @@ pub trait Guest: Send + Sync {
 pub struct Unimplemented;
 
 impl Handler for Unimplemented {
-    fn open(self: Arc<Self>, _: &Arc<Line>) -> Arc<dyn Guest> {
+    fn open(self: Arc<Self>, _: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
         self
     }
 }
 
-impl Guest for Unimplemented {
+impl ConnectionHandler for Unimplemented {
     fn handle(self: Arc<Self>, (_, respond): Exchange) -> BoxFuture<'static, ()> {
-        refuse(respond, UNIMPLEMENTED);
+        reject(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
 }
 
 /// The port could not be bound.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen on {address} (gRPC port): {}", advice(.source))]
+#[error("cannot listen on {address} (gRPC port): {}", bind_error_hint(.source))]
 pub struct BindError {
     /// The address.
     pub address: SocketAddr,
@@ -164,7 +164,7 @@ pub struct BindError {
     pub source: io::Error,
 }
 
-fn advice(error: &io::Error) -> String {
+fn bind_error_hint(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
             "the port is in use by another process; stop it or set RNACOS_GRPC_PORT to a free port".to_owned()
@@ -209,7 +209,7 @@ impl Listener {
         } else {
             TcpSocket::new_v6()?
         };
-        crate::platform::allow_restart(&socket)?;
+        crate::platform::allow_address_reuse(&socket)?;
         socket.bind(address)?;
         let tcp = socket.listen(BACKLOG.into())?;
         let local = tcp.local_addr()?;
@@ -225,14 +225,14 @@ impl Listener {
 
     /// Shares the open file limit with other ports.
     #[must_use]
-    pub fn sharing(mut self, files: Arc<OpenFiles>) -> Listener {
+    pub fn with_open_files(mut self, files: Arc<OpenFiles>) -> Listener {
         self.files = files;
         self
     }
 
     /// Lowers the connection limit below [`Limits::connections_max`] while the memory budget requires it.
     #[must_use]
-    pub fn within(mut self, capacity: Arc<Capacity>) -> Listener {
+    pub fn with_capacity(mut self, capacity: Arc<Capacity>) -> Listener {
         self.capacity = Some(capacity);
         self
     }
@@ -249,7 +249,9 @@ impl Listener {
             files,
             capacity,
         } = settings;
-        let listener = Listener::bind(address, limits)?.with_tls(tls).sharing(files);
+        let listener = Listener::bind(address, limits)?
+            .with_tls(tls)
+            .with_open_files(files);
         Ok(Listener { capacity, ..listener })
     }
 
@@ -282,7 +284,7 @@ impl Listener {
     /// requests that have to wait as tasks of `clients`.
     pub fn serve(
         self,
-        door: Option<Arc<Door>>,
+        door: Option<Arc<PeerServer>>,
         other: Arc<dyn Handler>,
         metrics: Arc<Grpc>,
         clients: &Shutdown,
@@ -304,7 +306,7 @@ impl Listener {
     }
 
     /// Like [`Listener::serve`], with one stop signal for all connections and without metrics.
-    pub fn serve_until(self, door: Option<Arc<Door>>, other: Arc<dyn Handler>, shutdown: &Shutdown) {
+    pub fn serve_until(self, door: Option<Arc<PeerServer>>, other: Arc<dyn Handler>, shutdown: &Shutdown) {
         let metrics = Arc::new(Grpc::new(std::iter::empty()));
         self.serve(door, other, metrics, shutdown, shutdown);
     }
@@ -312,43 +314,43 @@ impl Listener {
 
 /// State shared by all connections of a listener.
 pub struct Server {
-    door: Option<Arc<Door>>,
+    door: Option<Arc<PeerServer>>,
     other: Arc<dyn Handler>,
     local: SocketAddr,
     tls: Option<Arc<Tls>>,
     limits: Limits,
     slots: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
-    addresses: Arc<Addresses>,
+    addresses: Arc<ConnectionsByAddress>,
     files: Arc<OpenFiles>,
     /// The memory budget, which may allow fewer connections than there are slots.
     capacity: Option<Arc<Capacity>>,
     /// All open connections by ID. Their number is limited by the slots and the reserve.
-    lines: Mutex<HashMap<u64, Arc<Line>>>,
+    lines: Mutex<HashMap<u64, Arc<ConnectionHandle>>>,
     metrics: Arc<Grpc>,
     /// Shutdown signal for client connections.
     clients: Shutdown,
     /// Shutdown signal for peer connections.
     network: Shutdown,
     /// Addresses whose malformed requests were logged recently.
-    nonsense: Failures<IpAddr>,
+    nonsense: FailureLogLimiter<IpAddr>,
     /// Failed accepts, logged once a minute.
-    failures: Failures<()>,
+    failures: FailureLogLimiter<()>,
 }
 
 /// An admitted connection that is waiting for its handshake.
-struct Arrival {
+struct AcceptedConnection {
     id: u64,
     remote: SocketAddr,
     local: SocketAddr,
-    bytes: WireKind,
-    slot: Slot,
+    bytes: ConnectionStreamKind,
+    slot: ConnectionPermit,
 }
 
 /// Permit for one connection.
-struct Slot {
+struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
-    _held: Held,
+    _held: CountedConnection,
     /// `None` if the slot belongs to the reserve, which only peers may use. File descriptors for the reserve are never
     /// given to clients.
     file: Option<OpenFile>,
@@ -357,7 +359,7 @@ struct Slot {
 impl Server {
     /// Creates the shared state of all connections of a port.
     pub fn new(
-        door: Option<Arc<Door>>,
+        door: Option<Arc<PeerServer>>,
         other: Arc<dyn Handler>,
         limits: Limits,
         local: SocketAddr,
@@ -380,8 +382,8 @@ impl Server {
             metrics,
             clients: clients.clone(),
             network: network.clone(),
-            nonsense: Failures::new(),
-            failures: Failures::new(),
+            nonsense: FailureLogLimiter::new(),
+            failures: FailureLogLimiter::new(),
         }
     }
 
@@ -389,24 +391,24 @@ impl Server {
     /// backlog is kept empty. Handshakes are expensive, so the task yields after every few.
     async fn accept(self: Arc<Server>, tcp: TcpListener) {
         let accepting = async {
-            let mut arrivals = Arrivals::new();
+            let mut arrivals = HandshakeQueue::new();
             loop {
-                let accepted = self.take_backlog(&tcp, &mut arrivals).await;
-                while let Some(Arrival { remote, .. }) = arrivals.overdue(clock::now()) {
+                let accepted = self.drain_backlog(&tcp, &mut arrivals).await;
+                while let Some(AcceptedConnection { remote, .. }) = arrivals.pop_expired(clock::now()) {
                     self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-                    self.complain(
+                    self.log_violation(
                         remote,
                         "was rejected",
                         &"too many clients are connecting at the same time",
                     );
                 }
-                let served = std::iter::from_fn(|| arrivals.next()).take(ACCEPTS_PER_TURN);
-                served.for_each(|arrival| self.begin(arrival));
+                let served = std::iter::from_fn(|| arrivals.pop_newest()).take(ACCEPTS_PER_YIELD);
+                served.for_each(|arrival| self.start_connection(arrival));
                 if let Err(error) = accepted {
                     // Most likely the open file limit is reached, and other connections must be closed first.
                     self.metrics.accept_errors.fetch_add(1, Ordering::Relaxed);
-                    if let Some(silent) = self.failures.note((), clock::now()) {
-                        let why = process::not_accepted(&error);
+                    if let Some(silent) = self.failures.record((), clock::now()) {
+                        let why = process::accept_error_message(&error);
                         warn!(silent, "failed to accept connections on the gRPC port: {why}");
                     }
                     sleep(Duration::from_millis(100)).await;
@@ -422,17 +424,22 @@ impl Server {
 
     /// Accepts connections from the backlog until this task's budget is exhausted. Waits only while there is nothing
     /// else to do.
-    async fn take_backlog(&self, tcp: &TcpListener, arrivals: &mut Arrivals<Arrival>) -> io::Result<()> {
+    async fn drain_backlog(
+        &self,
+        tcp: &TcpListener,
+        arrivals: &mut HandshakeQueue<AcceptedConnection>,
+    ) -> io::Result<()> {
         std::future::poll_fn(|context| {
             loop {
                 match tcp.poll_accept(context) {
                     Poll::Ready(Ok((stream, remote))) => {
                         let local = stream.local_addr().unwrap_or(self.local);
-                        if let Some(arrival) = self.admit(remote, local, WireKind::Clear(stream)) {
+                        if let Some(arrival) = self.admit(remote, local, ConnectionStreamKind::Clear(stream))
+                        {
                             arrivals.push(arrival, clock::now());
                         }
                     }
-                    Poll::Ready(Err(error)) if is_of_one_connection(&error) => {}
+                    Poll::Ready(Err(error)) if is_connection_error(&error) => {}
                     Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
                     Poll::Pending if arrivals.is_empty() => return Poll::Pending,
                     Poll::Pending => return Poll::Ready(Ok(())),
@@ -447,39 +454,49 @@ impl Server {
         let network = self.network.begun();
         tokio::pin!(network);
         tokio::select! {
-            () = self.clients.begun() => self.send_order(Order::ClientsGo),
+            () = self.clients.begun() => self.broadcast_command(ConnectionCommand::ClientsGo),
             () = &mut network => {}
         }
         network.await;
-        self.send_order(Order::AllGo);
+        self.broadcast_command(ConnectionCommand::AllGo);
     }
 
-    fn send_order(&self, order: Order) {
-        let lines: Vec<_> = self.lines().values().cloned().collect();
+    fn broadcast_command(&self, order: ConnectionCommand) {
+        let lines: Vec<_> = self.connections().values().cloned().collect();
         for line in lines {
-            line.order(order);
+            line.send_command(order);
         }
     }
 
-    fn lines(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<Line>>> {
+    fn connections(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<ConnectionHandle>>> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Serves a connection in a task of its own, if the limit allows it.
-    pub fn attend(self: &Arc<Server>, remote: SocketAddr, local: SocketAddr, bytes: WireKind) {
+    pub fn spawn_connection(
+        self: &Arc<Server>,
+        remote: SocketAddr,
+        local: SocketAddr,
+        bytes: ConnectionStreamKind,
+    ) {
         if let Some(arrival) = self.admit(remote, local, bytes) {
-            self.begin(arrival);
+            self.start_connection(arrival);
         }
     }
 
     /// Admits a connection, or closes it if the limit is reached.
-    fn admit(&self, remote: SocketAddr, local: SocketAddr, bytes: WireKind) -> Option<Arrival> {
+    fn admit(
+        &self,
+        remote: SocketAddr,
+        local: SocketAddr,
+        bytes: ConnectionStreamKind,
+    ) -> Option<AcceptedConnection> {
         let id = self.metrics.accepted.fetch_add(1, Ordering::Relaxed);
-        let Some(slot) = self.slot(remote.ip()) else {
-            self.turn_away(remote);
+        let Some(slot) = self.acquire_permit(remote.ip()) else {
+            self.reject_over_limit(remote);
             return None;
         };
-        Some(Arrival {
+        Some(AcceptedConnection {
             id,
             remote,
             local,
@@ -488,25 +505,25 @@ impl Server {
         })
     }
 
-    fn begin(self: &Arc<Server>, arrival: Arrival) {
-        let Arrival {
+    fn start_connection(self: &Arc<Server>, arrival: AcceptedConnection) {
+        let AcceptedConnection {
             id,
             remote,
             local,
             bytes,
             slot,
         } = arrival;
-        let line = Arc::new(Line::new(id, remote, local));
-        let open = Open::new(self.clone(), line.clone());
+        let line = Arc::new(ConnectionHandle::new(id, remote, local));
+        let open = OpenConnectionGuard::new(self.clone(), line.clone());
         let server = self.clone();
         drop(self.network.spawn(async move {
-            Box::pin(server.serve(Wire { kind: bytes, line }, slot.file.is_none())).await;
+            Box::pin(server.serve(ConnectionStream { kind: bytes, line }, slot.file.is_none())).await;
             drop((open, slot));
         }));
     }
 
     /// Number of connections outside the reserve.
-    fn usual_count(&self) -> usize {
+    fn regular_connection_count(&self) -> usize {
         self.limits.slots() - self.slots.available_permits()
     }
 
@@ -520,13 +537,13 @@ impl Server {
     }
 
     /// Acquires a slot for one more connection: a regular one if possible, otherwise one from the reserve.
-    fn slot(&self, address: IpAddr) -> Option<Slot> {
-        let held = self.addresses.hold(address);
-        if self.usual_count() < held.room(self.connections_max())
+    fn acquire_permit(&self, address: IpAddr) -> Option<ConnectionPermit> {
+        let held = self.addresses.track(address);
+        if self.regular_connection_count() < held.effective_limit(self.connections_max())
             && let Ok(permit) = self.slots.clone().try_acquire_owned()
-            && let Some(file) = self.files.take(Protocol::Grpc)
+            && let Some(file) = self.files.try_acquire(Protocol::Grpc)
         {
-            return Some(Slot {
+            return Some(ConnectionPermit {
                 _permit: permit,
                 _held: held,
                 file: Some(file),
@@ -534,14 +551,14 @@ impl Server {
         }
         self.door.as_ref()?;
         let permit = self.reserve.clone().try_acquire_owned().ok()?;
-        Some(Slot {
+        Some(ConnectionPermit {
             _permit: permit,
             _held: held,
             file: None,
         })
     }
 
-    async fn serve(self: &Arc<Server>, wire: Wire, reserved: bool) {
+    async fn serve(self: &Arc<Server>, wire: ConnectionStream, reserved: bool) {
         let line = wire.line.clone();
         match timeout(self.limits.preface_within, self.open(wire)).await {
             Ok(Ok((http, kept_out))) => {
@@ -551,16 +568,16 @@ impl Server {
             }
             // Not an error: the connection was closed before it was established, as load balancer health checks and
             // stopping nodes do.
-            Ok(Err(error)) if is_hang_up(&error) => {
+            Ok(Err(error)) if is_remote_close(&error) => {
                 debug!(remote = %line.remote, "connection closed before its first request")
             }
             Ok(Err(error)) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.complain(line.remote, "was closed before its first request", &error);
+                self.log_violation(line.remote, "was closed before its first request", &error);
             }
             Err(_) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.complain(
+                self.log_violation(
                     line.remote,
                     "was closed before its first request",
                     &"timed out waiting for data",
@@ -570,32 +587,32 @@ impl Server {
     }
 
     /// Counts and logs a connection that exceeds the limit.
-    fn turn_away(&self, remote: SocketAddr) {
+    fn reject_over_limit(&self, remote: SocketAddr) {
         self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-        let reason = if self.usual_count() >= self.connections_max() {
+        let reason = if self.regular_connection_count() >= self.connections_max() {
             format!(
                 "the limit of {} open connections has been reached (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
-                self.usual_count()
+                self.regular_connection_count()
             )
         } else {
-            self.files.refusal()
+            self.files.rejection_message()
         };
-        self.complain(remote, "was rejected", &reason);
+        self.log_violation(remote, "was rejected", &reason);
     }
 
     /// Logs a violation once per minute for each address.
-    fn complain(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
-        if let Some(silent) = self.nonsense.note(remote.ip(), clock::now()) {
+    fn log_violation(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
+        if let Some(silent) = self.nonsense.record(remote.ip(), clock::now()) {
             warn!(%remote, silent, "gRPC connection {what}: {why}");
         }
     }
 
     /// Prepares a connection for HTTP/2. The flag is true if only peers may use it, because it is plaintext and clients
     /// must use TLS.
-    async fn open(&self, wire: Wire) -> io::Result<(Http, bool)> {
+    async fn open(&self, wire: ConnectionStream) -> io::Result<(Http2Connection, bool)> {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
-        let kept_out = tls_is_required && matches!(wire.kind, WireKind::Clear(_));
+        let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Clear(_));
         let http = h2::server::Builder::new()
             .max_concurrent_streams(self.limits.streams_max)
             .max_header_list_size(self.limits.header_bytes_max)
@@ -622,35 +639,35 @@ impl Server {
 ///
 /// # Errors
 /// The system call failed.
-pub fn lengthen_backlog(listener: &TcpListener) -> io::Result<()> {
+pub fn maximize_backlog(listener: &TcpListener) -> io::Result<()> {
     socket2::SockRef::from(listener).listen(BACKLOG.into())
 }
 
 /// Guard that keeps a connection in the list while it is open. Removes it on drop, regardless of how its task ends.
-struct Open {
+struct OpenConnectionGuard {
     server: Arc<Server>,
-    line: Arc<Line>,
+    line: Arc<ConnectionHandle>,
 }
 
-impl Open {
-    fn new(server: Arc<Server>, line: Arc<Line>) -> Open {
+impl OpenConnectionGuard {
+    fn new(server: Arc<Server>, line: Arc<ConnectionHandle>) -> OpenConnectionGuard {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
-        server.lines().insert(line.id, line.clone());
+        server.connections().insert(line.id, line.clone());
         // IMPORTANT: checked after the connection was added to the list, because a shutdown that began earlier did not
         // notify it.
         if server.clients.has_begun() {
-            line.order(Order::ClientsGo);
+            line.send_command(ConnectionCommand::ClientsGo);
         }
         if server.network.has_begun() {
-            line.order(Order::AllGo);
+            line.send_command(ConnectionCommand::AllGo);
         }
-        Open { server, line }
+        OpenConnectionGuard { server, line }
     }
 }
 
-impl Drop for Open {
+impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
-        self.server.lines().remove(&self.line.id);
+        self.server.connections().remove(&self.line.id);
         self.server.metrics.open.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -665,7 +682,7 @@ pub struct GrpcStatus {
 }
 
 /// Responds with a gRPC status and no body ("trailers only").
-pub fn refuse(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
+pub fn reject(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
     let mut response = Response::new(());
     let headers = response.headers_mut();
     headers.insert(
@@ -679,7 +696,7 @@ pub fn refuse(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: Gr
 }
 
 /// Returns whether the remote side has closed the connection.
-fn is_hang_up(error: &io::Error) -> bool {
+fn is_remote_close(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe
@@ -687,7 +704,7 @@ fn is_hang_up(error: &io::Error) -> bool {
 }
 
 /// Returns whether an `accept` error affects only the accepted connection and not the listener.
-fn is_of_one_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset | io::ErrorKind::ConnectionRefused
@@ -699,11 +716,11 @@ pub const UNIMPLEMENTED: GrpcStatus = GrpcStatus {
     code: "12",
     message: "unknown service or method",
 };
-const TOO_MANY: GrpcStatus = GrpcStatus {
+const TOO_MANY_CONNECTIONS: GrpcStatus = GrpcStatus {
     code: "14",
     message: "too many connections",
 };
-const TLS_ONLY: GrpcStatus = GrpcStatus {
+const TLS_REQUIRED: GrpcStatus = GrpcStatus {
     code: "7",
     message: "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)",
 };
@@ -715,7 +732,7 @@ const STOPPING: GrpcStatus = GrpcStatus {
 const BACKLOG: u16 = u16::MAX;
 /// Number of connections that are started before the task yields. Otherwise thousands of TLS handshakes would be queued
 /// on the workers, ahead of the requests of connected clients and the cluster's heartbeats.
-pub const ACCEPTS_PER_TURN: usize = 8;
+pub const ACCEPTS_PER_YIELD: usize = 8;
 const FRAME_BYTES: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;

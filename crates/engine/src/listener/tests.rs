@@ -10,16 +10,16 @@ use tokio::sync::Notify;
 
 use super::*;
 use crate::cluster::{
-    Call, CallReply, ClusterToken, Credentials, Identity, Kind, Local, PeerClient, PeerIdentity, PeerService,
-    Target, WhyRefused,
+    Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, ExpectedPeer, Identity,
+    LocalIdentity, PeerClient, PeerIdentity, PeerService,
 };
 use crate::tls::{Files, Protocol};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Peers authenticate with the cluster token and may do so without TLS, even if clients must use TLS.
 #[tokio::test]
-async fn where_tls_is_required_peers_come_in_clear_text() {
+async fn peers_may_use_plaintext_when_clients_need_tls() {
     let fixtures = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/tls");
     let files = Files {
         certificates: fixtures.join("first.cert.pem"),
@@ -29,22 +29,22 @@ async fn where_tls_is_required_peers_come_in_clear_text() {
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
         .required(true);
-    let server = Served::start_with(Limits::default(), Arc::new(Unimplemented), Some(tls));
+    let server = TestListener::start_with(Limits::default(), Arc::new(Unimplemented), Some(tls));
     let mut client = server.connect().await;
     assert_eq!(status(&mut client, None).await, "7");
     let mut peer = server.peer().await;
-    let reply = peer.call(&Call::Status, PATIENCE).await.unwrap();
-    assert!(matches!(reply, CallReply::Refused(refused) if refused.why == WhyRefused::Unavailable));
+    let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
+    assert!(matches!(reply, CallReply::Refused(refused) if refused.why == CallRejectionReason::Unavailable));
 }
 
 #[tokio::test]
-async fn beyond_the_limit_there_is_room_for_peers_only() {
+async fn only_peers_are_accepted_above_limit() {
     let limits = Limits {
         connections_max: 1,
         peer_reserve: 2,
         ..Limits::default()
     };
-    let server = Served::start(limits, Arc::new(Unimplemented));
+    let server = TestListener::start(limits, Arc::new(Unimplemented));
     let mut first = server.connect().await;
     assert_eq!(status(&mut first, None).await, "12");
     let mut second = server.connect().await;
@@ -54,8 +54,8 @@ async fn beyond_the_limit_there_is_room_for_peers_only() {
         "a connection of the reserve serves no SDK"
     );
     let mut peer = server.peer().await;
-    let reply = peer.call(&Call::Status, PATIENCE).await.unwrap();
-    assert!(matches!(reply, CallReply::Refused(refused) if refused.why == WhyRefused::Unavailable));
+    let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
+    assert!(matches!(reply, CallReply::Refused(refused) if refused.why == CallRejectionReason::Unavailable));
     let mut turned_away = TcpStream::connect(server.address).await.unwrap();
     // The connection is closed without sending a byte; a reset is equivalent.
     assert_eq!(turned_away.read(&mut [0; 1]).await.unwrap_or(0), 0);
@@ -65,24 +65,24 @@ async fn beyond_the_limit_there_is_room_for_peers_only() {
 }
 
 #[tokio::test]
-async fn a_connection_of_the_reserve_that_proves_nothing_is_closed() {
+async fn unauthenticated_reserve_connection_is_closed() {
     let limits = Limits {
         connections_max: 0,
         peer_reserve: 1,
         proof_within: Duration::from_millis(1),
         ..Limits::default()
     };
-    let server = Served::start(limits, Arc::new(Unimplemented));
+    let server = TestListener::start(limits, Arc::new(Unimplemented));
     let stream = TcpStream::connect(server.address).await.unwrap();
     let Ok((_send, connection)) = h2::client::handshake::<_>(stream).await else {
         return;
     };
-    let ended = timeout(PATIENCE, connection).await;
+    let ended = timeout(TEST_TIMEOUT, connection).await;
     assert!(ended.is_ok(), "it may stay");
 }
 
 #[tokio::test]
-async fn a_connection_that_says_nothing_is_closed() {
+async fn connection_without_requests_is_closed() {
     let short = Duration::from_millis(1);
     let limits = Limits {
         preface_within: short,
@@ -90,25 +90,25 @@ async fn a_connection_that_says_nothing_is_closed() {
         registered_within: short,
         ..Limits::default()
     };
-    let server = Served::start(limits, Arc::new(Unimplemented));
+    let server = TestListener::start(limits, Arc::new(Unimplemented));
     let mut mute = TcpStream::connect(server.address).await.unwrap();
-    let end = timeout(PATIENCE, mute.read_to_end(&mut Vec::new())).await;
+    let end = timeout(TEST_TIMEOUT, mute.read_to_end(&mut Vec::new())).await;
     assert!(end.is_ok(), "it may stay");
 }
 
 /// A client that sends requests but never registers.
 #[derive(Debug)]
-struct Stranger;
+struct UnregisteredClient;
 
-impl Handler for Stranger {
-    fn open(self: Arc<Self>, _: &Arc<Line>) -> Arc<dyn Guest> {
+impl Handler for UnregisteredClient {
+    fn open(self: Arc<Self>, _: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
         self
     }
 }
 
-impl Guest for Stranger {
+impl ConnectionHandler for UnregisteredClient {
     fn handle(self: Arc<Self>, (_, respond): Exchange) -> BoxFuture<'static, ()> {
-        refuse(respond, UNIMPLEMENTED);
+        reject(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
 
@@ -118,32 +118,32 @@ impl Guest for Stranger {
 }
 
 #[tokio::test]
-async fn a_connection_that_asks_and_never_registers_is_closed() {
+async fn connection_that_never_registers_is_closed() {
     let limits = Limits {
         registered_within: Duration::from_millis(1),
         ..Limits::default()
     };
-    let server = Served::start(limits, Arc::new(Stranger));
+    let server = TestListener::start(limits, Arc::new(UnregisteredClient));
     let stream = TcpStream::connect(server.address).await.unwrap();
     let (mut send, connection) = h2::client::handshake::<_>(stream).await.unwrap();
     let (response, _stream) = send.send_request(request(None), true).unwrap();
-    let ended = timeout(PATIENCE, connection).await;
+    let ended = timeout(TEST_TIMEOUT, connection).await;
     assert!(ended.is_ok(), "it may stay");
     assert_eq!(response.await.unwrap().headers()["grpc-status"], "12");
 }
 
 #[tokio::test]
-async fn headers_beyond_the_limit_are_refused_and_the_next_request_is_not() {
-    let server = Served::start(Limits::default(), Arc::new(Unimplemented));
+async fn oversized_headers_reject_only_that_request() {
+    let server = TestListener::start(Limits::default(), Arc::new(Unimplemented));
     let mut send = server.connect().await;
     assert_eq!(status(&mut send, Some("a".repeat(40 << 10))).await, "refused");
     assert_eq!(status(&mut send, Some("a".repeat(8 << 10))).await, "12");
 }
 
 #[tokio::test]
-async fn open_streams_are_finished_when_the_server_stops() {
-    let handler = Arc::new(Patient::default());
-    let server = Served::start(Limits::default(), handler.clone());
+async fn open_streams_finish_on_shutdown() {
+    let handler = Arc::new(BlockingHandler::default());
+    let server = TestListener::start(Limits::default(), handler.clone());
     let send = server.connect().await;
     let (response, _stream) = send
         .clone()
@@ -157,8 +157,8 @@ async fn open_streams_are_finished_when_the_server_stops() {
     handler.go_on.notify_one();
     assert_eq!(response.await.unwrap().headers()["grpc-status"], "12");
     drop(send);
-    assert!(server.shutdown.drained(PATIENCE).await);
-    assert!(server.clients.drained(PATIENCE).await);
+    assert!(server.shutdown.drained(TEST_TIMEOUT).await);
+    assert!(server.clients.drained(TEST_TIMEOUT).await);
     assert_eq!(*handler.closed.lock().unwrap(), 1);
     assert!(
         TcpStream::connect(server.address).await.is_err(),
@@ -167,13 +167,13 @@ async fn open_streams_are_finished_when_the_server_stops() {
 }
 
 #[tokio::test]
-async fn streams_that_never_end_are_cut_at_the_deadline() {
-    let handler = Arc::new(Patient::default());
+async fn unfinished_streams_are_aborted_at_deadline() {
+    let handler = Arc::new(BlockingHandler::default());
     let limits = Limits {
         drain_within: Duration::from_millis(1),
         ..Limits::default()
     };
-    let server = Served::start(limits, handler.clone());
+    let server = TestListener::start(limits, handler.clone());
     let send = server.connect().await;
     let (response, _stream) = send
         .clone()
@@ -184,14 +184,14 @@ async fn streams_that_never_end_are_cut_at_the_deadline() {
         .unwrap();
     handler.asked.notified().await;
     server.shutdown.begin();
-    assert!(timeout(PATIENCE, response).await.expect("cut").is_err());
+    assert!(timeout(TEST_TIMEOUT, response).await.expect("cut").is_err());
     handler.go_on.notify_one();
-    assert!(server.shutdown.drained(PATIENCE).await);
+    assert!(server.shutdown.drained(TEST_TIMEOUT).await);
 }
 
 #[tokio::test]
-async fn a_taken_port_is_named_with_what_to_do() {
-    let server = Served::start(Limits::default(), Arc::new(Unimplemented));
+async fn port_in_use_error_includes_hint() {
+    let server = TestListener::start(Limits::default(), Arc::new(Unimplemented));
     let error = Listener::bind(server.address, Limits::default()).err().unwrap();
     let sentence = error.to_string();
     assert!(
@@ -201,7 +201,7 @@ async fn a_taken_port_is_named_with_what_to_do() {
 }
 
 /// A listener on a free port, with a peer protocol that uses the token "secret".
-struct Served {
+struct TestListener {
     address: SocketAddr,
     metrics: Arc<Grpc>,
     shutdown: Shutdown,
@@ -209,21 +209,21 @@ struct Served {
     clients: Shutdown,
 }
 
-impl Served {
-    fn start(limits: Limits, handler: Arc<dyn Handler>) -> Served {
-        Served::start_with(limits, handler, None)
+impl TestListener {
+    fn start(limits: Limits, handler: Arc<dyn Handler>) -> TestListener {
+        TestListener::start_with(limits, handler, None)
     }
 
-    fn start_with(limits: Limits, handler: Arc<dyn Handler>, tls: Option<Tls>) -> Served {
+    fn start_with(limits: Limits, handler: Arc<dyn Handler>, tls: Option<Tls>) -> TestListener {
         let shutdown = Shutdown::new();
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), limits).unwrap();
         let listener = listener.with_tls(tls.map(Arc::new));
         let address = listener.local_address();
         let token = ClusterToken::new("secret");
-        let door = Door::new(
-            Local::new(identity(1)),
+        let door = PeerServer::new(
+            LocalIdentity::new(identity(1)),
             token,
-            Arc::new(Deaf),
+            Arc::new(NoopPeerService),
             None,
             shutdown.clone(),
         );
@@ -235,7 +235,7 @@ impl Served {
             &shutdown,
             &shutdown,
         );
-        Served {
+        TestListener {
             address,
             metrics,
             shutdown,
@@ -251,9 +251,9 @@ impl Served {
     }
 
     async fn peer(&self) -> PeerClient {
-        let credentials = Credentials::new(ClusterToken::new("secret"), Kind::Member, identity(2));
+        let credentials = Credentials::new(ClusterToken::new("secret"), CallerKind::Member, identity(2));
         let address = self.address.to_string();
-        PeerClient::connect(&address, &credentials, Target::default(), PATIENCE)
+        PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
             .await
             .unwrap()
     }
@@ -271,13 +271,13 @@ fn identity(id: u64) -> Identity {
     }
 }
 
-struct Deaf;
+struct NoopPeerService;
 
-impl PeerService for Deaf {
+impl PeerService for NoopPeerService {
     fn raft(&self, _: &PeerIdentity, _: Vec<raft::Message>) {}
 
     fn call<'a>(&'a self, _: &'a PeerIdentity, _: Call) -> BoxFuture<'a, CallReply> {
-        Box::pin(async { CallReply::refused(WhyRefused::Unavailable, "deaf") })
+        Box::pin(async { CallReply::rejected(CallRejectionReason::Unavailable, "deaf") })
     }
 
     fn unreachable(&self, _: NodeId) {}
@@ -285,25 +285,25 @@ impl PeerService for Deaf {
 
 /// A handler that responds only when the test releases it.
 #[derive(Default)]
-struct Patient {
+struct BlockingHandler {
     asked: Arc<Notify>,
     go_on: Arc<Notify>,
     closed: Mutex<u32>,
 }
 
-impl Handler for Patient {
-    fn open(self: Arc<Self>, _: &Arc<Line>) -> Arc<dyn Guest> {
+impl Handler for BlockingHandler {
+    fn open(self: Arc<Self>, _: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
         self
     }
 }
 
-impl Guest for Patient {
+impl ConnectionHandler for BlockingHandler {
     fn handle(self: Arc<Self>, (_, respond): Exchange) -> BoxFuture<'static, ()> {
         self.asked.notify_one();
         let go_on = self.go_on.clone();
         Box::pin(async move {
             go_on.notified().await;
-            refuse(respond, UNIMPLEMENTED);
+            reject(respond, UNIMPLEMENTED);
         })
     }
 

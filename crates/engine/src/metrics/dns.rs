@@ -66,7 +66,7 @@ impl Dns {
     pub fn render(counters: Option<&Dns>, page: &mut Page) {
         let Some(counters) = counters else {
             let families = [names::DNS_QUESTIONS, names::DNS_CONNECTIONS, names::DNS_EVICTED];
-            return families.iter().for_each(|family| page.head(family));
+            return families.iter().for_each(|family| page.header(family));
         };
         for (transport, counts) in [("udp", &counters.udp), ("tcp", &counters.tcp)] {
             for (result, count) in RESULTS.into_iter().zip(counts) {

@@ -82,13 +82,13 @@ pub struct Pushes {
 
 impl Grpc {
     /// Number of requests completed since the start.
-    pub fn answered_in_all(&self) -> u64 {
+    pub fn total_requests(&self) -> u64 {
         let of_each = self.requests.iter();
         let counts = of_each.map(|request| request.succeeded.load(Relaxed) + request.failed.load(Relaxed));
         counts.sum()
     }
 
-    /// Creates counters for these request types. [`Grpc::answered`] takes an index into this list.
+    /// Creates counters for these request types. [`Grpc::record_request`] takes an index into this list.
     pub fn new(types: impl Iterator<Item = &'static str>) -> Grpc {
         let request = |name| Request {
             name,
@@ -119,7 +119,7 @@ impl Grpc {
     }
 
     /// Records a completed request. `kind` is the index of its type, or `None` for an unknown type.
-    pub fn answered(&self, kind: Option<usize>, succeeded: bool, duration: Duration) {
+    pub fn record_request(&self, kind: Option<usize>, succeeded: bool, duration: Duration) {
         let other = self.requests.len().saturating_sub(1);
         let Some(request) = self.requests.get(kind.unwrap_or(other)) else {
             return;
@@ -134,7 +134,7 @@ impl Grpc {
     }
 
     /// Number of completed requests of a type.
-    pub fn answered_of(&self, kind: &str) -> u64 {
+    pub fn requests_of_type(&self, kind: &str) -> u64 {
         let request = self.requests.iter().find(|request| request.name == kind);
         request.map_or(0, |request| {
             request.succeeded.load(Relaxed) + request.failed.load(Relaxed)

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_fall_into_the_bucket_whose_bound_they_do_not_exceed() {
+    fn bucket_upper_bounds_are_inclusive() {
         let histogram = Histogram::default();
         for us in [0, 50, 51, 30_000_000, 30_000_001] {
             histogram.observe(Duration::from_micros(us));

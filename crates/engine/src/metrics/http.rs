@@ -54,7 +54,7 @@ impl Http {
     }
 
     /// Records a completed request. `route` is the index of its route, or `None` if it matched no route.
-    pub fn answered(&self, route: Option<usize>, status: u16, duration: Duration) {
+    pub fn record_request(&self, route: Option<usize>, status: u16, duration: Duration) {
         let other = self.routes.len().saturating_sub(1);
         let Some(route) = self.routes.get(route.unwrap_or(other)) else {
             return;
@@ -67,19 +67,19 @@ impl Http {
     }
 
     /// Number of requests completed since the start.
-    pub fn answered_in_all(&self) -> u64 {
+    pub fn total_requests(&self) -> u64 {
         let counts = self.routes.iter().flat_map(|route| route.classes.iter());
         counts.map(|count| count.load(Relaxed)).sum()
     }
 
     /// Number of 5xx responses since the start.
-    pub fn failed_in_all(&self) -> u64 {
+    pub fn total_server_errors(&self) -> u64 {
         let counts = self.routes.iter().filter_map(|route| route.classes.get(4));
         counts.map(|count| count.load(Relaxed)).sum()
     }
 
     /// Number of completed requests for a route.
-    pub fn answered_at(&self, method: &str, path: &str) -> u64 {
+    pub fn requests_for_route(&self, method: &str, path: &str) -> u64 {
         let is_it = |route: &&Route| route.method == method && route.path == path;
         let route = self.routes.iter().find(is_it);
         route.map_or(0, |route| {

@@ -6,7 +6,7 @@ use storage::platform::{FileLimit, exhausted_limit};
 
 use super::names;
 use super::render::Page;
-use crate::platform::{self, kernel_report};
+use crate::platform::{self, read_kernel_file};
 
 /// Adds CPU time, memory, threads and file descriptors to the page.
 pub fn render(page: &mut Page) {
@@ -23,11 +23,11 @@ pub fn render(page: &mut Page) {
         page.count(&names::PROCESS_FDS_MAX, &[], limit);
     }
     page.count(&names::PROCESS_THREADS, &[], stat.threads);
-    let times = kernel_report("/proc/stat").unwrap_or_default();
+    let times = read_kernel_file("/proc/stat").unwrap_or_default();
     if let Some(times) = CpuTimes::parse(&times) {
-        page.number(&names::SYSTEM_CPU, &[], times.share_since_last());
+        page.number(&names::SYSTEM_CPU, &[], times.utilization_since_last());
     }
-    page.number(&names::SYSTEM_LOAD, &[], machine().load);
+    page.number(&names::SYSTEM_LOAD, &[], machine_load().load);
 }
 
 /// CPU times of the machine since boot, in ticks.
@@ -51,17 +51,17 @@ impl CpuTimes {
     }
 
     /// CPU utilization since the previous call, or since boot on the first call.
-    fn share_since_last(self) -> f64 {
+    fn utilization_since_last(self) -> f64 {
         static LAST: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
         let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(share) = self.share_since(last.0) {
+        if let Some(share) = self.utilization_since(last.0) {
             *last = (self, share);
         }
         last.1
     }
 
     /// `None` if no time has passed. The kernel can report slightly less idle time than before.
-    fn share_since(self, last: CpuTimes) -> Option<f64> {
+    fn utilization_since(self, last: CpuTimes) -> Option<f64> {
         let total = self.total.checked_sub(last.total).filter(|total| *total > 0)?;
         let idle = self.idle.saturating_sub(last.idle);
         Some((1.0 - idle as f64 / total as f64).clamp(0.0, 1.0))
@@ -87,7 +87,7 @@ pub fn usage() -> Option<Usage> {
 }
 
 /// Explains why connections cannot be accepted. If file descriptors are exhausted, the message also says what to do.
-pub fn not_accepted(error: &std::io::Error) -> String {
+pub fn accept_error_message(error: &std::io::Error) -> String {
     let limit = match exhausted_limit(error) {
         Some(FileLimit::Process) => {
             platform::open_files_max().map_or("none".to_owned(), |limit| limit.to_string())
@@ -103,7 +103,7 @@ pub fn not_accepted(error: &std::io::Error) -> String {
 
 /// Load of the machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Machine {
+pub struct MachineLoad {
     /// Load average of the last minute.
     pub load: f64,
     /// Load average divided by the number of processors, at most 1.
@@ -113,21 +113,21 @@ pub struct Machine {
 }
 
 /// Load of the machine. Values that the kernel does not report are 0.
-pub fn machine() -> Machine {
-    let load = kernel_report("/proc/loadavg").unwrap_or_default();
+pub fn machine_load() -> MachineLoad {
+    let load = read_kernel_file("/proc/loadavg").unwrap_or_default();
     let load = load.split(' ').next().and_then(|load| load.parse().ok());
     let load: f64 = load.unwrap_or_default();
     let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let memory = kernel_report("/proc/meminfo").unwrap_or_default();
-    Machine {
+    let memory = read_kernel_file("/proc/meminfo").unwrap_or_default();
+    MachineLoad {
         load,
         load_share: (load / processors as f64).min(1.0),
-        memory_share: memory_share(&memory).unwrap_or_default(),
+        memory_share: memory_utilization(&memory).unwrap_or_default(),
     }
 }
 
 /// Parses lines in the meminfo format of proc(5): `MemTotal:       16384 kB`.
-fn memory_share(meminfo: &str) -> Option<f64> {
+fn memory_utilization(meminfo: &str) -> Option<f64> {
     let field = |name: &str| {
         let line = meminfo.lines().find_map(|line| line.strip_prefix(name))?;
         line.split_whitespace().next()?.parse::<f64>().ok()
@@ -146,7 +146,7 @@ struct Stat {
 
 impl Stat {
     fn read() -> Option<Stat> {
-        Stat::parse(&kernel_report("/proc/self/stat")?)
+        Stat::parse(&read_kernel_file("/proc/self/stat")?)
     }
 
     /// proc(5) counts fields from 1. The second one is the name in parentheses, which may contain spaces.
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stat_of_a_process_with_an_odd_name() {
+    fn stat_parses_unusual_process_name() {
         let line = "7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 11 22 0 0 20 0 5 0 100 4096000 300 18446744073709551615 1";
         let stat = Stat {
             cpu_ticks: 33,
@@ -182,20 +182,20 @@ mod tests {
     }
 
     #[test]
-    fn cpu_usage_is_that_between_two_readings() {
+    fn cpu_usage_covers_interval_between_readings() {
         let before = CpuTimes::parse("cpu  10 0 10 70 10 0 0 0 5 0\ncpu0 1 1 1 1\n").expect("times");
         assert_eq!(before, CpuTimes { total: 100, idle: 80 });
         let after = CpuTimes {
             total: 200,
             idle: 105,
         };
-        assert_eq!(after.share_since(before), Some(0.75));
-        assert_eq!(before.share_since(before), None);
+        assert_eq!(after.utilization_since(before), Some(0.75));
+        assert_eq!(before.utilization_since(before), None);
         assert_eq!(CpuTimes::parse("intr 1"), None);
     }
 
     #[test]
-    fn this_process_has_memory_and_threads() {
+    fn current_process_reports_memory_and_threads() {
         let mut page = Page::new();
         render(&mut page);
         let text = page.finish();

@@ -62,7 +62,7 @@ pub struct PushState {
 
 impl NamingPush {
     /// Records a push that was acknowledged with this latency.
-    pub fn acknowledged(&self, cost: Duration) {
+    pub fn record_ack(&self, cost: Duration) {
         let us = u64::try_from(cost.as_micros()).unwrap_or(u64::MAX);
         self.succeeded.fetch_add(1, Relaxed);
         self.cost.observe(cost);
@@ -111,11 +111,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn average_and_longest_begin_anew_when_they_were_reset() {
+    fn reset_clears_average_and_maximum() {
         let pushes = NamingPush::default();
         assert_eq!(pushes.state(false), PushState::default());
-        pushes.acknowledged(Duration::from_millis(1));
-        pushes.acknowledged(Duration::from_millis(3));
+        pushes.record_ack(Duration::from_millis(1));
+        pushes.record_ack(Duration::from_millis(3));
         pushes.failed.fetch_add(1, Relaxed);
         let expected = PushState {
             total: 3,

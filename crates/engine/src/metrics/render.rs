@@ -27,7 +27,7 @@ impl Page {
     /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
     pub fn number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
-        self.head(family);
+        self.header(family);
         self.sample(family.name, "", labels, None, value.into());
     }
 
@@ -39,7 +39,7 @@ impl Page {
     /// Adds a histogram.
     pub fn histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
         debug_assert!(family.kind == Kind::Histogram);
-        self.head(family);
+        self.header(family);
         let mut sum = 0;
         let bounds = buckets
             .bounds
@@ -62,7 +62,7 @@ impl Page {
     /// Adds the sum and the count of a histogram.
     pub fn summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
         debug_assert!(family.kind == Kind::Summary);
-        self.head(family);
+        self.header(family);
         let count: u64 = buckets.counts.iter().sum();
         self.sample(family.name, "_sum", labels, None, buckets.sum);
         self.sample(family.name, "_count", labels, None, count as f64);
@@ -74,7 +74,7 @@ impl Page {
     }
 
     /// Adds the header of a metric that may have no samples, to show that the metric is supported.
-    pub fn head(&mut self, family: &Family) {
+    pub fn header(&mut self, family: &Family) {
         if self.current != family.name {
             self.current = family.name;
             self.line(format_args!("# HELP {} {}", family.name, family.help));
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_form() {
+    fn renders_text_format() {
         let mut page = Page::new();
         page.count(&names::RAFT_TERM, &[], 3);
         page.count(&names::RAFT_ROLE, &[("role", "leader")], 1);
@@ -158,7 +158,7 @@ rnacos_log_sync_duration_seconds_count{x=\"y\"} 6
     }
 
     #[test]
-    fn names_are_unique_and_of_the_right_form() {
+    fn names_are_unique_and_well_formed() {
         let mut names: Vec<_> = names::FAMILIES.iter().map(|family| family.name).collect();
         for family in names::FAMILIES {
             assert!(

@@ -14,7 +14,7 @@ use socket2::SockRef;
 use super::ServiceState;
 
 /// Reads a file in `/proc` or `/sys`; `None` if the kernel does not provide it.
-pub fn kernel_report(path: impl AsRef<Path>) -> Option<String> {
+pub fn read_kernel_file(path: impl AsRef<Path>) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
@@ -35,28 +35,28 @@ pub fn open_files() -> Option<u64> {
 ///
 /// # Errors
 /// The socket option could not be set.
-pub fn limit_unacknowledged(socket: &SockRef<'_>, within: Duration) -> io::Result<()> {
+pub fn set_tcp_user_timeout(socket: &SockRef<'_>, within: Duration) -> io::Result<()> {
     socket.set_tcp_user_timeout(Some(within))
 }
 
 /// Makes the OS acknowledge received data immediately. If this fails, the acknowledgement is only delayed.
-pub fn acknowledge_now(socket: &SockRef<'_>) {
+pub fn set_quick_ack(socket: &SockRef<'_>) {
     let _ = socket.set_tcp_quickack(true);
 }
 
 /// inotify watch for files that are renamed into a directory.
 #[derive(Debug)]
-pub struct Renames(OwnedFd);
+pub struct RenameWatcher(OwnedFd);
 
-impl Renames {
+impl RenameWatcher {
     /// Starts watching the directory.
     ///
     /// # Errors
     /// This process cannot watch any more directories.
-    pub fn of(folder: &Path) -> io::Result<Renames> {
+    pub fn new(folder: &Path) -> io::Result<RenameWatcher> {
         let reports = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
         inotify::add_watch(&reports, folder, WatchFlags::MOVED_TO)?;
-        Ok(Renames(reports))
+        Ok(RenameWatcher(reports))
     }
 
     /// Waits for a notification, or until the timeout expires.
@@ -81,7 +81,7 @@ impl Renames {
 ///
 /// # Errors
 /// The notification socket cannot be written.
-pub fn tell_service_manager(state: ServiceState) -> io::Result<()> {
+pub fn notify_service_manager(state: ServiceState) -> io::Result<()> {
     sd_notify::notify(&[match state {
         ServiceState::Ready => NotifyState::Ready,
         ServiceState::Alive => NotifyState::Watchdog,
@@ -90,6 +90,6 @@ pub fn tell_service_manager(state: ServiceState) -> io::Result<()> {
 }
 
 /// Interval within which systemd expects [`ServiceState::Alive`]; `None` if its watchdog is disabled.
-pub fn watchdog_within() -> Option<Duration> {
+pub fn watchdog_timeout() -> Option<Duration> {
     sd_notify::watchdog_enabled()
 }

@@ -9,7 +9,7 @@ use socket2::SockRef;
 use super::ServiceState;
 
 /// There is no `/proc`.
-pub fn kernel_report(_: impl AsRef<Path>) -> Option<String> {
+pub fn read_kernel_file(_: impl AsRef<Path>) -> Option<String> {
     None
 }
 
@@ -24,20 +24,20 @@ pub fn open_files() -> Option<u64> {
 }
 
 /// Does nothing: the OS default timeout applies.
-pub fn limit_unacknowledged(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
+pub fn set_tcp_user_timeout(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
     Ok(())
 }
 
 /// Does nothing: the OS decides when to acknowledge.
-pub fn acknowledge_now(_: &SockRef<'_>) {}
+pub fn set_quick_ack(_: &SockRef<'_>) {}
 
 /// Uninhabited, because rename notifications are not supported.
 #[derive(Debug)]
-pub enum Renames {}
+pub enum RenameWatcher {}
 
-impl Renames {
+impl RenameWatcher {
     /// Always fails.
-    pub fn of(_: &Path) -> io::Result<Renames> {
+    pub fn new(_: &Path) -> io::Result<RenameWatcher> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -48,11 +48,11 @@ impl Renames {
 }
 
 /// There is no systemd.
-pub fn tell_service_manager(_: ServiceState) -> io::Result<()> {
+pub fn notify_service_manager(_: ServiceState) -> io::Result<()> {
     Ok(())
 }
 
 /// There is no systemd.
-pub fn watchdog_within() -> Option<Duration> {
+pub fn watchdog_timeout() -> Option<Duration> {
     None
 }

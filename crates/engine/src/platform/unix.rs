@@ -16,7 +16,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 pub const HOME_VARIABLE: &str = "HOME";
 
 /// The default editor.
-pub const EDITOR: &str = "vi";
+pub const DEFAULT_EDITOR: &str = "vi";
 
 /// The open file limit that macOS grants if it reports no maximum: `OPEN_MAX` in setrlimit(2).
 const MACOS_FILES_MAX: u64 = 10_240;
@@ -51,15 +51,15 @@ impl StopSignals {
 
 /// The SIGHUP signal.
 #[derive(Debug)]
-pub struct Hangups(Signal);
+pub struct HangupSignal(Signal);
 
-impl Hangups {
+impl HangupSignal {
     /// Installs the handler, so that the signal no longer terminates the process.
     ///
     /// # Errors
     /// The handler could not be installed.
-    pub fn listen() -> io::Result<Hangups> {
-        signal(SignalKind::hangup()).map(Hangups)
+    pub fn listen() -> io::Result<HangupSignal> {
+        signal(SignalKind::hangup()).map(HangupSignal)
     }
 
     /// Completes at the next signal. Cancel safe.
@@ -76,7 +76,7 @@ pub fn open_files_max() -> Option<u64> {
 /// Raises the open file limit to the maximum allowed for this process. Shells and service managers usually set it to
 /// 1024, for programs that use `select`, but each client connection needs a file descriptor. If this fails, the current
 /// limit remains.
-pub fn raise_open_files() {
+pub fn raise_open_file_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let current = match maximum {
         None if cfg!(target_os = "macos") => current.map(|current| current.max(MACOS_FILES_MAX)),
@@ -89,7 +89,7 @@ pub fn raise_open_files() {
 ///
 /// # Errors
 /// The socket option could not be set.
-pub fn allow_restart(socket: &TcpSocket) -> io::Result<()> {
+pub fn allow_address_reuse(socket: &TcpSocket) -> io::Result<()> {
     socket.set_reuseaddr(true)
 }
 
@@ -118,7 +118,7 @@ impl FileStamp {
 }
 
 /// The path with these bytes, which come from [`OsStr::as_encoded_bytes`].
-pub fn path_of(bytes: &[u8]) -> PathBuf {
+pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
     OsStr::from_bytes(bytes).into()
 }
 
@@ -126,7 +126,7 @@ pub fn path_of(bytes: &[u8]) -> PathBuf {
 ///
 /// # Errors
 /// The file cannot be opened.
-pub fn folder_lock(folder: &Path) -> io::Result<File> {
+pub fn open_directory_lock(folder: &Path) -> io::Result<File> {
     File::open(folder)
 }
 
@@ -134,7 +134,7 @@ pub fn folder_lock(folder: &Path) -> io::Result<File> {
 ///
 /// # Errors
 /// This process is not permitted to change the owner.
-pub fn give_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
+pub fn chown_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
     let owner = fs::metadata(folder)?;
     if file.metadata()?.uid() != owner.uid() {
         fchown(file, Some(owner.uid()), Some(owner.gid()))?;
@@ -143,7 +143,7 @@ pub fn give_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
 }
 
 /// Whether the mode of a file grants any permission to users other than its owner.
-pub fn is_open_to_others(about: &Metadata) -> bool {
+pub fn is_accessible_by_others(about: &Metadata) -> bool {
     about.mode() & 0o077 != 0
 }
 

@@ -14,7 +14,7 @@ use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ct
 pub const HOME_VARIABLE: &str = "USERPROFILE";
 
 /// The default editor.
-pub const EDITOR: &str = "notepad";
+pub const DEFAULT_EDITOR: &str = "notepad";
 
 /// The shutdown events: Ctrl-C, Ctrl-Break, and closing the console window.
 #[derive(Debug)]
@@ -38,12 +38,12 @@ impl StopSignals {
 
 /// Windows has no SIGHUP.
 #[derive(Debug)]
-pub struct Hangups;
+pub struct HangupSignal;
 
-impl Hangups {
+impl HangupSignal {
     /// Does nothing.
-    pub fn listen() -> io::Result<Hangups> {
-        Ok(Hangups)
+    pub fn listen() -> io::Result<HangupSignal> {
+        Ok(HangupSignal)
     }
 
     /// Never completes.
@@ -58,11 +58,11 @@ pub fn open_files_max() -> Option<u64> {
 }
 
 /// Does nothing: Windows has no open file limit.
-pub fn raise_open_files() {}
+pub fn raise_open_file_limit() {}
 
 /// Does nothing: Windows always lets a restarted server bind its port. Its `SO_REUSEADDR` would let two servers listen
 /// on one port.
-pub fn allow_restart(_: &TcpSocket) -> io::Result<()> {
+pub fn allow_address_reuse(_: &TcpSocket) -> io::Result<()> {
     Ok(())
 }
 
@@ -87,24 +87,24 @@ impl FileStamp {
 }
 
 /// The path with these bytes, which are UTF-8 for every valid name.
-pub fn path_of(bytes: &[u8]) -> PathBuf {
+pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
     String::from_utf8_lossy(bytes).into_owned().into()
 }
 
 /// A directory cannot be locked, so this opens an empty file in it.
-pub fn folder_lock(folder: &Path) -> io::Result<File> {
+pub fn open_directory_lock(folder: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.write(true).create(true).truncate(false);
     options.open(folder.join(".lock"))
 }
 
 /// Does nothing: files inherit the permissions of their directory.
-pub fn give_to_owner_of(_: &Path, _: &File) -> io::Result<()> {
+pub fn chown_to_owner_of(_: &Path, _: &File) -> io::Result<()> {
     Ok(())
 }
 
 /// Windows files have no Unix mode.
-pub fn is_open_to_others(_: &Metadata) -> bool {
+pub fn is_accessible_by_others(_: &Metadata) -> bool {
     false
 }
 

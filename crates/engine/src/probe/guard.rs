@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use domain::model::Subnet;
 
 /// Cloud metadata services, which give credentials to any process on the machine. Link-local ones are rejected anyway.
-const METADATA: [IpAddr; 4] = [
+const CLOUD_METADATA_ADDRESSES: [IpAddr; 4] = [
     // Alibaba Cloud
     IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
     // Oracle Cloud
@@ -20,23 +20,23 @@ const METADATA: [IpAddr; 4] = [
 /// Decides which addresses health checks may contact. Only addresses that can belong to an instance on another machine
 /// are allowed. Loopback, link-local, multicast and unspecified addresses and cloud metadata services are rejected.
 #[derive(Clone, Debug)]
-pub struct Guard {
+pub struct AddressGuard {
     /// Networks that are always allowed.
     allowed: Vec<Subnet>,
     /// Ports that may be contacted.
     ports: Vec<RangeInclusive<u16>>,
 }
 
-impl Default for Guard {
-    fn default() -> Guard {
-        Guard::new(Vec::new(), vec![1..=u16::MAX])
+impl Default for AddressGuard {
+    fn default() -> AddressGuard {
+        AddressGuard::new(Vec::new(), vec![1..=u16::MAX])
     }
 }
 
-impl Guard {
+impl AddressGuard {
     /// Creates a guard that additionally allows these networks, and allows only these ports.
-    pub fn new(allowed: Vec<Subnet>, ports: Vec<RangeInclusive<u16>>) -> Guard {
-        Guard { allowed, ports }
+    pub fn new(allowed: Vec<Subnet>, ports: Vec<RangeInclusive<u16>>) -> AddressGuard {
+        AddressGuard { allowed, ports }
     }
 
     /// True if a check may contact this address. Names must be resolved first; the address checked here must be the one
@@ -50,7 +50,7 @@ impl Guard {
             return true;
         }
         let inner = match address {
-            IpAddr::V6(address) => carried(address),
+            IpAddr::V6(address) => embedded_ipv4(address),
             IpAddr::V4(_) => None,
         };
         is_another_machine(address) && inner.is_none_or(is_another_machine)
@@ -58,7 +58,7 @@ impl Guard {
 }
 
 fn is_another_machine(address: IpAddr) -> bool {
-    if METADATA.contains(&address) || address.is_unspecified() || address.is_loopback() {
+    if CLOUD_METADATA_ADDRESSES.contains(&address) || address.is_unspecified() || address.is_loopback() {
         return false;
     }
     match address {
@@ -71,7 +71,7 @@ fn is_another_machine(address: IpAddr) -> bool {
 
 /// The IPv4 address that a translator or tunnel would reach for this IPv6 address (RFC 6052 §2.1, RFC 3056 §2, and the
 /// deprecated IPv4-compatible addresses of RFC 4291 §2.5.5.1).
-fn carried(address: Ipv6Addr) -> Option<IpAddr> {
+fn embedded_ipv4(address: Ipv6Addr) -> Option<IpAddr> {
     let last_four = |[.., a, b, c, d]: [u8; 16]| Ipv4Addr::new(a, b, c, d);
     let bytes = address.octets();
     match address.segments() {
@@ -88,13 +88,13 @@ fn carried(address: Ipv6Addr) -> Option<IpAddr> {
 mod tests {
     use super::*;
 
-    fn allows(guard: &Guard, address: &str) -> bool {
+    fn allows(guard: &AddressGuard, address: &str) -> bool {
         guard.allows(address.parse().expect("an address"), 80)
     }
 
     #[test]
-    fn this_machine_its_links_and_metadata_are_refused_in_every_spelling() {
-        let guard = Guard::default();
+    fn local_link_local_and_metadata_addresses_are_rejected_in_all_forms() {
+        let guard = AddressGuard::default();
         for refused in [
             "127.0.0.1",
             "127.8.8.8",
@@ -135,10 +135,10 @@ mod tests {
     }
 
     #[test]
-    fn networks_and_ports_are_as_an_operator_says() {
+    fn configured_networks_and_ports_apply() {
         let networks =
             ["127.0.0.0/8", "fe80::/10", "169.254.7.7"].map(|text| text.parse().expect("a network"));
-        let guard = Guard::new(networks.into(), vec![80..=80, 8_000..=8_999]);
+        let guard = AddressGuard::new(networks.into(), vec![80..=80, 8_000..=8_999]);
         for allowed in ["127.0.0.1", "127.255.0.1", "fe80::1", "169.254.7.7", "10.0.0.1"] {
             assert!(allows(&guard, allowed), "{allowed}");
         }

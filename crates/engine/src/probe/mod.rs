@@ -11,21 +11,21 @@
 //!
 //! An instance is checked by the node that is responsible for its service. Any user who may register instances chooses
 //! the addresses, and could thereby make this node send requests into the internal network. Checks are therefore
-//! disabled unless an operator enables them. They never contact this machine or link-local addresses ([`Guard`]),
+//! disabled unless an operator enables them. They never contact this machine or link-local addresses ([`AddressGuard`]),
 //! follow no redirects and read only one line of a response. A node runs at most 64 checks concurrently.
 //!
 //! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
 //! readers see.
 
-mod ask;
 mod guard;
-mod plan;
+mod prober;
 mod runner;
+mod schedule;
 
-pub use ask::Asker;
-pub use guard::Guard;
-pub use plan::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
-pub use runner::{Allowed, Probes, ProbesParts, Report, UNDER_WAY_MAX};
+pub use guard::AddressGuard;
+pub use prober::Prober;
+pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, Probes, ProbesParts, ReportHealthChanges};
+pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 
 #[cfg(test)]
 mod tests;

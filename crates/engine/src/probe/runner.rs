@@ -12,23 +12,23 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use super::ask::Asker;
-use super::plan::{InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
+use super::prober::Prober;
+use super::schedule::{InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 use crate::clock;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Checker, Replicated};
 
 /// Maximum number of concurrent checks on a node. Additional ones wait.
-pub const UNDER_WAY_MAX: usize = 64;
+pub const CONCURRENT_CHECKS_MAX: usize = 64;
 /// Interval at which the schedule is polled if nothing is due.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of health changes waiting to be reported. Additional ones are dropped; the next check of the instance
 /// detects them again.
-const WAITING_MAX: usize = 65_536;
+const PENDING_CHANGES_MAX: usize = 65_536;
 
 /// Which checks an operator allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Allowed {
+pub enum AllowedChecks {
     /// No checks. Instances keep the health with which they were registered.
     #[default]
     Off,
@@ -40,19 +40,19 @@ pub enum Allowed {
 
 /// Writes health changes to the log, at most as many as fit in one command. The future also completes on failure: the
 /// next checks detect the same changes again.
-pub type Report =
+pub type ReportHealthChanges =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// Arguments of [`Probes::new`].
 pub struct ProbesParts {
     /// Which checks are allowed.
-    pub allowed: Allowed,
+    pub allowed: AllowedChecks,
     /// Runs the checks.
-    pub asker: Arc<Asker>,
+    pub asker: Arc<Prober>,
     /// True for services that this node is responsible for.
     pub is_ours: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
     /// Writes health changes to the log.
-    pub report: Report,
+    pub report: ReportHealthChanges,
     /// Maximum number of changes in one report.
     pub report_max: usize,
 }
@@ -75,7 +75,7 @@ impl fmt::Debug for Probes {
 }
 
 /// Checks and reports in progress.
-struct Work {
+struct ProbeTasks {
     asking: JoinSet<(Probe, ProbeResult)>,
     /// Changes that are not reported yet, the newest for each instance.
     waiting: BTreeMap<InstanceKey, bool>,
@@ -97,14 +97,14 @@ impl Probes {
     }
 
     /// True if checks are disabled, in which case changes of the replicated state need not be delivered.
-    pub fn is_off(&self) -> bool {
-        self.parts.allowed == Allowed::Off
+    pub fn is_disabled(&self) -> bool {
+        self.parts.allowed == AllowedChecks::Off
     }
 
     /// Applies a change of the replicated state. Takes a short lock and never waits.
     pub fn apply_change(&self, change: &Replicated) {
         let instance = matches!(change, Replicated::Instance { set: Some(_), .. });
-        if self.is_off() {
+        if self.is_disabled() {
             if instance && !self.has_logged_off.swap(true, Ordering::Relaxed) {
                 tracing::info!(
                     "health checks are disabled (RNACOS_NAMING_HEALTH_CHECKS): persistent instances keep the health \
@@ -122,7 +122,7 @@ impl Probes {
 
     /// Replaces all entries with the current replicated state, at startup or after a snapshot.
     pub fn replace_all(&self, rows: impl IntoIterator<Item = Replicated>) {
-        if self.is_off() {
+        if self.is_disabled() {
             return;
         }
         self.lock().replace_all(self.now_ms(), rows);
@@ -154,38 +154,38 @@ impl Probes {
     /// # Cancel safety
     /// Dropping the future cancels the checks in progress. Later checks produce the same results.
     pub async fn run(self: Arc<Self>) {
-        if self.is_off() {
+        if self.is_disabled() {
             return;
         }
-        let mut work = Work {
+        let mut work = ProbeTasks {
             asking: JoinSet::new(),
             waiting: BTreeMap::new(),
             reporting: None,
         };
         loop {
-            let next = self.begin_due(&mut work);
-            self.begin_report(&mut work);
+            let next = self.start_due_checks(&mut work);
+            self.start_report(&mut work);
             tokio::select! {
                 () = sleep_until(next) => {}
                 () = self.changed.notified() => {}
                 Some(done) = work.asking.join_next() => match done {
-                    Ok((probe, found)) => self.take(&mut work, probe, found),
+                    Ok((probe, found)) => self.handle_result(&mut work, probe, found),
                     // A bug: the instance is not checked again until the settings of its cluster change.
                     Err(error) => tracing::error!(
                         %error,
                         "health check panicked: the instance will not be checked until its cluster settings change"
                     ),
                 },
-                () = reported(&mut work.reporting) => work.reporting = None,
+                () = wait_for_report(&mut work.reporting) => work.reporting = None,
             }
         }
     }
 
     /// Starts the checks that are due, up to the limit. Returns the time of the next call.
-    fn begin_due(&self, work: &mut Work) -> Instant {
+    fn start_due_checks(&self, work: &mut ProbeTasks) -> Instant {
         let mut plan = self.lock();
         let now_ms = self.now_ms();
-        while work.asking.len() < UNDER_WAY_MAX {
+        while work.asking.len() < CONCURRENT_CHECKS_MAX {
             let Some(probe) = plan.take_due(now_ms, |service| (self.parts.is_ours)(service)) else {
                 break;
             };
@@ -193,28 +193,28 @@ impl Probes {
             let allowed = self.allows(&probe.checker);
             work.asking.spawn(async move {
                 let found = match allowed {
-                    true => asker.ask(&probe).await,
+                    true => asker.check(&probe).await,
                     false => ProbeResult::Forbidden,
                 };
                 (probe, found)
             });
         }
-        let full = work.asking.len() >= UNDER_WAY_MAX;
+        let full = work.asking.len() >= CONCURRENT_CHECKS_MAX;
         match plan.next_due_ms() {
             // At the limit, the end of any check triggers the next call.
             Some(due_ms) if !full => self.began + Duration::from_millis(due_ms),
-            _ => clock::now() + IDLE,
+            _ => clock::now() + IDLE_POLL_INTERVAL,
         }
     }
 
     fn allows(&self, checker: &Checker) -> bool {
         match (self.parts.allowed, checker) {
-            (Allowed::All, _) | (Allowed::Tcp, Checker::Tcp) => true,
-            (Allowed::Off | Allowed::Tcp, _) => false,
+            (AllowedChecks::All, _) | (AllowedChecks::Tcp, Checker::Tcp) => true,
+            (AllowedChecks::Off | AllowedChecks::Tcp, _) => false,
         }
     }
 
-    fn take(&self, work: &mut Work, probe: Probe, found: ProbeResult) {
+    fn handle_result(&self, work: &mut ProbeTasks, probe: Probe, found: ProbeResult) {
         if found == ProbeResult::Forbidden && !self.has_warned_of_forbidden.swap(true, Ordering::Relaxed) {
             let (service, endpoint) = &probe.place;
             tracing::warn!(
@@ -225,16 +225,16 @@ impl Probes {
                  are not logged"
             );
         }
-        let changed = self.lock().found(self.now_ms(), probe, found);
+        let changed = self.lock().record_result(self.now_ms(), probe, found);
         if let Some((place, healthy)) = changed
-            && (work.waiting.len() < WAITING_MAX || work.waiting.contains_key(&place))
+            && (work.waiting.len() < PENDING_CHANGES_MAX || work.waiting.contains_key(&place))
         {
             work.waiting.insert(place, healthy);
         }
     }
 
     /// Reports all pending changes in one batch, unless a report is in progress. Batches therefore grow under load.
-    fn begin_report(&self, work: &mut Work) {
+    fn start_report(&self, work: &mut ProbeTasks) {
         if work.reporting.is_some() || work.waiting.is_empty() {
             return;
         }
@@ -259,7 +259,7 @@ impl Probes {
 }
 
 /// Completes when the report in progress does; never if there is none.
-async fn reported(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
+async fn wait_for_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
     match reporting {
         Some(reporting) => reporting.await,
         None => std::future::pending().await,

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use super::*;
 use crate::shutdown::Shutdown;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{ClusterMetadata, Persistent, Replicated};
+use domain::naming::{ClusterMetadata, Replicated, StoredInstance};
 
 fn service() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
@@ -21,7 +21,7 @@ fn instance(port: u16, healthy: bool) -> Replicated {
     Replicated::Instance {
         service: service(),
         endpoint: Endpoint::new("127.0.0.1", port, "c"),
-        set: Some(Persistent {
+        set: Some(StoredInstance {
             instance: Arc::default(),
             healthy,
         }),
@@ -44,7 +44,7 @@ fn cluster(checker: &str) -> Replicated {
 type HealthReports = mpsc::Receiver<(u16, bool)>;
 
 /// Starts health checks whose reports are applied to the schedule, as the log would apply them.
-fn start(allowed: Allowed, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probes>, HealthReports) {
+fn start(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probes>, HealthReports) {
     let (sender, told) = mpsc::channel(1_000);
     let probes: Arc<Mutex<Option<Arc<Probes>>>> = Arc::default();
     let log = Arc::clone(&probes);
@@ -60,10 +60,10 @@ fn start(allowed: Allowed, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probe
     let networks = networks.iter().map(|text| text.parse().expect("a network"));
     let made = Probes::new(ProbesParts {
         allowed,
-        asker: Arc::new(Asker {
+        asker: Arc::new(Prober {
             connect_timeout: NEVER,
             answer_timeout: NEVER,
-            ..Asker::new(Guard::new(networks.collect(), vec![1..=u16::MAX]))
+            ..Prober::new(AddressGuard::new(networks.collect(), vec![1..=u16::MAX]))
         }),
         is_ours: Box::new(|_| true),
         report: Box::new(report),
@@ -105,9 +105,9 @@ async fn next(told: &mut HealthReports) -> (u16, bool) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_listener_is_well_and_a_closed_port_is_not() {
+async fn open_port_is_healthy_and_closed_port_is_not() {
     let shutdown = Shutdown::new();
-    let (probes, mut told) = start(Allowed::Tcp, &["127.0.0.0/8"], &shutdown);
+    let (probes, mut told) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
     probes.apply_change(&instance(port, false));
@@ -119,11 +119,11 @@ async fn a_listener_is_well_and_a_closed_port_is_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_is_as_expected_or_not_and_no_redirect_is_followed() {
+async fn http_status_is_checked_and_redirects_are_not_followed() {
     let shutdown = Shutdown::new();
     let (status, asked) = (Arc::new(AtomicU16::new(204)), Arc::default());
     let port = http_server(Arc::clone(&status), Arc::clone(&asked), &shutdown).await;
-    let (probes, mut told) = start(Allowed::All, &["127.0.0.1"], &shutdown);
+    let (probes, mut told) = start(AllowedChecks::All, &["127.0.0.1"], &shutdown);
     probes.apply_change(&cluster(
         "{\"type\":\"HTTP\",\"path\":\"/up\",\"expectedResponseCode\":204}",
     ));
@@ -146,10 +146,10 @@ async fn an_answer_is_as_expected_or_not_and_no_redirect_is_followed() {
 
 /// The server accepts the connection but sends nothing, so the response timeout expires.
 #[tokio::test(start_paused = true)]
-async fn who_does_not_answer_is_ill() {
+async fn unresponsive_instance_is_unhealthy() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
-    let asker = Asker::new(Guard::new(
+    let asker = Prober::new(AddressGuard::new(
         vec!["127.0.0.1".parse().expect("a network")],
         vec![1..=u16::MAX],
     ));
@@ -158,14 +158,14 @@ async fn who_does_not_answer_is_ill() {
     plan.apply_change(0, &instance(port, true));
     let probe = plan.take_due(60_000, |_| true).expect("due");
     assert_eq!(
-        asker.ask(&probe).await,
+        asker.check(&probe).await,
         ProbeResult::Ill(CheckFailure::NoResponse)
     );
 }
 
 /// A host name is treated like its address and cannot bypass the guard.
 #[tokio::test]
-async fn a_name_is_judged_by_its_address() {
+async fn guard_checks_resolved_address() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
     let mut plan = ProbeSchedule::default();
@@ -174,29 +174,29 @@ async fn a_name_is_judged_by_its_address() {
         &Replicated::Instance {
             service: service(),
             endpoint: Endpoint::new("localhost", port, "c"),
-            set: Some(Persistent {
+            set: Some(StoredInstance {
                 instance: Arc::default(),
                 healthy: true,
             }),
         },
     );
     let probe = plan.take_due(60_000, |_| true).expect("due");
-    let strict = Asker {
+    let strict = Prober {
         connect_timeout: NEVER,
-        ..Asker::new(Guard::default())
+        ..Prober::new(AddressGuard::default())
     };
-    assert_eq!(strict.ask(&probe).await, ProbeResult::Forbidden);
+    assert_eq!(strict.check(&probe).await, ProbeResult::Forbidden);
 }
 
 /// If checks are not allowed, none is run and the health stays as registered.
 #[tokio::test(start_paused = true)]
-async fn nobody_is_asked_unless_the_operator_allows_it() {
+async fn no_check_runs_unless_allowed() {
     for (allowed, networks, checker) in [
-        (Allowed::Off, &["127.0.0.0/8"][..], "{\"type\":\"TCP\"}"),
-        (Allowed::All, &[][..], "{\"type\":\"TCP\"}"),
-        (Allowed::Tcp, &["127.0.0.0/8"][..], "{\"type\":\"HTTP\"}"),
-        (Allowed::All, &["127.0.0.0/8"][..], "{\"type\":\"NONE\"}"),
-        (Allowed::All, &["127.0.0.0/8"][..], "{\"type\":\"MYSQL\"}"),
+        (AllowedChecks::Off, &["127.0.0.0/8"][..], "{\"type\":\"TCP\"}"),
+        (AllowedChecks::All, &[][..], "{\"type\":\"TCP\"}"),
+        (AllowedChecks::Tcp, &["127.0.0.0/8"][..], "{\"type\":\"HTTP\"}"),
+        (AllowedChecks::All, &["127.0.0.0/8"][..], "{\"type\":\"NONE\"}"),
+        (AllowedChecks::All, &["127.0.0.0/8"][..], "{\"type\":\"MYSQL\"}"),
     ] {
         let shutdown = Shutdown::new();
         let (probes, mut told) = start(allowed, networks, &shutdown);
@@ -214,9 +214,9 @@ async fn nobody_is_asked_unless_the_operator_allows_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_are_checked_a_few_at_a_time() {
+async fn concurrent_checks_are_limited() {
     let shutdown = Shutdown::new();
-    let (probes, mut told) = start(Allowed::Tcp, &["127.0.0.0/8"], &shutdown);
+    let (probes, mut told) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
     // Ports without a listener. They are bound by the test, so that no other process can listen on them.
     let mut kept = Vec::new();
     for _ in 0..200 {

@@ -10,22 +10,22 @@ use tokio::time::Instant;
 use super::config_watcher::ConfigWatcher;
 use super::fuzzy::FuzzyPush;
 use super::listeners::Listeners;
-use super::newcomers::{Newcomer, Recent};
+use super::new_clients::{NewClient, RecentChanges};
 use super::watch::Watch;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::Push;
-use domain::config::{ClientLabels, GrayRule, HeldVersion, Versions};
+use domain::config::{ClientConfigVersion, ClientLabels, GrayRule, Versions};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
 
 /// Maximum number of watches added, removed or copied per lock acquisition, which takes about 50 µs. The applier needs
 /// the same lock.
-pub(super) const LOCKED_STEP: usize = 256;
+pub(super) const WATCHES_PER_LOCK: usize = 256;
 
 /// Number of watchers that are marked before the task yields.
-const MARKS_PER_TURN: usize = 1_024;
+const MARKS_PER_YIELD: usize = 1_024;
 
 /// Error: the memory budget for watches is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,7 +38,7 @@ pub struct ConfigPush {
     shared: Mutex<ConfigListeners>,
     /// Wakes the pusher.
     changed: Notify,
-    /// Sequence number of the last change that a [`Newcomer`] must be notified of.
+    /// Sequence number of the last change that a [`NewClient`] must be notified of.
     newcomers: watch::Sender<u64>,
     /// Counters.
     pub metrics: Push,
@@ -48,11 +48,11 @@ pub struct ConfigPush {
 
 #[derive(Debug, Default)]
 pub(super) struct ConfigListeners {
-    pub(super) listeners: Listeners<ConfigKey, HeldVersion, Arc<ConfigWatcher>>,
+    pub(super) listeners: Listeners<ConfigKey, ClientConfigVersion, Arc<ConfigWatcher>>,
     /// Number of clients that are waiting in a long poll.
     pub(super) long_polls: usize,
     /// Recent changes, for clients that connect after them.
-    pub(super) recent: Recent,
+    pub(super) recent: RecentChanges,
     /// Watched configs that have changed and whose clients have not been marked yet. There is at most one entry for
     /// each watched config.
     due: HashMap<ConfigKey, DueChange>,
@@ -80,7 +80,7 @@ impl DueChange {
     /// The Java server notifies all listeners. This server skips clients for which the content is the same before and
     /// after the change. The MD5 that a client last sent is not considered, because the client may have read different
     /// content since.
-    fn concerns(&self, watcher: &ConfigWatcher) -> bool {
+    fn affects(&self, watcher: &ConfigWatcher) -> bool {
         match self.once.as_deref() {
             None => true,
             Some((before, after)) if before.grays.is_empty() && after.grays.is_empty() => true,
@@ -92,7 +92,7 @@ impl DueChange {
 }
 
 impl ConfigPush {
-    /// Creates an instance without watches. Listeners that exceed the capacity are rejected ([`Listeners::has_room`]).
+    /// Creates an instance without watches. Listeners that exceed the capacity are rejected ([`Listeners::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
         let push = ConfigPush::default();
         push.lock().listeners = Listeners::new(capacity);
@@ -105,9 +105,9 @@ impl ConfigPush {
         let now = clock::now();
         let mut shared = self.lock();
         for event in events {
-            self.note_existence(&event);
+            self.record_existence(&event);
             if let Event::ConfigChanged { key, .. } = &event {
-                shared.recent.note(key.clone(), now);
+                shared.recent.record(key.clone(), now);
             }
             match event {
                 Event::ConfigChanged {
@@ -143,7 +143,7 @@ impl ConfigPush {
         }
     }
 
-    fn note_existence(&self, event: &Event) {
+    fn record_existence(&self, event: &Event) {
         match event {
             Event::ConfigChanged {
                 key, before, after, ..
@@ -174,7 +174,7 @@ impl ConfigPush {
         let (due, reloaded, noted) = {
             let mut shared = self.lock();
             let due = std::mem::take(&mut shared.due);
-            (due, shared.reloaded.take(), shared.recent.noted())
+            (due, shared.reloaded.take(), shared.recent.last_sequence())
         };
         let mut marked = 0;
         if let Some(since) = reloaded {
@@ -185,7 +185,7 @@ impl ConfigPush {
             };
             for watcher in everybody {
                 watcher.mark_all(since);
-                give_way(&mut marked).await;
+                yield_periodically(&mut marked).await;
             }
         }
         for (key, change) in due {
@@ -209,17 +209,19 @@ impl ConfigPush {
             // Under the lock only pointers are copied, because waking a task takes far longer.
             let step: Vec<_> = {
                 let shared = self.lock();
-                let (watches, next) = shared.listeners.of_key_below(key, below, LOCKED_STEP);
+                let (watches, next) = shared
+                    .listeners
+                    .watches_of_key_below(key, below, WATCHES_PER_LOCK);
                 below = next;
                 watches
                     .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
                     .collect()
             };
             for (watcher, slot) in step {
-                if change.concerns(&watcher) {
+                if change.affects(&watcher) {
                     watcher.mark(slot, change.since);
                 }
-                give_way(marked).await;
+                yield_periodically(marked).await;
             }
         }
     }
@@ -241,10 +243,10 @@ impl ConfigPush {
 
     /// Registers a client that is expected to listen to configs in a namespace but has not specified them yet.
     /// `namespace` may be any alias of the namespace.
-    pub fn expect(self: &Arc<Self>, namespace: &str) -> Newcomer {
+    pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> NewClient {
         // Subscribe first, so that no change in between is missed.
         let last_change = self.newcomers.subscribe();
-        Newcomer::new(
+        NewClient::new(
             Arc::clone(self),
             NamespaceId::new(namespace),
             last_change,
@@ -262,30 +264,30 @@ impl ConfigPush {
         self: &Arc<Self>,
         ip: &str,
         tag: Option<&str>,
-        keys: impl Iterator<Item = (&'a mut ConfigKey, HeldVersion)>,
+        keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
     ) -> Result<Watch, TooManyWatches> {
         let mut watch = self.open("", ip, tag, None);
         let mut keys = keys.peekable();
         while keys.peek().is_some() {
             // On an error, dropping `watch` removes what was registered so far.
-            watch.add_some(keys.by_ref().take(LOCKED_STEP))?;
+            watch.add_batch(keys.by_ref().take(WATCHES_PER_LOCK))?;
         }
         Ok(watch)
     }
 
     /// Addresses of the clients that listen to a config, and the version that each has.
-    pub fn listeners_of(&self, key: &ConfigKey) -> BTreeMap<String, HeldVersion> {
+    pub fn listeners_of(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
         let shared = self.lock();
-        let found = shared.listeners.of_key(key);
+        let found = shared.listeners.watches_of_key(key);
         found
             .map(|(watcher, _, seen)| (watcher.ip().to_owned(), *seen))
             .collect()
     }
 
     /// The clients that listen to a config, and the version that each has.
-    pub fn clients_of(&self, key: &ConfigKey) -> Vec<(Arc<ConfigWatcher>, HeldVersion)> {
+    pub fn clients_of(&self, key: &ConfigKey) -> Vec<(Arc<ConfigWatcher>, ClientConfigVersion)> {
         let shared = self.lock();
-        let found = shared.listeners.of_key(key);
+        let found = shared.listeners.watches_of_key(key);
         found
             .map(|(watcher, slot, seen)| (Arc::clone(watcher), watcher.version(slot, *seen)))
             .collect()
@@ -295,7 +297,7 @@ impl ConfigPush {
     pub fn matching(&self, key: &ConfigKey, rule: &GrayRule) -> (usize, Vec<String>) {
         let shared = self.lock();
         let (mut all, mut matching) = (0, Vec::new());
-        for (watcher, ..) in shared.listeners.of_key(key) {
+        for (watcher, ..) in shared.listeners.watches_of_key(key) {
             all += 1;
             if watcher.as_client(|client| rule.matches(client)) {
                 matching.push(watcher.ip().to_owned());
@@ -305,20 +307,20 @@ impl ConfigPush {
     }
 
     /// The configs that clients at an address listen to, and the version that they have.
-    pub fn listened_from(&self, ip: &str) -> BTreeMap<ConfigKey, HeldVersion> {
+    pub fn configs_by_address(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
         let shared = self.lock();
         let watchers = shared
             .listeners
             .owners()
             .filter(|(_, watcher)| address::same_host(watcher.ip(), ip));
         watchers
-            .flat_map(|(id, _)| shared.listeners.of_watcher(id))
+            .flat_map(|(id, _)| shared.listeners.watches_of_watcher(id))
             .map(|(key, seen)| (key.clone(), *seen))
             .collect()
     }
 
     /// Returns the watcher and the configs of each client whose address `is_wanted` accepts.
-    pub fn watched_from(
+    pub fn watches_by_address(
         &self,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Vec<(Arc<ConfigWatcher>, Vec<ConfigKey>)> {
@@ -329,7 +331,10 @@ impl ConfigPush {
             .filter(|(_, watcher)| is_wanted(watcher.ip()));
         watchers
             .map(|(id, watcher)| {
-                let keys = shared.listeners.of_watcher(id).map(|(key, _)| key.clone());
+                let keys = shared
+                    .listeners
+                    .watches_of_watcher(id)
+                    .map(|(key, _)| key.clone());
                 (Arc::clone(watcher), keys.collect())
             })
             .collect()
@@ -340,12 +345,12 @@ impl ConfigPush {
     pub fn notify_again(
         &self,
         key: &ConfigKey,
-        is_wanted: impl Fn(&ConfigWatcher, HeldVersion) -> bool,
+        is_wanted: impl Fn(&ConfigWatcher, ClientConfigVersion) -> bool,
     ) -> usize {
         let now = clock::now();
         let late: Vec<_> = {
             let shared = self.lock();
-            let watches = shared.listeners.of_key(key);
+            let watches = shared.listeners.watches_of_key(key);
             watches
                 .filter(|(watcher, slot, seen)| is_wanted(watcher, watcher.version(*slot, **seen)))
                 .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
@@ -375,10 +380,10 @@ impl ConfigPush {
     }
 }
 
-/// Yields to other tasks after every [`MARKS_PER_TURN`] calls.
-pub(super) async fn give_way(marked: &mut usize) {
+/// Yields to other tasks after every [`MARKS_PER_YIELD`] calls.
+pub(super) async fn yield_periodically(marked: &mut usize) {
     *marked += 1;
-    if marked.is_multiple_of(MARKS_PER_TURN) {
+    if marked.is_multiple_of(MARKS_PER_YIELD) {
         tokio::task::yield_now().await;
     }
 }
@@ -390,7 +395,7 @@ mod tests {
     use raft::Index;
 
     use super::super::listeners::Slot;
-    use super::super::marks::Which;
+    use super::super::marks::ItemSelection;
     use super::*;
     use crate::capacity::{WATCH_BYTES_MIN, connections_for};
     use domain::model::{Md5, NamespaceId};
@@ -410,40 +415,40 @@ mod tests {
 
     fn watch(push: &Arc<ConfigPush>, ip: &str, names: &[&str]) -> Watch {
         let mut keys: Vec<_> = names.iter().map(|name| key(name)).collect();
-        let keys = keys.iter_mut().map(|key| (key, HeldVersion::Nothing));
+        let keys = keys.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
         push.watch(ip, None, keys).expect("there is room")
     }
 
-    async fn notified(watch: &Watch) -> Option<Which<Slot>> {
+    async fn notified(watch: &Watch) -> Option<ItemSelection<Slot>> {
         let due = tokio::time::timeout(Duration::from_secs(1), watch.watcher().due()).await;
         due.ok().map(|due| due.which)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_wakes_its_watchers_and_nobody_else() {
+    async fn change_wakes_only_its_watchers() {
         let push = ConfigPush::new(Arc::default());
         let (a, b) = (watch(&push, "1", &["x", "y"]), watch(&push, "2", &["y", "z"]));
         push.on_change(vec![changed("x"), changed("none"), changed("x")]);
         assert_eq!(push.lock().due.len(), 1, "what nobody watches is not kept");
         push.mark_changed().await;
-        assert_eq!(notified(&a).await, Some(Which::Some([Slot(0)].into())));
+        assert_eq!(notified(&a).await, Some(ItemSelection::Some([Slot(0)].into())));
         assert_eq!(notified(&b).await, None);
         push.on_change(vec![changed("y")]);
         push.mark_changed().await;
-        assert_eq!(notified(&a).await, Some(Which::Some([Slot(1)].into())));
-        assert_eq!(notified(&b).await, Some(Which::Some([Slot(0)].into())));
+        assert_eq!(notified(&a).await, Some(ItemSelection::Some([Slot(1)].into())));
+        assert_eq!(notified(&b).await, Some(ItemSelection::Some([Slot(0)].into())));
         push.on_change(vec![Event::Reloaded { index: Index(9) }]);
         push.mark_changed().await;
         assert_eq!(
             (notified(&a).await, notified(&b).await),
-            (Some(Which::All), Some(Which::All))
+            (Some(ItemSelection::All), Some(ItemSelection::All))
         );
     }
 
     #[test]
-    fn a_dropped_watch_is_forgotten_whole() {
+    fn dropped_watch_is_fully_removed() {
         let push = ConfigPush::new(Arc::default());
-        let names: Vec<String> = (0..3 * LOCKED_STEP + 1).map(|n| n.to_string()).collect();
+        let names: Vec<String> = (0..3 * WATCHES_PER_LOCK + 1).map(|n| n.to_string()).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let many = watch(&push, "1", &names);
         let one = watch(&push, "2", &["5"]);
@@ -456,15 +461,19 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_bound_listeners_are_refused_and_leave_nothing() {
+    fn listeners_over_limit_are_rejected_without_leak() {
         let push = ConfigPush::new(Arc::default());
         let name = |number| key(&format!("{}{number}", "d".repeat(1 << 20)));
         let mut long: Vec<_> = (0..128).map(name).collect();
-        let long = long.iter_mut().map(|key| (key, HeldVersion::Nothing));
+        let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
         let held = push.watch("1", None, long).expect("there is room");
         let before = push.load();
         let mut keys = [key("a"), key("b")];
-        let refused = push.watch("2", None, keys.iter_mut().map(|key| (key, HeldVersion::Nothing)));
+        let refused = push.watch(
+            "2",
+            None,
+            keys.iter_mut().map(|key| (key, ClientConfigVersion::Nothing)),
+        );
         assert!(matches!(refused, Err(TooManyWatches)));
         drop(refused);
         assert_eq!(push.load(), before);
@@ -473,23 +482,23 @@ mod tests {
     }
 
     #[test]
-    fn a_node_with_more_memory_takes_more_listeners() {
+    fn listener_limit_grows_with_memory() {
         let taken_with = |memory_bytes| {
             let capacity = Capacity::new(memory_bytes, connections_for(memory_bytes), usize::MAX);
             let mut watch = ConfigPush::new(Arc::new(capacity)).open("", "1", None, None);
             let mut long = key(&"d".repeat(1 << 20));
-            std::iter::from_fn(|| watch.add(&mut long, HeldVersion::Nothing).ok()).count()
+            std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Nothing).ok()).count()
         };
         assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
     }
 
     /// A few connections that listen to as much as possible must not exhaust the memory for all others.
     #[test]
-    fn a_few_that_want_everything_leave_room_for_others() {
+    fn greedy_clients_cannot_exhaust_budget() {
         let push = ConfigPush::new(Arc::default());
         let add = |watch: &mut Watch, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
-            watch.add(&mut key(&name), HeldVersion::Nothing).is_ok()
+            watch.add(&mut key(&name), ClientConfigVersion::Nothing).is_ok()
         };
         let mut greedy: Vec<_> = (0..6).map(|_| push.open("", "1", None, None)).collect();
         let taken: Vec<usize> = greedy
@@ -514,25 +523,25 @@ mod tests {
     }
 
     #[test]
-    fn who_listens_to_what() {
+    fn listeners_are_queryable_by_config_and_address() {
         let push = ConfigPush::new(Arc::default());
         let md5 = Md5::of(b"1");
         let mut keys = [key("a"), key("b")];
-        let seen = [HeldVersion::Md5(md5), HeldVersion::Nothing];
+        let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Nothing];
         let _first = push.watch("10.0.0.1", None, keys.iter_mut().zip(seen)).unwrap();
         let _second = watch(&push, "10.0.0.2", &["b"]);
         assert_eq!(
             push.listeners_of(&key("a")),
-            BTreeMap::from([("10.0.0.1".to_owned(), HeldVersion::Md5(md5))])
+            BTreeMap::from([("10.0.0.1".to_owned(), ClientConfigVersion::Md5(md5))])
         );
         assert_eq!(push.listeners_of(&key("b")).len(), 2);
         assert_eq!(
-            push.listened_from("10.0.0.1"),
+            push.configs_by_address("10.0.0.1"),
             BTreeMap::from([
-                (key("a"), HeldVersion::Md5(md5)),
-                (key("b"), HeldVersion::Nothing)
+                (key("a"), ClientConfigVersion::Md5(md5)),
+                (key("b"), ClientConfigVersion::Nothing)
             ])
         );
-        assert!(push.listened_from("10.0.0.3").is_empty());
+        assert!(push.configs_by_address("10.0.0.3").is_empty());
     }
 }

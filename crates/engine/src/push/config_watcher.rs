@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 use super::listeners::Slot;
-use super::marks::{Due, Marks};
-use domain::config::{Client, ClientLabels, HeldVersion};
+use super::marks::{DirtyMarks, MarkedItems};
+use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};
 
@@ -24,7 +24,7 @@ pub struct ConfigWatcher {
     labels: Option<Arc<ClientLabels>>,
     /// Versions that the client has received and not reported yet.
     received: Mutex<BTreeMap<Slot, Md5>>,
-    marks: Marks<Slot>,
+    marks: DirtyMarks<Slot>,
 }
 
 impl ConfigWatcher {
@@ -41,7 +41,7 @@ impl ConfigWatcher {
             tag: Mutex::new(tag.map(Box::from)),
             labels,
             received: Mutex::default(),
-            marks: Marks::default(),
+            marks: DirtyMarks::default(),
         }
     }
 
@@ -84,10 +84,10 @@ impl ConfigWatcher {
     }
 
     /// The version that the client has, given the one that it last reported.
-    pub(super) fn version(&self, slot: Slot, reported: HeldVersion) -> HeldVersion {
+    pub(super) fn version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
         self.received()
             .get(&slot)
-            .map_or(reported, |md5| HeldVersion::Md5(*md5))
+            .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
 
     /// Marks a watch as changed.
@@ -102,11 +102,11 @@ impl ConfigWatcher {
         self.marks.mark_all(since);
     }
 
-    /// Same as [`Marks::due`].
+    /// Same as [`DirtyMarks::due`].
     ///
     /// # Cancel safety
-    /// Same as [`Marks::due`].
-    pub async fn due(&self) -> Due<Slot> {
+    /// Same as [`DirtyMarks::due`].
+    pub async fn due(&self) -> MarkedItems<Slot> {
         self.marks.due().await
     }
 

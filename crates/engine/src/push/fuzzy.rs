@@ -11,19 +11,19 @@ use domain::model::Named;
 use domain::seeded::{self, Bug};
 
 /// Maximum number of created or deleted names waiting to be processed. Above it, every client compares all names.
-const DUE_MAX: usize = 100_000;
+const PENDING_NAMES_MAX: usize = 100_000;
 
 /// The patterns that clients of this node watch.
 #[derive(Debug)]
 pub struct FuzzyPush<K> {
     index: Mutex<FuzzyIndex<K, Arc<FuzzyWatcher<K>>>>,
-    due: Mutex<Due<K>>,
+    due: Mutex<PendingFuzzyChanges<K>>,
     changed: Notify,
     watchers: AtomicU64,
 }
 
 #[derive(Debug)]
-struct Due<K> {
+struct PendingFuzzyChanges<K> {
     /// For each name whether it exists, according to the latest event.
     keys: HashMap<K, bool>,
     everything: bool,
@@ -58,9 +58,9 @@ impl<K> Default for FuzzyPush<K> {
     }
 }
 
-impl<K> Default for Due<K> {
-    fn default() -> Due<K> {
-        Due {
+impl<K> Default for PendingFuzzyChanges<K> {
+    fn default() -> PendingFuzzyChanges<K> {
+        PendingFuzzyChanges {
             keys: HashMap::new(),
             everything: false,
         }
@@ -88,7 +88,7 @@ impl<K> Default for FuzzyMarks<K> {
 
 impl<K: Named> FuzzyWatcher<K> {
     /// Wakes the client's task to process a new request of the client.
-    pub fn nudge(&self) {
+    pub fn wake(&self) {
         self.mark(|marks| marks.nudged = true);
     }
 
@@ -121,7 +121,7 @@ impl<K: Named> FuzzyPush<K> {
         }
         let mut due = lock(&self.due);
         due.keys.insert(key, exists);
-        if due.keys.len() > DUE_MAX {
+        if due.keys.len() > PENDING_NAMES_MAX {
             due.keys.clear();
             due.everything = true;
         }
@@ -144,16 +144,16 @@ impl<K: Named> FuzzyPush<K> {
     }
 
     fn mark_changed(&self) {
-        let Due { keys, everything } = std::mem::take(&mut *lock(&self.due));
+        let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *lock(&self.due));
         if everything {
             let mut index = self.index();
-            index.forget_found();
+            index.clear_matches();
             for watcher in index.watchers() {
                 watcher.mark(|marks| marks.everything = true);
             }
         }
         for (key, exists) in keys {
-            let watchers = self.index().touched(&key, exists);
+            let watchers = self.index().record_change(&key, exists);
             for watcher in watchers {
                 watcher.mark(|marks| {
                     marks.keys.insert(key.clone());
@@ -192,8 +192,8 @@ impl<K: Named> FuzzyPush<K> {
     }
 
     /// Stores the result of a search.
-    pub fn found(&self, text: &str, began: SearchId, keys: Vec<K>) {
-        self.index().found(text, began, keys);
+    pub fn finish_search(&self, text: &str, began: SearchId, keys: Vec<K>) {
+        self.index().finish_search(text, began, keys);
     }
 
     /// The matching names, and whether there are more; `None` if they must be searched for first.

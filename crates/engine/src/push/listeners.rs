@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use slab::Slab;
 
-use crate::capacity::{Capacity, Watched};
+use crate::capacity::{Capacity, WatchKind};
 use domain::model::{ConfigKey, Named, ServiceKey};
 
 /// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and the
@@ -30,25 +30,25 @@ use domain::model::{ConfigKey, Named, ServiceKey};
 pub const WATCH_BYTES: usize = 200;
 
 /// A name that can be watched.
-pub trait Name: Named {
+pub trait WatchedName: Named {
     /// The budget that watches of this kind of name are charged to.
-    const WATCHED: Watched;
+    const WATCHED: WatchKind;
     /// Memory charged for the first watch of a name, in addition to twice the name's length, in bytes.
     const FIRST_WATCH_BYTES: usize;
 }
 
-impl Name for ConfigKey {
-    const WATCHED: Watched = Watched::Configs;
+impl WatchedName for ConfigKey {
+    const WATCHED: WatchKind = WatchKind::Configs;
     const FIRST_WATCH_BYTES: usize = 512;
 }
 
-impl Name for ServiceKey {
-    const WATCHED: Watched = Watched::Services;
+impl WatchedName for ServiceKey {
+    const WATCHED: WatchKind = WatchKind::Services;
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
 /// A watcher may use at most the remaining budget divided by this number.
-const SHARE_OF_ROOM: usize = 4;
+const WATCHER_QUOTA_DIVISOR: usize = 4;
 
 /// Identifies a registered watcher. The ID may be reused after the watcher was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,19 +78,19 @@ struct WatchedKey<K> {
     /// Stored once for all its watchers.
     name: K,
     /// Never empty: a key without watchers is removed.
-    watches: Vec<Back>,
+    watches: Vec<WatchBackRef>,
 }
 
 /// Reference from a key to a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Back {
+struct WatchBackRef {
     watcher: u32,
     slot: u32,
 }
 
-impl Back {
-    fn new(watcher: WatcherId, slot: Slot) -> Back {
-        Back {
+impl WatchBackRef {
+    fn new(watcher: WatcherId, slot: Slot) -> WatchBackRef {
+        WatchBackRef {
             watcher: narrow(watcher.0),
             slot: narrow(slot.0),
         }
@@ -138,7 +138,7 @@ impl<K, S, T> Listeners<K, S, T> {
     }
 }
 
-impl<K: Name, S, T> Listeners<K, S, T> {
+impl<K: WatchedName, S, T> Listeners<K, S, T> {
     /// Registers a watcher without watches.
     pub fn add(&mut self, owner: T) -> WatcherId {
         WatcherId(self.watchers.insert(Watcher {
@@ -179,7 +179,7 @@ impl<K: Name, S, T> Listeners<K, S, T> {
             seen,
         }));
         of_watcher.cost_bytes += Self::cost_of(name);
-        at_key.watches.push(Back::new(watcher, slot));
+        at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
         self.capacity.charge(K::WATCHED, Self::charge_for(name, position));
         (slot, at_key.name.clone())
@@ -198,7 +198,7 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let key = &mut self.keys[at];
         let back = key.watches.swap_remove(position);
         assert!(
-            back == Back::new(watcher, slot),
+            back == WatchBackRef::new(watcher, slot),
             "the listener index and the watcher are inconsistent"
         );
         if let Some(moved) = key.watches.get(position) {
@@ -235,21 +235,21 @@ impl<K: Name, S, T> Listeners<K, S, T> {
     }
 
     /// All watches of a name, each with its watcher and data.
-    pub fn of_key(&self, name: &K) -> impl Iterator<Item = (&T, Slot, &S)> {
+    pub fn watches_of_key(&self, name: &K) -> impl Iterator<Item = (&T, Slot, &S)> {
         let key = self.by_name.get(name).map(|key| &self.keys[*key]);
         key.into_iter()
             .flat_map(|key| &key.watches)
-            .map(|back| self.follow(*back))
+            .map(|back| self.resolve(*back))
     }
 
-    fn follow(&self, back: Back) -> (&T, Slot, &S) {
+    fn resolve(&self, back: WatchBackRef) -> (&T, Slot, &S) {
         let (watcher, slot) = (&self.watchers[back.watcher as usize], back.slot as usize);
         (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
 
     /// At most `max` watches of a name before position `below` of its list, and the position for the next call; 0 if
     /// there are no more.
-    pub fn of_key_below(
+    pub fn watches_of_key_below(
         &self,
         name: &K,
         below: usize,
@@ -259,17 +259,17 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let all = key.map_or(&[][..], |key| &key.watches);
         let end = below.min(all.len());
         let begin = end.saturating_sub(max);
-        (all[begin..end].iter().map(|back| self.follow(*back)), begin)
+        (all[begin..end].iter().map(|back| self.resolve(*back)), begin)
     }
 
     /// The data of a watch.
-    pub fn seen(&self, watcher: WatcherId, slot: Slot) -> Option<&S> {
+    pub fn watch_data(&self, watcher: WatcherId, slot: Slot) -> Option<&S> {
         let watches = &self.watchers.get(watcher.0)?.watches;
         watches.get(slot.0).map(|watch| &watch.seen)
     }
 
     /// Replaces the data of a watch, if it exists.
-    pub fn set_seen(&mut self, watcher: WatcherId, slot: Slot, seen: S) {
+    pub fn set_watch_data(&mut self, watcher: WatcherId, slot: Slot, seen: S) {
         let watcher = self.watchers.get_mut(watcher.0);
         if let Some(watch) = watcher.and_then(|watcher| watcher.watches.get_mut(slot.0)) {
             watch.seen = seen;
@@ -284,7 +284,7 @@ impl<K: Name, S, T> Listeners<K, S, T> {
     }
 
     /// All watches of a watcher.
-    pub fn of_watcher(&self, watcher: WatcherId) -> impl Iterator<Item = (&K, &S)> {
+    pub fn watches_of_watcher(&self, watcher: WatcherId) -> impl Iterator<Item = (&K, &S)> {
         let watches = self.watchers.get(watcher.0).map(|watcher| &watcher.watches);
         watches
             .into_iter()
@@ -316,12 +316,12 @@ impl<K: Name, S, T> Listeners<K, S, T> {
     /// A few watchers can therefore never exhaust the budget, and a single one gets a fifth of the total.
     ///
     /// (A fixed limit for each watcher would stop a few greedy ones, but not a larger number.)
-    pub fn has_room(&self, watcher: WatcherId) -> bool {
+    pub fn has_capacity(&self, watcher: WatcherId) -> bool {
         let own = self
             .watchers
             .get(watcher.0)
             .map_or(0, |watcher| watcher.cost_bytes);
-        own < self.capacity.watch_bytes_left(K::WATCHED) / SHARE_OF_ROOM
+        own < self.capacity.watch_bytes_left(K::WATCHED) / WATCHER_QUOTA_DIVISOR
     }
 
     /// Memory charged for the only watch of a name, in bytes.
@@ -343,7 +343,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
-    use domain::config::HeldVersion;
+    use domain::config::ClientConfigVersion;
     use domain::model::{Md5, NamespaceId};
 
     fn key(number: u64) -> ConfigKey {
@@ -355,14 +355,17 @@ mod tests {
     }
 
     #[test]
-    fn slots_are_counted_from_zero_and_names_are_shared() {
+    fn slots_start_at_zero_and_names_are_shared() {
         let mut listeners = Listeners::default();
         let (a, b) = (listeners.add("a"), listeners.add("b"));
-        let (slot, name) = listeners.watch(a, &key(1), HeldVersion::Nothing);
-        let (other, shared) = listeners.watch(b, &key(1), HeldVersion::Other);
+        let (slot, name) = listeners.watch(a, &key(1), ClientConfigVersion::Nothing);
+        let (other, shared) = listeners.watch(b, &key(1), ClientConfigVersion::Other);
         assert_eq!((slot, other), (Slot(0), Slot(0)));
         assert!(std::ptr::eq(name.as_bytes(), shared.as_bytes()));
-        assert_eq!(listeners.watch(a, &key(2), HeldVersion::Nothing).0, Slot(1));
+        assert_eq!(
+            listeners.watch(a, &key(2), ClientConfigVersion::Nothing).0,
+            Slot(1)
+        );
         assert_eq!(
             (listeners.keys(), listeners.watches(), listeners.watchers()),
             (2, 3, 2)
@@ -371,8 +374,8 @@ mod tests {
         assert_eq!(listeners.remove(a), None);
         listeners.unwatch(a, Slot(0));
         assert_eq!(
-            listeners.of_key(&key(1)).collect::<Vec<_>>(),
-            [(&"b", Slot(0), &HeldVersion::Other)]
+            listeners.watches_of_key(&key(1)).collect::<Vec<_>>(),
+            [(&"b", Slot(0), &ClientConfigVersion::Other)]
         );
         assert_eq!(listeners.remove(b), Some("b"));
         assert_eq!(
@@ -383,10 +386,10 @@ mod tests {
 
     /// A simple reference model: watches as a flat list.
     #[derive(Default)]
-    struct Model(BTreeMap<(u64, usize), (ConfigKey, HeldVersion)>);
+    struct Model(BTreeMap<(u64, usize), (ConfigKey, ClientConfigVersion)>);
 
     impl Model {
-        fn of_key(&self, name: &ConfigKey) -> Vec<(u64, usize)> {
+        fn watches_of_key(&self, name: &ConfigKey) -> Vec<(u64, usize)> {
             let found = self.0.iter().filter(|(_, (key, _))| key == name);
             found.map(|(place, _)| *place).collect()
         }
@@ -394,7 +397,7 @@ mod tests {
 
     /// After any sequence of operations, both directions of the index agree with the flat list.
     #[test]
-    fn random_histories_agree_with_a_flat_list() {
+    fn random_operations_match_reference_model() {
         for seed in 0..200_u64 {
             let mut random = seed;
             let mut next = |below: u64| {
@@ -423,19 +426,19 @@ mod tests {
                     (5, Some(at)) => {
                         let (id, owner) = alive[at];
                         let slot = next(6) as usize;
-                        listeners.set_seen(id, Slot(slot), HeldVersion::Other);
+                        listeners.set_watch_data(id, Slot(slot), ClientConfigVersion::Other);
                         if let Some((_, seen)) = model.0.get_mut(&(owner, slot)) {
-                            *seen = HeldVersion::Other;
+                            *seen = ClientConfigVersion::Other;
                         }
                         let seen = model.0.get(&(owner, slot)).map(|(_, seen)| seen);
-                        assert_eq!(listeners.seen(id, Slot(slot)), seen, "seed {seed}");
+                        assert_eq!(listeners.watch_data(id, Slot(slot)), seen, "seed {seed}");
                     }
                     (_, Some(at)) => {
                         let (id, owner) = alive[at];
                         let seen = [
-                            HeldVersion::Nothing,
-                            HeldVersion::Other,
-                            HeldVersion::Md5(Md5::of(b"x")),
+                            ClientConfigVersion::Nothing,
+                            ClientConfigVersion::Other,
+                            ClientConfigVersion::Md5(Md5::of(b"x")),
                         ][next(3) as usize];
                         let name = key(next(8));
                         let (slot, _) = listeners.watch(id, &name, seen);
@@ -446,17 +449,17 @@ mod tests {
             }
             for name in (0..8).map(key) {
                 let mut found: Vec<_> = listeners
-                    .of_key(&name)
+                    .watches_of_key(&name)
                     .map(|(owner, slot, seen)| {
                         assert_eq!(&model.0[&(*owner, slot.0)].1, seen, "seed {seed}");
                         (*owner, slot.0)
                     })
                     .collect();
                 found.sort_unstable();
-                assert_eq!(found, model.of_key(&name), "seed {seed} {name}");
+                assert_eq!(found, model.watches_of_key(&name), "seed {seed} {name}");
                 let (mut walked, mut below) = (Vec::new(), usize::MAX);
                 while below > 0 {
-                    let (step, next) = listeners.of_key_below(&name, below, 2);
+                    let (step, next) = listeners.watches_of_key_below(&name, below, 2);
                     walked.extend(step.map(|(owner, slot, _)| (*owner, slot.0)));
                     below = next;
                 }
@@ -466,7 +469,7 @@ mod tests {
             }
             let count: usize = alive
                 .iter()
-                .map(|(id, _)| listeners.of_watcher(*id).count())
+                .map(|(id, _)| listeners.watches_of_watcher(*id).count())
                 .sum();
             assert_eq!(
                 (count, listeners.watches()),
@@ -476,13 +479,13 @@ mod tests {
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| Listeners::<ConfigKey, HeldVersion, u64>::cost_of(name))
+                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::cost_of(name))
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
             let further = (model.0.len() - names.len()) * WATCH_BYTES;
             let first = names
                 .into_iter()
-                .map(Listeners::<ConfigKey, HeldVersion, u64>::cost_of);
+                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::cost_of);
             assert_eq!(
                 listeners.cost_bytes(),
                 first.sum::<usize>() + further,

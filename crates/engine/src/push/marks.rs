@@ -9,48 +9,48 @@ use tokio::time::Instant;
 /// Dirty marks of one waiting client. The pusher sets them, and the client's task takes them. Marking the same item
 /// twice results in one mark, so their number is bounded by the client's watches, even if the client is slow.
 #[derive(Debug)]
-pub struct Marks<K> {
-    due: Mutex<Option<Due<K>>>,
+pub struct DirtyMarks<K> {
+    due: Mutex<Option<MarkedItems<K>>>,
     woken: Notify,
 }
 
 /// Items that have to be checked again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Due<K> {
+pub struct MarkedItems<K> {
     /// The items.
-    pub which: Which<K>,
+    pub which: ItemSelection<K>,
     /// Time of the oldest change.
     pub since: Instant,
 }
 
 /// A selection of the items that a client watches.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Which<K> {
+pub enum ItemSelection<K> {
     /// All items.
     All,
     /// These items.
     Some(BTreeSet<K>),
 }
 
-impl<K> Default for Marks<K> {
-    fn default() -> Marks<K> {
-        Marks {
+impl<K> Default for DirtyMarks<K> {
+    fn default() -> DirtyMarks<K> {
+        DirtyMarks {
             due: Mutex::new(None),
             woken: Notify::new(),
         }
     }
 }
 
-impl<K: Ord> Marks<K> {
+impl<K: Ord> DirtyMarks<K> {
     /// Marks an item.
     pub fn mark(&self, what: K, since: Instant) {
         let mut marks = self.lock();
-        let due = marks.get_or_insert_with(|| Due {
-            which: Which::Some(BTreeSet::new()),
+        let due = marks.get_or_insert_with(|| MarkedItems {
+            which: ItemSelection::Some(BTreeSet::new()),
             since,
         });
         due.since = due.since.min(since);
-        if let Which::Some(marked) = &mut due.which {
+        if let ItemSelection::Some(marked) = &mut due.which {
             marked.insert(what);
         }
         drop(marks);
@@ -61,8 +61,8 @@ impl<K: Ord> Marks<K> {
     pub fn mark_all(&self, since: Instant) {
         let mut marks = self.lock();
         let since = marks.as_ref().map_or(since, |due| due.since.min(since));
-        *marks = Some(Due {
-            which: Which::All,
+        *marks = Some(MarkedItems {
+            which: ItemSelection::All,
             since,
         });
         drop(marks);
@@ -73,7 +73,7 @@ impl<K: Ord> Marks<K> {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped: marks are taken in the poll that returns them.
-    pub async fn due(&self) -> Due<K> {
+    pub async fn due(&self) -> MarkedItems<K> {
         loop {
             if let Some(due) = self.take() {
                 return due;
@@ -84,12 +84,12 @@ impl<K: Ord> Marks<K> {
     }
 
     /// Takes the marks that are set.
-    pub fn take(&self) -> Option<Due<K>> {
+    pub fn take(&self) -> Option<MarkedItems<K>> {
         self.lock().take()
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock(&self) -> MutexGuard<'_, Option<Due<K>>> {
+    fn lock(&self) -> MutexGuard<'_, Option<MarkedItems<K>>> {
         self.due.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -102,23 +102,23 @@ mod tests {
     use crate::clock;
 
     #[tokio::test(start_paused = true)]
-    async fn marks_are_coalesced_and_the_oldest_change_counts() {
-        let marks = Marks::default();
+    async fn marks_coalesce_and_keep_oldest_time() {
+        let marks = DirtyMarks::default();
         let early = clock::now();
         let late = early + Duration::from_secs(1);
         for (slot, since) in [(2, late), (1, early), (2, late)] {
             marks.mark(slot, since);
         }
         let due = marks.due().await;
-        assert_eq!(due.which, Which::Some([1, 2].into()));
+        assert_eq!(due.which, ItemSelection::Some([1, 2].into()));
         assert_eq!(due.since, early);
         marks.mark(3, late);
         marks.mark_all(late);
         marks.mark(4, early);
         assert_eq!(
             marks.due().await,
-            Due {
-                which: Which::All,
+            MarkedItems {
+                which: ItemSelection::All,
                 since: early
             }
         );
@@ -128,9 +128,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_mark_wakes_the_one_who_waits() {
-        let marks = Marks::default();
+    async fn mark_wakes_waiting_task() {
+        let marks = DirtyMarks::default();
         let (due, ()) = tokio::join!(marks.due(), async { marks.mark(0, clock::now()) });
-        assert_eq!(due.which, Which::Some([0].into()));
+        assert_eq!(due.which, ItemSelection::Some([0].into()));
     }
 }

@@ -19,7 +19,7 @@
 //!
 //! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
 //! unacknowledged, [`RunningPushes`] those in progress, and [`Reminders`] those that were acknowledged but whose config
-//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`Newcomer`]
+//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`NewClient`]
 //! is a client that has not registered its listeners yet.
 //!
 //! This module does not know which response a change requires for which client (`service::config::listen`), wire
@@ -31,7 +31,7 @@ mod fuzzy;
 mod listeners;
 mod marks;
 mod naming;
-mod newcomers;
+mod new_clients;
 mod outbox;
 mod pacing;
 mod patterns;
@@ -43,14 +43,16 @@ mod watch;
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
 pub use fuzzy::{FuzzyMarks, FuzzyPush, FuzzyWatcher};
-pub use listeners::{Listeners, Name, Slot, WATCH_BYTES, WatcherId};
-pub use marks::{Due, Marks, Which};
-pub use naming::{NamingPush, NamingWatch, NamingWatcher, TooManySubscriptions, WatcherTask, Who};
-pub use newcomers::Newcomer;
-pub use outbox::{Failed, Outbox, Retries};
+pub use listeners::{Listeners, Slot, WATCH_BYTES, WatchedName, WatcherId};
+pub use marks::{DirtyMarks, ItemSelection, MarkedItems};
+pub use naming::{
+    NamingClientInfo, NamingPush, NamingWatch, NamingWatcher, TooManySubscriptions, WatcherTask,
+};
+pub use new_clients::NewClient;
+pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
 pub use pacing::{Pacing, window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use reminders::Reminders;
 pub use running_pushes::RunningPushes;
-pub use udp::{UdpDue, UdpPush, UdpTarget, UdpWho};
+pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
 pub use watch::Watch;

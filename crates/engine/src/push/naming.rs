@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use super::config::{LOCKED_STEP, give_way};
+use super::config::{WATCHES_PER_LOCK, yield_periodically};
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
-use super::marks::Marks;
+use super::marks::DirtyMarks;
 use super::pacing::{Pacing, window};
 use crate::capacity::Capacity;
 use crate::clock;
@@ -40,7 +40,7 @@ pub enum WatcherTask {
 
 /// A connected client, as shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Who {
+pub struct NamingClientInfo {
     /// ID of the connection.
     pub id: Arc<str>,
     /// The address that the client reports.
@@ -57,9 +57,9 @@ pub struct Who {
 #[derive(Debug)]
 pub struct NamingWatcher {
     /// Identity of the client.
-    pub who: Who,
+    pub who: NamingClientInfo,
     /// Pending work.
-    pub marks: Marks<WatcherTask>,
+    pub marks: DirtyMarks<WatcherTask>,
 }
 
 /// Tracks the services that this node's clients subscribe to, and wakes these clients on changes.
@@ -85,7 +85,7 @@ struct ServiceSubscriptions {
 
 impl NamingPush {
     /// Creates an instance without subscriptions. Subscriptions that exceed the capacity are rejected
-    /// ([`Listeners::has_room`]).
+    /// ([`Listeners::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<NamingPush> {
         let push = NamingPush::default();
         push.lock().listeners = Listeners::new(capacity);
@@ -163,24 +163,26 @@ impl NamingPush {
         while below > 0 {
             let step: Vec<_> = {
                 let shared = self.lock();
-                let (watches, next) = shared.listeners.of_key_below(service, below, LOCKED_STEP);
+                let (watches, next) = shared
+                    .listeners
+                    .watches_of_key_below(service, below, WATCHES_PER_LOCK);
                 below = next;
                 watches.map(|(watcher, ..)| Arc::clone(watcher)).collect()
             };
             subscribers += step.len();
             for watcher in step {
                 watcher.marks.mark(WatcherTask::Service(service.clone()), since);
-                give_way(marked).await;
+                yield_periodically(marked).await;
             }
         }
         subscribers
     }
 
     /// Registers a client without subscriptions.
-    pub fn open(self: &Arc<Self>, who: Who) -> NamingWatch {
+    pub fn open(self: &Arc<Self>, who: NamingClientInfo) -> NamingWatch {
         let watcher = Arc::new(NamingWatcher {
             who,
-            marks: Marks::default(),
+            marks: DirtyMarks::default(),
         });
         let mut shared = self.lock();
         let id = shared.listeners.add(Arc::clone(&watcher));
@@ -204,7 +206,7 @@ impl NamingPush {
     /// Subscribers of a service, and the clusters that each has requested.
     pub fn subscribers_of(&self, service: &ServiceKey) -> Vec<(Arc<NamingWatcher>, Arc<Filter>)> {
         let shared = self.lock();
-        let found = shared.listeners.of_key(service);
+        let found = shared.listeners.watches_of_key(service);
         found
             .map(|(watcher, _, filter)| (Arc::clone(watcher), Arc::clone(filter)))
             .collect()
@@ -215,7 +217,7 @@ impl NamingPush {
         let shared = self.lock();
         let watchers = shared.listeners.owners();
         let mut own = watchers.filter(|(_, watcher)| &*watcher.who.id == connection);
-        let own = own.next().map(|(id, _)| shared.listeners.of_watcher(id));
+        let own = own.next().map(|(id, _)| shared.listeners.watches_of_watcher(id));
         own.into_iter()
             .flatten()
             .map(|(service, _)| service.clone())
@@ -270,7 +272,7 @@ impl NamingWatch {
         filter: Arc<Filter>,
     ) -> Result<(Slot, ServiceKey), TooManySubscriptions> {
         let mut shared = self.push.lock();
-        if !shared.listeners.has_room(self.id) {
+        if !shared.listeners.has_capacity(self.id) {
             return Err(TooManySubscriptions);
         }
         Ok(shared.listeners.watch(self.id, service, filter))
@@ -278,12 +280,12 @@ impl NamingWatch {
 
     /// Changes the cluster filter of a subscription.
     pub fn set_filter(&self, slot: Slot, filter: Arc<Filter>) {
-        self.push.lock().listeners.set_seen(self.id, slot, filter);
+        self.push.lock().listeners.set_watch_data(self.id, slot, filter);
     }
 
     /// Removes subscriptions, a few per lock acquisition.
     pub fn remove(&self, slots: &[Slot]) {
-        for some in slots.chunks(LOCKED_STEP) {
+        for some in slots.chunks(WATCHES_PER_LOCK) {
             let mut shared = self.push.lock();
             for slot in some {
                 shared.listeners.unwatch(self.id, *slot);

@@ -12,7 +12,7 @@
 //! - Each subject has at most one unacknowledged push. A change in the meantime is sent as soon as that push is
 //!   acknowledged. The last of a burst of changes therefore always arrives.
 //! - Subjects do not wait for each other, except for the limit on unacknowledged pushes.
-//! - A failed push is retried after a delay, as often as [`Retries`] allows; then the client is considered dead. A
+//! - A failed push is retried after a delay, as often as [`PushRetryPolicy`] allows; then the client is considered dead. A
 //!   retry sends the current state, so it includes later changes.
 
 use std::collections::hash_map::Entry as MapEntry;
@@ -26,11 +26,11 @@ use tokio::time::Instant;
 pub(super) const OUTSTANDING_MAX: usize = 256;
 
 /// An empty outbox retains capacity for this many subjects.
-const KEPT_MAX: usize = 4;
+const RETAINED_CAPACITY: usize = 4;
 
 /// Retry policy for failed pushes (nacos-protocol.md, "Pushes").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Retries {
+pub struct PushRetryPolicy {
     /// Delay after the first failure.
     first: Duration,
     /// Additional delay after each subsequent failure.
@@ -39,22 +39,22 @@ pub struct Retries {
     max: u32,
 }
 
-impl Retries {
+impl PushRetryPolicy {
     /// Retries after 2, 4, 6, … seconds, 50 times (`nacos.config.push.maxRetryTime`).
-    pub const GROWING: Retries = Retries {
+    pub const LINEAR_BACKOFF: PushRetryPolicy = PushRetryPolicy {
         first: Duration::from_secs(2),
         step: Duration::from_secs(2),
         max: 50,
     };
     /// Retries every second, as long as the client is connected.
-    pub const STEADY: Retries = Retries {
+    pub const FIXED_INTERVAL: PushRetryPolicy = PushRetryPolicy {
         first: Duration::from_secs(1),
         step: Duration::ZERO,
         max: u32::MAX,
     };
 
     /// The delay after this many consecutive failures.
-    fn rest(self, failures: u32) -> Duration {
+    fn delay(self, failures: u32) -> Duration {
         self.first + self.step * failures.saturating_sub(1)
     }
 }
@@ -71,7 +71,7 @@ pub struct Outbox<K> {
     outstanding: usize,
     /// Number of retries since the last [`Outbox::take_retries`].
     retried: u64,
-    retries: Retries,
+    retries: PushRetryPolicy,
 }
 
 #[derive(Debug)]
@@ -97,7 +97,7 @@ enum State {
 
 /// Consequence of a failed push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failed {
+pub enum PushFailureAction {
     /// The push is retried later.
     Rests,
     /// The push has failed too often; the client is considered dead.
@@ -106,13 +106,13 @@ pub enum Failed {
 
 impl<K> Default for Outbox<K> {
     fn default() -> Outbox<K> {
-        Outbox::new(Retries::GROWING)
+        Outbox::new(PushRetryPolicy::LINEAR_BACKOFF)
     }
 }
 
 impl<K> Outbox<K> {
     /// Creates an empty outbox.
-    pub fn new(retries: Retries) -> Outbox<K> {
+    pub fn new(retries: PushRetryPolicy) -> Outbox<K> {
         Outbox {
             subjects: HashMap::new(),
             ready: VecDeque::new(),
@@ -212,22 +212,22 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     }
 
     /// Records that the push has failed, or that its outcome is unknown.
-    pub fn failed(&mut self, subject: &K, now: Instant) -> Failed {
+    pub fn failed(&mut self, subject: &K, now: Instant) -> PushFailureAction {
         let Some(found) = self.subjects.get_mut(subject) else {
-            return Failed::Rests;
+            return PushFailureAction::Rests;
         };
         let State::Sent { .. } = found.state else {
-            return Failed::Rests;
+            return PushFailureAction::Rests;
         };
         self.outstanding -= 1;
         found.failures = found.failures.saturating_add(1);
-        let until = now + self.retries.rest(found.failures);
+        let until = now + self.retries.delay(found.failures);
         found.state = State::Resting { until };
         self.resting.insert((until, subject.clone()));
         if found.failures > self.retries.max {
-            Failed::GiveUp
+            PushFailureAction::GiveUp
         } else {
-            Failed::Rests
+            PushFailureAction::Rests
         }
     }
 
@@ -245,7 +245,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// many subjects is therefore released when the last one is removed.
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
-        if self.subjects.is_empty() && self.subjects.capacity() > KEPT_MAX {
+        if self.subjects.is_empty() && self.subjects.capacity() > RETAINED_CAPACITY {
             self.subjects = HashMap::new();
             self.ready = VecDeque::new();
         }
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_push_of_a_subject_at_a_time_and_the_last_change_is_told() {
+    async fn one_push_per_subject_in_flight_and_last_change_is_sent() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_secs(1);
         outbox.mark(1, now);
@@ -306,12 +306,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn retries_come_later_each_time_and_end() {
+    async fn retries_back_off_and_stop() {
         let (mut outbox, mut now) = (Outbox::default(), clock::now());
         outbox.mark(1, now);
-        for failure in 1..=Retries::GROWING.max {
+        for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.failed(&1, now), Failed::Rests);
+            assert_eq!(outbox.failed(&1, now), PushFailureAction::Rests);
             let rest = Duration::from_secs(2 * u64::from(failure));
             assert_eq!(outbox.wakes_at(), Some(now + rest));
             outbox.mark(1, now);
@@ -321,18 +321,21 @@ mod tests {
             outbox.wake(now);
         }
         assert_eq!(drain(&mut outbox), [1]);
-        assert_eq!(outbox.failed(&1, now), Failed::GiveUp);
-        assert_eq!(outbox.take_retries(), u64::from(Retries::GROWING.max));
+        assert_eq!(outbox.failed(&1, now), PushFailureAction::GiveUp);
+        assert_eq!(
+            outbox.take_retries(),
+            u64::from(PushRetryPolicy::LINEAR_BACKOFF.max)
+        );
         assert_eq!(outbox.take_retries(), 0);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn steady_retries_never_end() {
-        let (mut outbox, mut now) = (Outbox::new(Retries::STEADY), clock::now());
+    async fn fixed_interval_retries_never_stop() {
+        let (mut outbox, mut now) = (Outbox::new(PushRetryPolicy::FIXED_INTERVAL), clock::now());
         outbox.mark(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.failed(&1, now), Failed::Rests);
+            assert_eq!(outbox.failed(&1, now), PushFailureAction::Rests);
             now += Duration::from_secs(1);
             assert_eq!(outbox.wakes_at(), Some(now));
             outbox.wake(now);
@@ -340,7 +343,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_to_be_told_later_waits_and_holds_nobody() {
+    async fn deferred_push_waits_and_blocks_no_other() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_millis(20);
         outbox.mark_later(1, now, later);
@@ -361,7 +364,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_acknowledgement_ends_the_count_of_failures() {
+    async fn ack_resets_failure_count() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         outbox.mark(1, now);
         for _ in 0..3 {
@@ -378,7 +381,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_outstanding_is_bounded_and_nobody_is_forgotten() {
+    async fn outstanding_pushes_are_bounded_and_none_is_lost() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let all = OUTSTANDING_MAX as u32 + 10;
         (0..all).for_each(|subject| outbox.mark(subject, now));
@@ -389,7 +392,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_dropped_is_not_told_again_and_may_come_back() {
+    async fn dropped_subject_is_not_retried_and_can_be_marked_again() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         outbox.mark(1, now);
         assert_eq!(drain(&mut outbox), [1]);

@@ -22,9 +22,9 @@ use tokio::time::Instant;
 const WINDOW_MAX: Duration = Duration::from_millis(500);
 /// Maximum length of a window for large amounts of data. (A thousand subscribers of a thousand instances receive 340 MB
 /// each time.)
-const WINDOW_WIDE_MAX: Duration = Duration::from_secs(1);
-/// Above this number of bytes for all subscribers together, [`WINDOW_WIDE_MAX`] applies.
-const WIDE_BYTES: u64 = 64 << 20;
+const LARGE_PUSH_WINDOW_MAX: Duration = Duration::from_secs(1);
+/// Above this number of bytes for all subscribers together, [`LARGE_PUSH_WINDOW_MAX`] applies.
+const LARGE_PUSH_BYTES: u64 = 64 << 20;
 /// Minimum length of a window. It reduces the load on SDKs, which compare all instances after each push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
 /// Cost of notifying one subscriber, excluding the per-byte cost (`docs/benchmarks.md`).
@@ -32,15 +32,17 @@ const NOTIFY_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const BYTE_NS: u64 = 2;
 /// Notifying the subscribers of one service may use at most 1/10 of a CPU; this is the divisor.
-const SHARE: u64 = 10;
+const CPU_BUDGET_DIVISOR: u64 = 10;
 
 /// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
 pub fn window(subscribers: usize, bytes: usize) -> Duration {
     let (subscribers, bytes) = (subscribers as u64, bytes as u64);
     let each_ns = bytes.saturating_mul(BYTE_NS).saturating_add(NOTIFY_NS);
-    let cost_ns = each_ns.saturating_mul(subscribers).saturating_mul(SHARE);
-    let max = match bytes.saturating_mul(subscribers) > WIDE_BYTES {
-        true => WINDOW_WIDE_MAX,
+    let cost_ns = each_ns
+        .saturating_mul(subscribers)
+        .saturating_mul(CPU_BUDGET_DIVISOR);
+    let max = match bytes.saturating_mul(subscribers) > LARGE_PUSH_BYTES {
+        true => LARGE_PUSH_WINDOW_MAX,
         false => WINDOW_MAX,
     };
     Duration::from_nanos(cost_ns).clamp(WINDOW_MIN, max)
@@ -134,7 +136,7 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     #[tokio::test(start_paused = true)]
-    async fn the_first_change_is_told_at_once_and_the_last_at_the_end_of_the_window() {
+    async fn first_change_is_sent_immediately_and_last_at_window_end() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
         pacing.mark("s", now);
         assert_eq!(pacing.take(now), [("s", now)]);
@@ -151,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_while_it_is_told_is_told_afterwards() {
+    async fn change_during_push_is_sent_afterwards() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
         pacing.mark("s", now);
         assert_eq!(pacing.take(now), [("s", now)]);
@@ -173,13 +175,13 @@ mod tests {
     }
 
     #[test]
-    fn the_window_grows_with_what_telling_costs_and_ends_at_what_users_know() {
+    fn window_grows_with_push_cost_up_to_maximum() {
         assert_eq!(window(0, 0), WINDOW_MIN);
         assert_eq!(window(1, 300), WINDOW_MIN);
         assert_eq!(window(100, 10_000), Duration::from_millis(40));
         assert_eq!(window(1_000, 60_000), WINDOW_MAX);
-        assert_eq!(window(1_000, 300_000), WINDOW_WIDE_MAX);
-        assert_eq!(window(usize::MAX, usize::MAX), WINDOW_WIDE_MAX);
+        assert_eq!(window(1_000, 300_000), LARGE_PUSH_WINDOW_MAX);
+        assert_eq!(window(usize::MAX, usize::MAX), LARGE_PUSH_WINDOW_MAX);
         // A thousand registrations within a second for a hundred subscribers cause only a few pushes to each.
         let pushes = Duration::from_secs(1).as_millis() / window(100, 150_000).as_millis();
         assert!(pushes <= 4, "{pushes}");

@@ -29,12 +29,12 @@ const SEPARATOR: &str = ">>";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FuzzyPattern {
     namespace: NamespaceId,
-    group: Item,
-    item: Item,
+    group: PatternPart,
+    item: PatternPart,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Item {
+enum PatternPart {
     Any,
     Exact(Box<str>),
     Prefix(Box<str>),
@@ -44,27 +44,27 @@ enum Item {
     Nothing,
 }
 
-impl Item {
-    fn parse(text: &str) -> Item {
+impl PatternPart {
+    fn parse(text: &str) -> PatternPart {
         let pure = || text.replace('*', "").into();
         match (text.starts_with('*'), text.ends_with('*')) {
-            _ if text == "*" => Item::Any,
-            (true, true) => Item::Contains(pure()),
-            (true, false) => Item::Suffix(pure()),
-            (false, true) => Item::Prefix(pure()),
-            (false, false) if text.contains('*') => Item::Nothing,
-            (false, false) => Item::Exact(text.into()),
+            _ if text == "*" => PatternPart::Any,
+            (true, true) => PatternPart::Contains(pure()),
+            (true, false) => PatternPart::Suffix(pure()),
+            (false, true) => PatternPart::Prefix(pure()),
+            (false, false) if text.contains('*') => PatternPart::Nothing,
+            (false, false) => PatternPart::Exact(text.into()),
         }
     }
 
     fn matches(&self, text: &str) -> bool {
         match self {
-            Item::Any => true,
-            Item::Exact(exact) => text == &**exact,
-            Item::Prefix(prefix) => text.starts_with(&**prefix),
-            Item::Suffix(suffix) => text.ends_with(&**suffix),
-            Item::Contains(part) => text.contains(&**part),
-            Item::Nothing => false,
+            PatternPart::Any => true,
+            PatternPart::Exact(exact) => text == &**exact,
+            PatternPart::Prefix(prefix) => text.starts_with(&**prefix),
+            PatternPart::Suffix(suffix) => text.ends_with(&**suffix),
+            PatternPart::Contains(part) => text.contains(&**part),
+            PatternPart::Nothing => false,
         }
     }
 }
@@ -82,8 +82,8 @@ impl FuzzyPattern {
         }
         Some(FuzzyPattern {
             namespace: NamespaceId::new(namespace),
-            group: Item::parse(group),
-            item: Item::parse(item),
+            group: PatternPart::parse(group),
+            item: PatternPart::parse(item),
         })
     }
 
@@ -100,9 +100,9 @@ impl FuzzyPattern {
     }
 
     /// Key of the pattern in the index.
-    fn place(&self) -> PatternScope {
+    fn scope(&self) -> PatternScope {
         let group = match &self.group {
-            Item::Exact(group) => Some(group.clone()),
+            PatternPart::Exact(group) => Some(group.clone()),
             _ => None,
         };
         (self.namespace.clone(), group)
@@ -128,14 +128,14 @@ struct WatchedPattern<K, T> {
     /// Watchers by ID.
     watchers: HashMap<u64, T>,
     matched: BTreeSet<K>,
-    knowledge: Knowledge<K>,
+    knowledge: MatchState<K>,
     /// True if there are more matches than `matched` contains.
     is_over: bool,
 }
 
 /// Whether the matches of a pattern are known.
 #[derive(Debug)]
-enum Knowledge<K> {
+enum MatchState<K> {
     /// The matches are unknown, and no search is in progress.
     None,
     /// One or more searches are in progress. Results of a search with a different number are stale.
@@ -168,7 +168,7 @@ impl<K, T> Default for FuzzyIndex<K, T> {
 
 impl<K: Named, T: Clone> FuzzyIndex<K, T> {
     /// Adds a pattern for a watcher. True if the caller must search for matches: call [`FuzzyIndex::begin_search`],
-    /// search, and pass the result to [`FuzzyIndex::found`].
+    /// search, and pass the result to [`FuzzyIndex::finish_search`].
     ///
     /// # Errors
     /// There are too many patterns on this node.
@@ -185,13 +185,13 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
         let watched = match self.patterns.entry(text.into()) {
             Entry::Occupied(watched) => watched.into_mut(),
             Entry::Vacant(place) => {
-                let texts = self.by_place.entry(pattern.place()).or_default();
+                let texts = self.by_place.entry(pattern.scope()).or_default();
                 texts.push(text.into());
                 place.insert(WatchedPattern {
                     pattern: pattern.clone(),
                     watchers: HashMap::new(),
                     matched: BTreeSet::new(),
-                    knowledge: Knowledge::None,
+                    knowledge: MatchState::None,
                     is_over: false,
                 })
             }
@@ -209,7 +209,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
         if !watched.watchers.is_empty() {
             return;
         }
-        let place = watched.pattern.place();
+        let place = watched.pattern.scope();
         self.patterns.remove(text);
         if let Some(texts) = self.by_place.get_mut(&place) {
             texts.retain(|other| &**other != text);
@@ -223,13 +223,13 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
     pub fn begin_search(&mut self, text: &str) -> Option<SearchId> {
         let watched = self.patterns.get_mut(text)?;
         match &watched.knowledge {
-            Knowledge::Found => None,
-            Knowledge::Sought { search, .. } => Some(*search),
-            Knowledge::None => {
+            MatchState::Found => None,
+            MatchState::Sought { search, .. } => Some(*search),
+            MatchState::None => {
                 self.searches += 1;
                 let search = SearchId(self.searches);
                 let touched = HashMap::new();
-                watched.knowledge = Knowledge::Sought { search, touched };
+                watched.knowledge = MatchState::Sought { search, touched };
                 Some(search)
             }
         }
@@ -237,11 +237,11 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
 
     /// Stores the result of a search that began after [`FuzzyIndex::begin_search`]. A stale result is ignored; a caller
     /// that needs the matches must search again.
-    pub fn found(&mut self, text: &str, began: SearchId, keys: Vec<K>) {
+    pub fn finish_search(&mut self, text: &str, began: SearchId, keys: Vec<K>) {
         let Some(watched) = self.patterns.get_mut(text) else {
             return;
         };
-        let Knowledge::Sought { search, touched } = &mut watched.knowledge else {
+        let MatchState::Sought { search, touched } = &mut watched.knowledge else {
             return;
         };
         if *search != began {
@@ -261,18 +261,18 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
             watched.matched.pop_last();
             watched.is_over = true;
         }
-        watched.knowledge = Knowledge::Found;
+        watched.knowledge = MatchState::Found;
     }
 
     /// Discards all matches, because the state was replaced.
-    pub fn forget_found(&mut self) {
+    pub fn clear_matches(&mut self) {
         for watched in self.patterns.values_mut() {
-            watched.knowledge = Knowledge::None;
+            watched.knowledge = MatchState::None;
         }
     }
 
     /// Records that a name was created or deleted. Returns the watchers that must be notified.
-    pub fn touched(&mut self, key: &K, exists: bool) -> Vec<T> {
+    pub fn record_change(&mut self, key: &K, exists: bool) -> Vec<T> {
         let mut watchers = Vec::new();
         for group in [Some(key.group().into()), None] {
             let place = (key.namespace_id(), group);
@@ -305,7 +305,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
 
 impl<K: Named, T: Clone> WatchedPattern<K, T> {
     fn is_found(&self) -> bool {
-        matches!(self.knowledge, Knowledge::Found)
+        matches!(self.knowledge, MatchState::Found)
     }
 
     fn touch(&mut self, key: &K, exists: bool, watchers: &mut Vec<T>) {
@@ -315,28 +315,28 @@ impl<K: Named, T: Clone> WatchedPattern<K, T> {
         match &mut self.knowledge {
             // NOTE: changes are not recorded without a search in progress, because the next search may not happen for a
             // long time.
-            Knowledge::None => {}
-            Knowledge::Sought { touched, .. } => {
+            MatchState::None => {}
+            MatchState::Sought { touched, .. } => {
                 touched.insert(key.clone(), exists);
                 if touched.len() > TOUCHED_MAX {
-                    self.knowledge = Knowledge::None;
+                    self.knowledge = MatchState::None;
                 }
             }
-            Knowledge::Found if !exists => {
+            MatchState::Found if !exists => {
                 self.matched.remove(key);
                 // A match above the limit may now fit. The next watcher of this pattern must search again.
                 if self.is_over {
-                    self.knowledge = Knowledge::None;
+                    self.knowledge = MatchState::None;
                 }
             }
-            Knowledge::Found if self.matched.len() < MATCHES_MAX => {
+            MatchState::Found if self.matched.len() < MATCHES_MAX => {
                 self.matched.insert(key.clone());
             }
-            Knowledge::Found if !self.matched.contains(key) => {
+            MatchState::Found if !self.matched.contains(key) => {
                 self.is_over = true;
                 return;
             }
-            Knowledge::Found => {}
+            MatchState::Found => {}
         }
         watchers.extend(self.watchers.values().cloned());
     }
@@ -390,7 +390,7 @@ mod tests {
 
     fn search(index: &mut FuzzyIndex<ConfigKey, u64>, text: &str, found: Vec<ConfigKey>) {
         let began = index.begin_search(text).expect("nobody has looked");
-        index.found(text, began, found);
+        index.finish_search(text, began, found);
     }
 
     fn names<'a>(index: &'a FuzzyIndex<ConfigKey, u64>, text: &str) -> Vec<&'a str> {
@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_and_goes_is_told_to_those_whose_patterns_match() {
+    fn created_and_deleted_names_notify_matching_watchers() {
         let mut index = FuzzyIndex::default();
         assert!(watch(&mut index, "public>>g>>*", 1));
         assert!(watch(&mut index, "public>>*>>a*", 2));
@@ -407,7 +407,7 @@ mod tests {
         search(&mut index, "public>>*>>a*", vec![]);
         assert!(!watch(&mut index, "public>>g>>*", 3));
         let notified = |index: &mut FuzzyIndex<ConfigKey, u64>, name: ConfigKey, exists| {
-            let mut watchers = index.touched(&name, exists);
+            let mut watchers = index.record_change(&name, exists);
             watchers.sort_unstable();
             watchers
         };
@@ -427,73 +427,73 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_while_somebody_looks_is_newer_than_what_he_finds() {
+    fn changes_during_search_override_its_result() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
         let began = index.begin_search(text).expect("nobody has looked");
-        index.touched(&key("", "g", "new"), true);
-        index.touched(&key("", "g", "old"), false);
-        index.found(text, began, vec![key("", "g", "old"), key("", "g", "same")]);
+        index.record_change(&key("", "g", "new"), true);
+        index.record_change(&key("", "g", "old"), false);
+        index.finish_search(text, began, vec![key("", "g", "old"), key("", "g", "same")]);
         assert_eq!(names(&index, text), ["new", "same"]);
     }
 
     #[test]
-    fn of_two_who_look_the_slower_one_takes_nothing_back() {
+    fn slower_concurrent_search_reverts_nothing() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1) && watch(&mut index, text, 2));
         let (fast, slow) = (index.begin_search(text), index.begin_search(text));
         let seen = vec![key("", "g", "a")];
-        index.found(text, fast.expect("a search"), seen.clone());
-        index.touched(&key("", "g", "b"), true);
-        index.found(text, slow.expect("a search"), seen);
+        index.finish_search(text, fast.expect("a search"), seen.clone());
+        index.record_change(&key("", "g", "b"), true);
+        index.finish_search(text, slow.expect("a search"), seen);
         assert_eq!(names(&index, text), ["a", "b"]);
     }
 
     #[test]
-    fn what_was_seen_before_the_state_was_replaced_does_not_count() {
+    fn search_from_before_state_reload_is_ignored() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
         let before = index.begin_search(text).expect("a search");
-        index.forget_found();
-        index.found(text, before, vec![key("", "g", "gone")]);
+        index.clear_matches();
+        index.finish_search(text, before, vec![key("", "g", "gone")]);
         assert_eq!(index.matched(text), None);
         let after = index.begin_search(text).expect("a search");
-        index.found(text, before, vec![key("", "g", "gone")]);
+        index.finish_search(text, before, vec![key("", "g", "gone")]);
         assert_eq!(index.matched(text), None);
-        index.found(text, after, vec![key("", "g", "here")]);
+        index.finish_search(text, after, vec![key("", "g", "here")]);
         assert_eq!(names(&index, text), ["here"]);
         // The same for a pattern that was removed in the meantime and then added again.
         index.unwatch(text, 1);
         assert!(watch(&mut index, text, 2));
         assert!(index.begin_search(text).is_some());
-        index.found(text, after, vec![key("", "g", "gone")]);
+        index.finish_search(text, after, vec![key("", "g", "gone")]);
         assert_eq!(index.matched(text), None);
     }
 
     #[test]
-    fn nothing_is_kept_of_what_comes_and_goes_while_nobody_looks() {
+    fn changes_are_not_recorded_without_search() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
         let kept = |index: &FuzzyIndex<ConfigKey, u64>| match &index.patterns[text].knowledge {
-            Knowledge::Sought { touched, .. } => touched.len(),
-            Knowledge::None | Knowledge::Found => 0,
+            MatchState::Sought { touched, .. } => touched.len(),
+            MatchState::None | MatchState::Found => 0,
         };
         assert_eq!(
-            index.touched(&key("", "g", "a"), true),
+            index.record_change(&key("", "g", "a"), true),
             [1],
             "it is told all the same"
         );
         assert_eq!(kept(&index), 0);
         let slow = index.begin_search(text).expect("a search");
         for number in 0..=TOUCHED_MAX {
-            index.touched(&key("", "g", &number.to_string()), true);
+            index.record_change(&key("", "g", &number.to_string()), true);
             assert!(kept(&index) <= TOUCHED_MAX);
         }
-        index.found(text, slow, vec![]);
+        index.finish_search(text, slow, vec![]);
         assert_eq!(
             index.matched(text),
             None,
@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_can_be_told_stay_more_when_one_goes_meanwhile() {
+    fn overflow_flag_survives_deletion_during_search() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
@@ -510,9 +510,9 @@ mod tests {
         let all: Vec<_> = (0..=MATCHES_MAX)
             .map(|n| key("", "g", &format!("d{n:03}")))
             .collect();
-        index.touched(&key("", "g", "d001"), false);
-        index.touched(&key("", "g", "d002"), false);
-        index.found(text, began, all);
+        index.record_change(&key("", "g", "d001"), false);
+        index.record_change(&key("", "g", "d002"), false);
+        index.finish_search(text, began, all);
         assert_eq!(
             index.matched(text).map(|(keys, over)| (keys.len(), over)),
             Some((MATCHES_MAX - 1, true))
@@ -520,7 +520,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_matches_five_hundred_and_says_when_there_are_more() {
+    fn matches_are_capped_at_500_and_overflow_is_reported() {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         watch(&mut index, text, 1);
@@ -532,12 +532,12 @@ mod tests {
             index.matched(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, false))
         );
-        assert_eq!(index.touched(&key("", "g", "more"), true), [0; 0]);
+        assert_eq!(index.record_change(&key("", "g", "more"), true), [0; 0]);
         assert_eq!(
             index.matched(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, true))
         );
-        assert_eq!(index.touched(&key("", "g", "d001"), false), [1]);
+        assert_eq!(index.record_change(&key("", "g", "d001"), false), [1]);
         assert_eq!(index.matched(text), None, "one of the others may have its place");
         assert!(watch(&mut index, text, 1), "somebody has to look");
     }

@@ -12,12 +12,12 @@ use tokio::time::Instant;
 
 /// Delay before the first reminder; it doubles each time. The Python and Go SDKs read a config within 5 s after a
 /// notification.
-const FIRST: Duration = Duration::from_secs(6);
+const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(6);
 /// Maximum number of reminders for one change. A client that has not read the config by then either does not need it,
 /// or detects the change at its next comparison.
-const TIMES_MAX: u32 = 3;
+const REMINDERS_MAX: u32 = 3;
 /// Minimum interval between two reminders to a client, because SDKs lose notifications that arrive together.
-const APART: Duration = Duration::from_millis(100);
+const REMINDER_SPACING: Duration = Duration::from_millis(100);
 /// Maximum number of subjects with reminders per client. Additional ones get none.
 const SUBJECTS_MAX: usize = 10_000;
 
@@ -57,20 +57,20 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
         }
         let reminder = self.subjects.entry(subject.clone()).or_default();
         let before = reminder.due.take();
-        let rest = FIRST * 2_u32.saturating_pow(reminder.times);
-        let due = (reminder.times < TIMES_MAX).then(|| now + rest);
+        let rest = FIRST_REMINDER_DELAY * 2_u32.saturating_pow(reminder.times);
+        let due = (reminder.times < REMINDERS_MAX).then(|| now + rest);
         reminder.due = due;
         if let Some(before) = before {
             self.timers.remove(&(before, subject.clone()));
         }
         match due {
             Some(due) => drop(self.timers.insert((due, subject.clone()))),
-            None => self.forget(subject),
+            None => self.cancel(subject),
         }
     }
 
     /// Cancels the reminders for a subject, because it has changed again or the client has read it.
-    pub fn forget(&mut self, subject: &K) {
+    pub fn cancel(&mut self, subject: &K) {
         if let Some(reminder) = self.subjects.remove(subject)
             && let Some(due) = reminder.due
         {
@@ -86,7 +86,7 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
     }
 
     /// Takes the next subject of which the client may have to be reminded. The caller must then call
-    /// [`Reminders::acknowledged`] or [`Reminders::forget`].
+    /// [`Reminders::acknowledged`] or [`Reminders::cancel`].
     pub fn take(&mut self, now: Instant) -> Option<K> {
         if self.wakes_at()? > now {
             return None;
@@ -100,8 +100,8 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
     }
 
     /// Records that a reminder was sent, which delays the next one.
-    pub fn rest(&mut self, now: Instant) {
-        self.rests_until = Some(now + APART);
+    pub fn throttle(&mut self, now: Instant) {
+        self.rests_until = Some(now + REMINDER_SPACING);
     }
 
     /// When [`Reminders::take`] must be called next.
@@ -117,16 +117,16 @@ mod tests {
     use crate::clock;
 
     #[tokio::test(start_paused = true)]
-    async fn told_again_later_each_time_and_then_no_more() {
+    async fn reminders_back_off_and_stop() {
         let (mut reminders, mut now) = (Reminders::default(), clock::now());
         reminders.acknowledged(&1, now);
-        for times in 0..TIMES_MAX {
-            let due = now + FIRST * 2_u32.pow(times);
+        for times in 0..REMINDERS_MAX {
+            let due = now + FIRST_REMINDER_DELAY * 2_u32.pow(times);
             assert_eq!(reminders.wakes_at(), Some(due));
             assert_eq!(reminders.take(due - Duration::from_millis(1)), None);
             assert_eq!(reminders.take(due), Some(1));
             assert_eq!(reminders.wakes_at(), None, "it is on its way");
-            reminders.rest(due);
+            reminders.throttle(due);
             now = due + Duration::from_millis(3);
             reminders.acknowledged(&1, now);
         }
@@ -135,47 +135,47 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_new_change_is_counted_anew() {
+    async fn new_change_resets_reminder_count() {
         let (mut reminders, now) = (Reminders::default(), clock::now());
         for _ in 0..10 {
             reminders.acknowledged(&1, now);
-            assert_eq!(reminders.take(now + FIRST), Some(1));
-            reminders.forget(&1);
+            assert_eq!(reminders.take(now + FIRST_REMINDER_DELAY), Some(1));
+            reminders.cancel(&1);
         }
         reminders.acknowledged(&1, now);
-        reminders.acknowledged(&1, now + FIRST);
+        reminders.acknowledged(&1, now + FIRST_REMINDER_DELAY);
         assert_eq!(
-            reminders.take(now + FIRST),
+            reminders.take(now + FIRST_REMINDER_DELAY),
             None,
             "told of another change meanwhile"
         );
-        assert_eq!(reminders.take(now + 2 * FIRST), Some(1));
+        assert_eq!(reminders.take(now + 2 * FIRST_REMINDER_DELAY), Some(1));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_at_a_time() {
+    async fn reminders_are_sent_one_at_a_time() {
         let (mut reminders, now) = (Reminders::default(), clock::now());
         for subject in 0..3 {
             reminders.acknowledged(&subject, now);
         }
-        let mut at = now + FIRST;
+        let mut at = now + FIRST_REMINDER_DELAY;
         for subject in 0..3 {
             assert_eq!(reminders.take(at), Some(subject));
-            reminders.rest(at);
+            reminders.throttle(at);
             assert_eq!(reminders.take(at), None);
-            at += APART;
+            at += REMINDER_SPACING;
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_waits_is_bounded() {
+    async fn pending_reminders_are_bounded() {
         let (mut reminders, now) = (Reminders::default(), clock::now());
         for subject in 0..SUBJECTS_MAX + 10 {
             reminders.acknowledged(&subject, now);
         }
         assert_eq!(reminders.subjects.len(), SUBJECTS_MAX);
         for subject in 0..SUBJECTS_MAX + 10 {
-            reminders.forget(&subject);
+            reminders.cancel(&subject);
         }
         assert!(reminders.timers.is_empty());
     }

@@ -20,7 +20,7 @@ impl<K> Default for RunningPushes<K> {
 }
 
 impl<K: Unpin> RunningPushes<K> {
-    /// Adds a push. It starts with the next call of [`RunningPushes::ended`].
+    /// Adds a push. It starts with the next call of [`RunningPushes::next_completed`].
     pub fn add(&mut self, subject: K, push: impl Future<Output = bool> + Send + 'static) {
         self.0.push((subject, Box::pin(push)));
     }
@@ -30,7 +30,7 @@ impl<K: Unpin> RunningPushes<K> {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn ended(&mut self) -> Vec<(K, bool)> {
+    pub async fn next_completed(&mut self) -> Vec<(K, bool)> {
         poll_fn(|cx| {
             let (mut ended, mut at) = (Vec::new(), 0);
             while let Some((_, push)) = self.0.get_mut(at) {
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn each_ends_by_itself_and_once() {
+    async fn each_push_completes_independently_and_once() {
         let mut pushes = RunningPushes::default();
         pushes.add(1, pending());
         pushes.add(2, ready(true));
@@ -69,11 +69,11 @@ mod tests {
             false
         });
         pushes.add(4, ready(false));
-        assert_eq!(pushes.ended().await, [(2, true), (4, false)]);
+        assert_eq!(pushes.next_completed().await, [(2, true), (4, false)]);
         let soon = Duration::from_millis(10);
-        assert!(tokio::time::timeout(soon, pushes.ended()).await.is_err());
-        assert_eq!(pushes.ended().await, [(3, false)]);
+        assert!(tokio::time::timeout(soon, pushes.next_completed()).await.is_err());
+        assert_eq!(pushes.next_completed().await, [(3, false)]);
         let soon = Duration::from_secs(10);
-        assert!(tokio::time::timeout(soon, pushes.ended()).await.is_err());
+        assert!(tokio::time::timeout(soon, pushes.next_completed()).await.is_err());
     }
 }

@@ -26,13 +26,13 @@ const SUBSCRIBERS_MAX: usize = 50_000;
 /// Maximum number of subscriptions per address. A client has one for each service that it uses.
 const PER_ADDRESS_MAX: usize = 2_000;
 /// Each list query renews the subscription for this long. Clients poll every ten seconds, some slightly later.
-const RENEWED_FOR: Duration = Duration::from_secs(15);
+const SUBSCRIPTION_TTL: Duration = Duration::from_secs(15);
 /// Minimum interval between two datagrams for a service to a client; changes in between are coalesced.
-const REST: Duration = Duration::from_millis(500);
+const MIN_PUSH_INTERVAL: Duration = Duration::from_millis(500);
 /// Acknowledgement timeout.
-const ACK_WITHIN: Duration = Duration::from_secs(10);
+const ACK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of times a datagram is sent, including the first.
-const TRIES: u8 = 2;
+const SEND_ATTEMPTS_MAX: u8 = 2;
 
 /// Address of a subscriber and the clusters that it requests (comma-separated; empty for all).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -45,7 +45,7 @@ pub struct UdpTarget {
 
 /// A subscriber, as shown to operators.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct UdpWho {
+pub struct UdpClientInfo {
     /// Name and version of the client, for example `Nacos-Java-Client:v1.4.2`.
     pub agent: Box<str>,
     /// Name of the application; may be empty.
@@ -53,7 +53,7 @@ pub struct UdpWho {
 }
 
 /// A service and the subscriber to notify of it.
-pub type UdpDue = (ServiceKey, UdpTarget);
+pub type UdpNotification = (ServiceKey, UdpTarget);
 
 /// All UDP subscribers.
 #[derive(Debug, Default)]
@@ -88,7 +88,13 @@ impl UdpPush {
 
     /// Subscribes a client that has queried an instance list. Returns false if there are too many subscriptions. After
     /// this returns, no change is missed.
-    pub fn subscribe(&self, now: Instant, service: &ServiceKey, target: UdpTarget, who: UdpWho) -> bool {
+    pub fn subscribe(
+        &self,
+        now: Instant,
+        service: &ServiceKey,
+        target: UdpTarget,
+        who: UdpClientInfo,
+    ) -> bool {
         let mut subscribers = self.lock();
         let taken = subscribers.subscribe(now, service, target, who);
         self.count.store(subscribers.count, Ordering::Release);
@@ -96,7 +102,7 @@ impl UdpPush {
     }
 
     /// Subscribers of a service.
-    pub fn subscribers_of(&self, now: Instant, service: &ServiceKey) -> Vec<(UdpTarget, UdpWho)> {
+    pub fn subscribers_of(&self, now: Instant, service: &ServiceKey) -> Vec<(UdpTarget, UdpClientInfo)> {
         let subscribers = self.lock();
         let all = subscribers.services.get(service).into_iter().flatten();
         let living = all.filter(|(_, one)| one.expires > now);
@@ -133,7 +139,7 @@ impl UdpPush {
 
     /// Takes at most `limit` notifications to send, and the number of datagrams whose acknowledgement did not arrive in
     /// time.
-    pub fn take(&self, now: Instant, limit: usize) -> (Vec<UdpDue>, u64) {
+    pub fn take(&self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
         let noted = std::mem::take(&mut *self.noted.lock().unwrap_or_else(PoisonError::into_inner));
         let mut subscribers = self.lock();
         for service in noted {
@@ -143,7 +149,7 @@ impl UdpPush {
     }
 
     /// Records that a datagram with this reference was sent.
-    pub fn sent(&self, now: Instant, (service, target): &UdpDue, reference: u64) {
+    pub fn sent(&self, now: Instant, (service, target): &UdpNotification, reference: u64) {
         self.lock().sent(now, service, target, reference);
     }
 
@@ -171,14 +177,14 @@ struct Subscribers {
     count: usize,
     by_address: HashMap<IpAddr, usize>,
     /// Subscribers ordered by their next deadline ([`Subscriber::due`]).
-    due: BTreeSet<(Instant, UdpDue)>,
+    due: BTreeSet<(Instant, UdpNotification)>,
     /// Datagrams that were not acknowledged yet.
-    under_way: HashMap<(SocketAddr, u64), UdpDue>,
+    under_way: HashMap<(SocketAddr, u64), UdpNotification>,
 }
 
 #[derive(Debug)]
 struct Subscriber {
-    who: UdpWho,
+    who: UdpClientInfo,
     expires: Instant,
     sent: Option<Instant>,
     /// True if a change was not sent yet.
@@ -196,8 +202,14 @@ struct SentDatagram {
 }
 
 impl Subscribers {
-    fn subscribe(&mut self, now: Instant, service: &ServiceKey, target: UdpTarget, who: UdpWho) -> bool {
-        let expires = now + RENEWED_FOR;
+    fn subscribe(
+        &mut self,
+        now: Instant,
+        service: &ServiceKey,
+        target: UdpTarget,
+        who: UdpClientInfo,
+    ) -> bool {
+        let expires = now + SUBSCRIPTION_TTL;
         let known = self.services.get_mut(service);
         if let Some(one) = known.and_then(|targets| targets.get_mut(&target)) {
             one.expires = expires;
@@ -231,12 +243,12 @@ impl Subscribers {
         };
         for (target, one) in targets {
             one.is_behind = true;
-            let at = one.sent.map_or(now, |sent| now.max(sent + REST));
+            let at = one.sent.map_or(now, |sent| now.max(sent + MIN_PUSH_INTERVAL));
             schedule(&mut self.due, service, target, one, Some(at));
         }
     }
 
-    fn take(&mut self, now: Instant, limit: usize) -> (Vec<UdpDue>, u64) {
+    fn take(&mut self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
         let (mut taken, mut given_up) = (Vec::new(), 0);
         while taken.len() < limit {
             match self.due.first() {
@@ -256,7 +268,7 @@ impl Subscribers {
                 continue;
             }
             let tries = one.under_way.map_or(0, |under_way| under_way.tries);
-            if one.is_behind || tries < TRIES {
+            if one.is_behind || tries < SEND_ATTEMPTS_MAX {
                 taken.push((service, target));
             } else {
                 given_up += 1;
@@ -288,7 +300,7 @@ impl Subscribers {
         });
         self.under_way
             .insert((target.address, reference), (service.clone(), target.clone()));
-        schedule(&mut self.due, service, target, one, Some(now + ACK_WITHIN));
+        schedule(&mut self.due, service, target, one, Some(now + ACK_TIMEOUT));
     }
 
     fn acknowledged(&mut self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
@@ -302,7 +314,7 @@ impl Subscribers {
     }
 
     fn sweep(&mut self, now: Instant) {
-        let gone: Vec<UdpDue> = self
+        let gone: Vec<UdpNotification> = self
             .services
             .iter()
             .flat_map(|(service, targets)| {
@@ -342,7 +354,7 @@ impl Subscribers {
 
 /// Changes the next deadline of a subscriber.
 fn schedule(
-    due: &mut BTreeSet<(Instant, UdpDue)>,
+    due: &mut BTreeSet<(Instant, UdpNotification)>,
     service: &ServiceKey,
     target: &UdpTarget,
     one: &mut Subscriber,
@@ -384,11 +396,11 @@ mod tests {
     }
 
     fn subscribe(push: &UdpPush, now: Instant, name: &str, port: u16) {
-        assert!(push.subscribe(now, &service(name), target(port), UdpWho::default()));
+        assert!(push.subscribe(now, &service(name), target(port), UdpClientInfo::default()));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_first_change_is_told_at_once_and_the_next_ones_together() {
+    async fn first_change_is_sent_immediately_and_later_ones_are_coalesced() {
         let push = UdpPush::default();
         let start = clock::now();
         change(&push, "s");
@@ -412,19 +424,19 @@ mod tests {
             change(&push, "s");
             assert_eq!(push.take(soon, 10).0, []);
         }
-        assert_eq!(push.wakes_at(), Some(start + REST));
-        assert_eq!(push.take(start + REST, 10).0.len(), 1);
+        assert_eq!(push.wakes_at(), Some(start + MIN_PUSH_INTERVAL));
+        assert_eq!(push.take(start + MIN_PUSH_INTERVAL, 10).0.len(), 1);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_not_acknowledged_is_sent_once_more() {
+    async fn unacknowledged_datagram_is_resent_once() {
         let push = UdpPush::default();
         let start = clock::now();
         subscribe(&push, start, "s", 1);
         change(&push, "s");
         let (due, _) = push.take(start, 10);
         push.sent(start, &due[0], 1);
-        let second = start + ACK_WITHIN;
+        let second = start + ACK_TIMEOUT;
         assert_eq!(push.take(second - Duration::from_millis(1), 10), (vec![], 0));
         let (again, _) = push.take(second, 10);
         assert_eq!(again, due);
@@ -434,19 +446,19 @@ mod tests {
             "too late"
         );
         subscribe(&push, second, "s", 1);
-        let (none, given_up) = push.take(second + ACK_WITHIN, 10);
+        let (none, given_up) = push.take(second + ACK_TIMEOUT, 10);
         assert_eq!((none, given_up), (vec![], 1));
         assert_eq!(push.wakes_at(), None);
         change(&push, "s");
         assert_eq!(
-            push.take(second + ACK_WITHIN, 10).0.len(),
+            push.take(second + ACK_TIMEOUT, 10).0.len(),
             1,
             "the next change is told"
         );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_asks_no_more_is_forgotten() {
+    async fn subscription_expires_without_polling() {
         let push = UdpPush::default();
         let start = clock::now();
         subscribe(&push, start, "s", 1);
@@ -454,12 +466,12 @@ mod tests {
         let later = start + Duration::from_secs(10);
         subscribe(&push, later, "s", 2);
         assert_eq!(push.count(), 2, "a renewal is not another one");
-        let end = start + RENEWED_FOR;
+        let end = start + SUBSCRIPTION_TTL;
         let living = push.subscribers_of(end, &service("s"));
-        assert_eq!(living, [(target(2), UdpWho::default())]);
+        assert_eq!(living, [(target(2), UdpClientInfo::default())]);
         change(&push, "s");
         assert_eq!(push.take(end, 10).0, [(service("s"), target(2))]);
-        push.sweep(later + RENEWED_FOR);
+        push.sweep(later + SUBSCRIPTION_TTL);
         assert_eq!(push.count(), 0);
         let subscribers = push.lock();
         assert!(subscribers.services.is_empty() && subscribers.by_address.is_empty());
@@ -467,19 +479,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_address_has_its_share_and_no_more() {
+    async fn subscriptions_per_address_are_limited() {
         let push = UdpPush::default();
         let now = clock::now();
         for port in 0..PER_ADDRESS_MAX as u16 {
             subscribe(&push, now, "s", port);
         }
-        let one_more = push.subscribe(now, &service("s"), target(60_000), UdpWho::default());
+        let one_more = push.subscribe(now, &service("s"), target(60_000), UdpClientInfo::default());
         assert!(!one_more);
         let other = UdpTarget {
             address: SocketAddr::from(([10, 0, 0, 2], 1)),
             clusters: "".into(),
         };
-        assert!(push.subscribe(now, &service("s"), other, UdpWho::default()));
+        assert!(push.subscribe(now, &service("s"), other, UdpClientInfo::default()));
         change(&push, "s");
         assert_eq!(push.take(now, 64).0.len(), 64, "as many as asked for");
     }

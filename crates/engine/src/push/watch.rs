@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::config::{ConfigPush, LOCKED_STEP, TooManyWatches};
+use super::config::{ConfigPush, TooManyWatches, WATCHES_PER_LOCK};
 use super::config_watcher::ConfigWatcher;
 use super::listeners::{Slot, WatcherId};
-use domain::config::HeldVersion;
+use domain::config::ClientConfigVersion;
 use domain::model::ConfigKey;
 
 /// A registered client: a long poll with all its configs, or a connection that adds and removes watches over time.
@@ -39,9 +39,9 @@ impl Watch {
     ///
     /// # Errors
     /// There are too many watches on this node or by this client.
-    pub fn add(&mut self, key: &mut ConfigKey, seen: HeldVersion) -> Result<Slot, TooManyWatches> {
+    pub fn add(&mut self, key: &mut ConfigKey, seen: ClientConfigVersion) -> Result<Slot, TooManyWatches> {
         let mut shared = self.push.lock();
-        if !shared.listeners.has_room(self.id) {
+        if !shared.listeners.has_capacity(self.id) {
             return Err(TooManyWatches);
         }
         let (slot, name) = shared.listeners.watch(self.id, key, seen);
@@ -51,12 +51,12 @@ impl Watch {
     }
 
     /// Adds several watches in one lock acquisition, so the batch must be small. Their slots follow the existing ones.
-    pub(super) fn add_some<'a>(
+    pub(super) fn add_batch<'a>(
         &mut self,
-        keys: impl Iterator<Item = (&'a mut ConfigKey, HeldVersion)>,
+        keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
     ) -> Result<(), TooManyWatches> {
         let mut shared = self.push.lock();
-        if !shared.listeners.has_room(self.id) {
+        if !shared.listeners.has_capacity(self.id) {
             return Err(TooManyWatches);
         }
         for (key, seen) in keys {
@@ -72,13 +72,13 @@ impl Watch {
     }
 
     /// Stores the version that the client has.
-    pub fn set_seen(&self, slot: Slot, seen: HeldVersion) {
-        self.push.lock().listeners.set_seen(self.id, slot, seen);
+    pub fn set_client_version(&self, slot: Slot, seen: ClientConfigVersion) {
+        self.push.lock().listeners.set_watch_data(self.id, slot, seen);
     }
 
     /// The version that the client last reported; `None` if there is no such watch.
-    pub fn seen(&self, slot: Slot) -> Option<HeldVersion> {
-        self.push.lock().listeners.seen(self.id, slot).copied()
+    pub fn client_version(&self, slot: Slot) -> Option<ClientConfigVersion> {
+        self.push.lock().listeners.watch_data(self.id, slot).copied()
     }
 
     /// Removes a watch.
@@ -92,7 +92,7 @@ impl Drop for Watch {
         let mut slot = 0;
         while slot < self.slots_end {
             let mut shared = self.push.lock();
-            for _ in 0..LOCKED_STEP.min(self.slots_end - slot) {
+            for _ in 0..WATCHES_PER_LOCK.min(self.slots_end - slot) {
                 shared.listeners.unwatch(self.id, Slot(slot));
                 slot += 1;
             }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::company::{self, Company};
+use super::external_auth::{self, Company};
 use super::{Secret, Sources, value};
 use domain::access::{PasswordHash, TokenKeys};
 
@@ -100,13 +100,13 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
         "auto" => Ok(Guarded::FromFirstAdministrator),
         text => value::boolean(text)
-            .map(guarded)
+            .map(auth_requirement)
             .map_err(|_| "expected auto, true or false".to_owned()),
     };
     let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
         "observe" => Ok(Guarded::FromFirstAdministrator),
         text => value::boolean(text)
-            .map(guarded)
+            .map(auth_requirement)
             .map_err(|_| "expected observe, true or false".to_owned()),
     };
     let policy = |text: &str| match text {
@@ -119,7 +119,7 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
             .map(Arc::new)
             .map_err(|error| error.to_string())
     };
-    let seconds = |text: &str| value::within(text, 60, 31_536_000);
+    let seconds = |text: &str| value::in_range(text, 60, 31_536_000);
     let strong_passwords = sources
         .take_optional("RNACOS_PASSWORD_POLICY", policy)
         .unwrap_or(true);
@@ -146,21 +146,21 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         strong_passwords,
         ai_is_public: sources.take("RNACOS_AI_PUBLIC", value::boolean, || false),
         server_identity: server_identity(sources, strong_passwords),
-        company: company::read(sources),
+        company: external_auth::read(sources),
     }
 }
 
-fn guarded(always: bool) -> Guarded {
+fn auth_requirement(always: bool) -> Guarded {
     if always { Guarded::Always } else { Guarded::Never }
 }
 
 fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     let user = sources.take_optional("RNACOS_INIT_ADMIN_USERNAME", value::text);
     if user.is_some() && !sources.has(PASSWORD) {
-        sources.mistake(PASSWORD, "the first administrator requires a password");
+        sources.report_error(PASSWORD, "the first administrator requires a password");
     }
     // A node that has already run with such a password still starts, and ignores the password.
-    let is_new = !sources.stored().has_data;
+    let is_new = !sources.existing_data().has_data;
     let password = sources.take_secret(PASSWORD, |text| match PasswordHash::check_size(text) {
         Err(error) if is_new => Err(error.to_string()),
         _ => Ok(Secret::new(text.to_owned())),
@@ -182,7 +182,7 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
             Some(_) => "RNACOS_SERVER_IDENTITY_VALUE",
             None => "RNACOS_SERVER_IDENTITY_KEY",
         };
-        sources.mistake(
+        sources.report_error(
             missing,
             "set both RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE",
         );
@@ -192,10 +192,10 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
         header.eq_ignore_ascii_case(WELL_KNOWN_IDENTITY.0) && value.expose() == WELL_KNOWN_IDENTITY.1
     });
     if is_known && strong_passwords {
-        if let Some(quoted) = sources.accepted_earlier("RNACOS_SERVER_IDENTITY_VALUE") {
+        if let Some(quoted) = sources.legacy_quoted_value("RNACOS_SERVER_IDENTITY_VALUE") {
             return pair.map(|(header, _)| (header, Secret::new(quoted)));
         }
-        sources.mistake(
+        sources.report_error(
             "RNACOS_SERVER_IDENTITY_VALUE",
             "this key and value are published in Nacos tutorials, so anyone could access the server: choose another \
              value",

@@ -28,7 +28,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     let port = sources.take("RNACOS_DNS_PORT", value::port, || 0);
     let host = sources.take("RNACOS_DNS_HOST", value::ip, || IpAddr::V4(Ipv4Addr::LOCALHOST));
     let namespaces = sources.take_optional("RNACOS_DNS_NAMESPACES", namespaces);
-    let ttl_s = sources.take("RNACOS_DNS_TTL", |text| value::within(text, 0, 3_600), || 5);
+    let ttl_s = sources.take("RNACOS_DNS_TTL", |text| value::in_range(text, 0, 3_600), || 5);
     let suffix = sources.take("RNACOS_DNS_SUFFIX", suffix, || "nacos".to_owned());
     if port == 0 {
         let others = [
@@ -44,7 +44,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
-        sources.mistake("RNACOS_DNS_PORT", "must differ from the HTTP and gRPC ports");
+        sources.report_error("RNACOS_DNS_PORT", "must differ from the HTTP and gRPC ports");
     }
     Some(Dns {
         address: SocketAddr::new(host, port),
@@ -59,7 +59,7 @@ fn namespaces(text: &str) -> value::Parsed<Namespaces> {
         return Ok(Namespaces::All);
     }
     let id = |id: &str| {
-        match dns::is_labels(id) && !id.contains('.') {
+        match dns::has_valid_labels(id) && !id.contains('.') {
         true => Ok(NamespaceId::new(id)),
         false => Err("expected `*` or namespace IDs such as public,dev, each with at most 63 letters, digits, `-` and `_`"
             .to_owned()),
@@ -72,7 +72,7 @@ fn namespaces(text: &str) -> value::Parsed<Namespaces> {
 fn suffix(text: &str) -> value::Parsed<String> {
     let name = text.strip_prefix('.').unwrap_or(text);
     let name = name.strip_suffix('.').unwrap_or(name);
-    if name.len() > SUFFIX_MAX || !dns::is_labels(name) {
+    if name.len() > SUFFIX_MAX || !dns::has_valid_labels(name) {
         return Err(format!(
             "expected a domain of at most {SUFFIX_MAX} characters, such as nacos or services.example.com"
         ));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn the_port_is_off_by_default_and_then_on_loopback() {
+    fn dns_is_disabled_by_default_and_binds_loopback_if_enabled() {
         assert_eq!(Settings::with(&[]).unwrap().dns, None);
         let expected = Dns {
             address: "127.0.0.1:5353".parse().unwrap(),

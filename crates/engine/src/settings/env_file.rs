@@ -15,7 +15,7 @@ use super::table;
 /// A line that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
-pub struct Malformed {
+pub struct MalformedLine {
     /// Line number, starting at 1.
     pub line: usize,
     /// What is wrong and what is expected.
@@ -35,7 +35,7 @@ pub struct EnvFile {
 ///
 /// # Errors
 /// Returns every line that does not have one of the forms above.
-pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
+pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     let mut file = EnvFile::default();
     let mut lines_of = BTreeMap::new();
     let mut mistakes = Vec::new();
@@ -46,12 +46,12 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
             Ok(Some(setting)) => setting,
             Ok(None) => continue,
             Err(problem) => {
-                mistakes.push(Malformed { line, problem });
+                mistakes.push(MalformedLine { line, problem });
                 continue;
             }
         };
         let Setting { name, value, .. } = &setting;
-        if let Some(doubt) = setting.doubt() {
+        if let Some(doubt) = setting.warning() {
             file.remarks.push(format!("line {line}: {doubt}"));
         }
         if let Some(before) = lines_of.insert(name.clone(), line) {
@@ -108,16 +108,16 @@ struct Setting {
 
 impl Setting {
     /// Returns a warning if the value is probably unintended. The warning omits the value, which may be a secret.
-    fn doubt(&self) -> Option<String> {
+    fn warning(&self) -> Option<String> {
         let Setting { name, value, plain } = self;
         table::find(name)?;
-        if value.starts_with(CURLY) || value.ends_with(CURLY) {
+        if value.starts_with(CURLY_QUOTES) || value.ends_with(CURLY_QUOTES) {
             return Some(format!(
                 "the value of {name} has typographic quotes, which are treated as part of the value: use \" or ' to \
                  quote it"
             ));
         }
-        (!plain && substitution(value)).then(|| {
+        (!plain && has_variable_reference(value)).then(|| {
             format!(
                 "the value of {name} contains a variable, which is not expanded: replace it with its value (or use \
                  single quotes for a literal $)"
@@ -127,11 +127,11 @@ impl Setting {
 }
 
 /// Typographic quotes that word processors and chat programs substitute for `"` and `'`.
-const CURLY: [char; 10] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛', '«', '»'];
+const CURLY_QUOTES: [char; 10] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛', '«', '»'];
 
 /// True if the value contains a variable reference in shell, Compose or Kubernetes syntax: `$NAME`, `${NAME}`,
 /// `$(NAME)`.
-pub(super) fn substitution(value: &str) -> bool {
+pub(super) fn has_variable_reference(value: &str) -> bool {
     let mut variables = value.split('$').skip(1);
     variables.any(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '(')))
 }
@@ -166,9 +166,9 @@ fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
 }
 
 fn parse_value(text: &str) -> Result<String, String> {
-    if let Some(quoted) = in_quotes(text) {
+    if let Some(quoted) = parse_quoted(text) {
         let (value, rest) = quoted?;
-        return only_comment(rest).map(|()| value);
+        return expect_only_comment(rest).map(|()| value);
     }
     let end = text
         .match_indices('#')
@@ -180,7 +180,7 @@ fn parse_value(text: &str) -> Result<String, String> {
 /// Removes a pair of quotes around the entire value, parsing it as in a file; `None` if there is no such pair.
 /// `docker run --env-file` and lists in Compose files pass the quotes through.
 pub fn unquoted(text: &str) -> Option<String> {
-    match in_quotes(text)? {
+    match parse_quoted(text)? {
         Ok((value, "")) => Some(value),
         Ok(_) => None,
         // A value that would be invalid in a file, such as `C:\data` in double quotes, is taken literally.
@@ -192,9 +192,9 @@ pub fn unquoted(text: &str) -> Option<String> {
 }
 
 /// Parses the quoted value at the start of the input, and returns it with the input after the closing quote.
-fn in_quotes(text: &str) -> Option<Result<(String, &str), String>> {
+fn parse_quoted(text: &str) -> Option<Result<(String, &str), String>> {
     if let Some(quoted) = text.strip_prefix('"') {
-        return Some(in_double_quotes(quoted));
+        return Some(parse_double_quoted(quoted));
     }
     let closed = text.strip_prefix('\'')?.split_once('\'');
     Some(match closed {
@@ -203,7 +203,7 @@ fn in_quotes(text: &str) -> Option<Result<(String, &str), String>> {
     })
 }
 
-fn in_double_quotes(text: &str) -> Result<(String, &str), String> {
+fn parse_double_quoted(text: &str) -> Result<(String, &str), String> {
     let mut value = String::with_capacity(text.len());
     let mut chars = text.chars();
     while let Some(c) = chars.next() {
@@ -223,7 +223,7 @@ fn in_double_quotes(text: &str) -> Result<(String, &str), String> {
     Err("the closing \" is missing".to_owned())
 }
 
-fn only_comment(rest: &str) -> Result<(), String> {
+fn expect_only_comment(rest: &str) -> Result<(), String> {
     let rest = rest.trim_start();
     if rest.is_empty() || rest.starts_with('#') {
         Ok(())
@@ -236,27 +236,27 @@ fn only_comment(rest: &str) -> Result<(), String> {
 mod tests {
     use super::*;
 
-    fn one(line: &str) -> Result<String, String> {
+    fn parse_single_line(line: &str) -> Result<String, String> {
         parse_line(line.as_bytes()).map(|setting| setting.expect("a setting").value)
     }
 
     #[test]
-    fn values_in_every_form() {
-        assert_eq!(one("A=1").unwrap(), "1");
-        assert_eq!(one("export A = 1 ").unwrap(), "1");
-        assert_eq!(one("A=").unwrap(), "");
-        assert_eq!(one("A=a#b").unwrap(), "a#b");
-        assert_eq!(one("A=a # b").unwrap(), "a");
-        assert_eq!(one("A=# b").unwrap(), "");
-        assert_eq!(one("A=\"a # b\" # c").unwrap(), "a # b");
-        assert_eq!(one(r#"A="x\"y\\z\n""#).unwrap(), "x\"y\\z\n");
-        assert_eq!(one(r"A='x\n$Y'").unwrap(), r"x\n$Y");
-        assert_eq!(one("A=b=c").unwrap(), "b=c");
-        assert_eq!(one("A=路径").unwrap(), "路径");
+    fn all_value_forms_are_parsed() {
+        assert_eq!(parse_single_line("A=1").unwrap(), "1");
+        assert_eq!(parse_single_line("export A = 1 ").unwrap(), "1");
+        assert_eq!(parse_single_line("A=").unwrap(), "");
+        assert_eq!(parse_single_line("A=a#b").unwrap(), "a#b");
+        assert_eq!(parse_single_line("A=a # b").unwrap(), "a");
+        assert_eq!(parse_single_line("A=# b").unwrap(), "");
+        assert_eq!(parse_single_line("A=\"a # b\" # c").unwrap(), "a # b");
+        assert_eq!(parse_single_line(r#"A="x\"y\\z\n""#).unwrap(), "x\"y\\z\n");
+        assert_eq!(parse_single_line(r"A='x\n$Y'").unwrap(), r"x\n$Y");
+        assert_eq!(parse_single_line("A=b=c").unwrap(), "b=c");
+        assert_eq!(parse_single_line("A=路径").unwrap(), "路径");
     }
 
     #[test]
-    fn quotes_around_a_whole_value_are_no_part_of_it() {
+    fn surrounding_quotes_are_stripped() {
         for (given, value) in [
             (r#""/data""#, "/data"),
             ("'/data'", "/data"),
@@ -284,7 +284,7 @@ mod tests {
 
     /// The same file, as different programs save it.
     #[test]
-    fn files_as_they_are_saved() {
+    fn common_encodings_and_line_endings_are_parsed() {
         let text = "# 端口\nA=1\n\n  # d\nB=\"名\"\n";
         let expected = parse(text.as_bytes()).unwrap();
         assert_eq!(expected.values.get("B").map(String::as_str), Some("名"));
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_probably_meant_otherwise_is_remarked_upon() {
+    fn suspicious_values_produce_warnings() {
         let remarks = |text: &str| parse(text.as_bytes()).expect("a file").remarks;
         for doubtful in [
             "RNACOS_DATA_DIR=$HOME/db",

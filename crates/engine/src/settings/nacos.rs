@@ -32,16 +32,16 @@ struct Variable {
 
 /// The effects of the Nacos variables found in a node's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Carried {
+pub(super) struct NacosVariableReport {
     /// One warning for each variable that has no effect.
     pub(super) warnings: Vec<String>,
     /// The warnings that prevent a node from bootstrapping a cluster, with the variables that they refer to.
     pub(super) refusals: Vec<(String, String)>,
 }
 
-impl Carried {
+impl NacosVariableReport {
     /// Why a node with these variables must not bootstrap a cluster. `None` if it may.
-    pub(super) fn refusal(&self) -> Option<String> {
+    pub(super) fn bootstrap_blocker(&self) -> Option<String> {
         if self.refusals.is_empty() {
             return None;
         }
@@ -54,9 +54,9 @@ impl Carried {
     }
 }
 
-const DATABASE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
+const DATABASE_ADVICE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
      `rnacos import mysql URL` (docs/migration.md, \"From Nacos\")";
-const IDENTITY: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
+const IDENTITY_ADVICE: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
 const VARIABLES: &[Variable] = &[
     Variable {
@@ -103,14 +103,14 @@ const VARIABLES: &[Variable] = &[
         asks: is_set,
         instead: &["RNACOS_SERVER_IDENTITY_KEY"],
         effect: Effect::Warned,
-        advice: IDENTITY,
+        advice: IDENTITY_ADVICE,
     },
     Variable {
         names: &["NACOS_AUTH_IDENTITY_VALUE"],
         asks: is_set,
         instead: &["RNACOS_SERVER_IDENTITY_VALUE"],
         effect: Effect::Warned,
-        advice: IDENTITY,
+        advice: IDENTITY_ADVICE,
     },
     Variable {
         names: &["NACOS_AUTH_SYSTEM_TYPE"],
@@ -218,33 +218,33 @@ const VARIABLES: &[Variable] = &[
         asks: |text| !text.eq_ignore_ascii_case("derby"),
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_HOST"],
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_DB_NAME"],
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_USER"],
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
 ];
 
 /// Looks for Nacos variables. `given` returns the value of any variable.
-pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
+pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariableReport {
     // Kubernetes sets MYSQL_SERVICE_HOST, together with this variable, in each pod whose namespace has a Service named
     // `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));
@@ -270,7 +270,7 @@ pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
             }
         }
     }
-    let mut carried = Carried::default();
+    let mut carried = NacosVariableReport::default();
     for (names, variable) in found {
         let verb = if names.len() == 1 { "has" } else { "have" };
         let sentence = format!("{} {verb} no effect: {}", names.join(", "), variable.advice);
@@ -333,15 +333,15 @@ fn has_several(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn of(pairs: &[(&str, &str)]) -> Carried {
-        carried(|name| {
+    fn report_for(pairs: &[(&str, &str)]) -> NacosVariableReport {
+        check_nacos_variables(|name| {
             let pair = pairs.iter().find(|(known, _)| *known == name);
             pair.map(|(_, text)| (*text).to_owned())
         })
     }
 
     #[test]
-    fn what_asks_for_a_login_founds_no_open_cluster() {
+    fn auth_variables_prevent_bootstrapping_open_cluster() {
         for name in [
             "NACOS_AUTH_ENABLE",
             "NACOS_CORE_AUTH_ENABLED",
@@ -349,7 +349,7 @@ mod tests {
             "nacos_core_auth_enabled",
             "NACOS_AUTH_ADMIN_ENABLE",
         ] {
-            let found = of(&[(name, "true")]);
+            let found = report_for(&[(name, "true")]);
             assert_eq!(found.refusals.len(), 1, "{name}");
             assert!(found.warnings[0].starts_with(&format!("{name}=true has no effect: set RNACOS_")));
             assert_eq!(
@@ -358,45 +358,50 @@ mod tests {
             );
             assert!(
                 found
-                    .refusal()
+                    .bootstrap_blocker()
                     .expect("a reason")
                     .ends_with(&format!("remove {name}=true instead"))
             );
-            assert_eq!(of(&[(name, "false")]), Carried::default());
+            assert_eq!(report_for(&[(name, "false")]), NacosVariableReport::default());
         }
         let answered = [
             ("NACOS_AUTH_ENABLE", "true"),
             ("RNACOS_ENABLE_OPEN_API_AUTH", "false"),
         ];
-        assert_eq!(of(&answered), Carried::default());
+        assert_eq!(report_for(&answered), NacosVariableReport::default());
     }
 
     #[test]
-    fn another_context_path_is_named() {
+    fn custom_context_path_is_reported() {
         assert_eq!(
-            of(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")]).warnings.len(),
+            report_for(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")])
+                .warnings
+                .len(),
             1
         );
         assert_eq!(
-            of(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
-            Carried::default()
+            report_for(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
+            NacosVariableReport::default()
         );
     }
 
     #[test]
-    fn the_list_of_nodes_has_another_name() {
+    fn node_list_variable_points_to_replacement() {
         let servers = ("NACOS_SERVERS", "nacos1:8848 nacos2:8848 nacos3:8848");
-        assert_eq!(of(&[servers]).warnings.len(), 1);
-        assert_eq!(of(&[("NACOS_SERVERS", "nacos1:8848")]), Carried::default());
+        assert_eq!(report_for(&[servers]).warnings.len(), 1);
         assert_eq!(
-            of(&[servers, ("RNACOS_RAFT_MEMBERS", "a:1,b:1")]),
-            Carried::default()
+            report_for(&[("NACOS_SERVERS", "nacos1:8848")]),
+            NacosVariableReport::default()
+        );
+        assert_eq!(
+            report_for(&[servers, ("RNACOS_RAFT_MEMBERS", "a:1,b:1")]),
+            NacosVariableReport::default()
         );
     }
 
     #[test]
-    fn a_database_is_named_once_and_no_secret_is_shown() {
-        let found = of(&[
+    fn database_is_reported_once_without_secrets() {
+        let found = report_for(&[
             ("SPRING_DATASOURCE_PLATFORM", "mysql"),
             ("MYSQL_SERVICE_HOST", "db"),
             ("MYSQL_SERVICE_USER", "nacos"),
@@ -412,8 +417,8 @@ mod tests {
     }
 
     #[test]
-    fn clients_and_neighbours_in_kubernetes_are_no_mistake() {
-        let found = of(&[
+    fn client_variables_and_service_links_are_ignored() {
+        let found = report_for(&[
             ("NACOS_SERVER_ADDR", "nacos:8848"),
             ("NACOS_USERNAME", "nacos"),
             ("MYSQL_SERVICE_HOST", "10.0.0.1"),
@@ -422,6 +427,6 @@ mod tests {
             ("MODE", "standalone"),
             ("JVM_XMS", "512m"),
         ]);
-        assert_eq!(found, Carried::default());
+        assert_eq!(found, NacosVariableReport::default());
     }
 }

@@ -11,7 +11,7 @@ use super::sources::Sources;
 
 /// Data stored by an earlier version that affects how the settings are interpreted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Stored {
+pub(super) struct ExistingData {
     /// Whether this node has data in any of the candidate directories.
     pub(super) has_data: bool,
     /// The directory with the setting's quotes in its name, if the data is there and nowhere else.
@@ -20,20 +20,20 @@ pub(super) struct Stored {
     pub(super) warnings: Vec<String>,
 }
 
-impl Stored {
+impl ExistingData {
     /// Inspects the configured data directory. `holds_data` returns whether a node has used a directory.
-    pub(super) fn find(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> Stored {
+    pub(super) fn find(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> ExistingData {
         let mut names = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"].into_iter();
         let Some((name, folder)) = names.find_map(|name| Some((name, sources.value(name)?))) else {
-            return Stored {
-                has_data: holds_data(Path::new(super::DEFAULT_FOLDER)),
-                ..Stored::default()
+            return ExistingData {
+                has_data: holds_data(Path::new(super::DEFAULT_DATA_DIR)),
+                ..ExistingData::default()
             };
         };
         let is_used = holds_data(Path::new(&folder));
-        let mut stored = Stored {
+        let mut stored = ExistingData {
             has_data: is_used,
-            ..Stored::default()
+            ..ExistingData::default()
         };
         let quoted = sources
             .quoted(name)
@@ -42,7 +42,7 @@ impl Stored {
             return stored;
         };
         stored.has_data = true;
-        let (from, to) = (for_shell(&quoted), for_shell(&folder));
+        let (from, to) = (shell_quote(&quoted), shell_quote(&folder));
         stored.warnings.push(if is_used {
             format!(
                 "an earlier version treated the quotes in {name}={quoted} as part of the path, and left data in \
@@ -64,7 +64,7 @@ impl Stored {
 }
 
 /// Quotes a path as a single shell word.
-fn for_shell(path: &str) -> String {
+fn shell_quote(path: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     if path.chars().all(is_plain) {
         return path.to_owned();
@@ -77,9 +77,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_one_word_of_a_command() {
-        assert_eq!(for_shell("/data/db-1"), "/data/db-1");
-        assert_eq!(for_shell("\"/data\""), "'\"/data\"'");
-        assert_eq!(for_shell("'/a b'"), r"''\''/a b'\'''");
+    fn paths_are_quoted_as_one_shell_word() {
+        assert_eq!(shell_quote("/data/db-1"), "/data/db-1");
+        assert_eq!(shell_quote("\"/data\""), "'\"/data\"'");
+        assert_eq!(shell_quote("'/a b'"), r"''\''/a b'\'''");
     }
 }

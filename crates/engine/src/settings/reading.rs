@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::{
-    BACKUP_TOKEN_BYTES_MIN, Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_FOLDER,
+    BACKUP_TOKEN_BYTES_MIN, Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_DATA_DIR,
     GRPC_PORT_OFFSET, HealthChecks, LogFormat, Naming, Network, Operation, Settings, Sources, Storage,
     access, dns, nacos, value,
 };
@@ -16,7 +16,7 @@ use domain::model::validate::METADATA_MAX;
 
 /// Upper limit in characters for the configurable size of metadata. A page of 256 records must fit into one message
 /// between nodes.
-const METADATA_MOST: u64 = 32_768;
+const METADATA_LIMIT_MAX: u64 = 32_768;
 /// A lower memory value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
@@ -37,12 +37,12 @@ impl Settings {
         let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
         let access = access::read(sources, network.host.is_loopback() && is_console_local);
         let operation = operation(sources, memory_bytes);
-        let nacos = nacos::carried(|name| sources.value(name));
+        let nacos = nacos::check_nacos_variables(|name| sources.value(name));
         let cluster = Cluster {
-            founding_refusal: nacos.refusal(),
+            founding_refusal: nacos.bootstrap_blocker(),
             ..cluster
         };
-        let stored = sources.stored().warnings.iter().cloned();
+        let stored = sources.existing_data().warnings.iter().cloned();
         let exposed = access.company.exposure();
         let carried = nacos.warnings.into_iter().chain(stored).chain(exposed).collect();
         Settings {
@@ -76,13 +76,13 @@ fn ports(sources: &mut Sources) -> (u16, u16) {
     };
     let grpc_port = sources.take("RNACOS_GRPC_PORT", value::port, || derived.unwrap_or(0));
     if derived.is_none() && !sources.has("RNACOS_GRPC_PORT") {
-        sources.mistake(
+        sources.report_error(
             "RNACOS_HTTP_PORT",
             "the gRPC port (HTTP port + 1000) is out of range: use at most 64535, or set RNACOS_GRPC_PORT",
         );
     }
     if http_port == grpc_port && http_port != 0 {
-        sources.mistake("RNACOS_GRPC_PORT", "must differ from the HTTP port");
+        sources.report_error("RNACOS_GRPC_PORT", "must differ from the HTTP port");
     }
     (http_port, grpc_port)
 }
@@ -93,21 +93,21 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
     let http_tls = certificate(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
     let grpc_tls_required = sources.take("RNACOS_GRPC_TLS_REQUIRED", value::boolean, || false);
     if grpc_tls_required && grpc_tls.is_none() {
-        sources.mistake(
+        sources.report_error(
             "RNACOS_GRPC_TLS_REQUIRED",
             "TLS requires a certificate: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
     }
     let http_tls_required = sources.take("RNACOS_HTTP_TLS_REQUIRED", value::boolean, || false);
     if http_tls_required && http_tls.is_none() && grpc_tls.is_none() {
-        sources.mistake(
+        sources.report_error(
             "RNACOS_HTTP_TLS_REQUIRED",
             "TLS requires a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
         );
     }
     let authorities = sources.take_optional("RNACOS_TLS_CLIENT_CA_FILE", value::text);
     if authorities.is_some() && grpc_tls.is_none() && http_tls.is_none() {
-        sources.mistake(
+        sources.report_error(
             "RNACOS_TLS_CLIENT_CA_FILE",
             "TLS is not enabled on any port: set RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE",
         );
@@ -165,7 +165,7 @@ fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathB
         [certificate, _] => {
             let missing = if certificate.is_some() { 1 } else { 0 };
             let together = format!("set both {} and {}", names[0], names[1]);
-            sources.mistake(names[missing], &together);
+            sources.report_error(names[missing], &together);
             None
         }
     }
@@ -182,9 +182,11 @@ fn connections_default() -> usize {
 }
 
 fn storage(sources: &mut Sources) -> Storage {
-    let dir = sources.take("RNACOS_CONFIG_DB_DIR", value::text, || DEFAULT_FOLDER.to_owned());
+    let dir = sources.take("RNACOS_CONFIG_DB_DIR", value::text, || {
+        DEFAULT_DATA_DIR.to_owned()
+    });
     let dir = sources.take("RNACOS_DATA_DIR", value::text, || dir);
-    let dir = sources.stored().quoted_folder.clone().unwrap_or(dir);
+    let dir = sources.existing_data().quoted_folder.clone().unwrap_or(dir);
     let backup_token = sources.take_secret("RNACOS_BACKUP_TOKEN", value::secret);
     if backup_token
         .as_ref()
@@ -244,14 +246,14 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     });
     let join_address = join_address.filter(|address| !(auto_init && is_own(address)));
     if !members.is_empty() && (auto_init || join_address.is_some()) {
-        sources.mistake(
+        sources.report_error(
             "RNACOS_RAFT_MEMBERS",
             "this list determines which node bootstraps the cluster and which nodes join: remove \
              RNACOS_RAFT_AUTO_INIT and RNACOS_RAFT_JOIN_ADDR",
         );
     }
     if auto_init && join_address.is_some() {
-        sources.mistake(
+        sources.report_error(
             "RNACOS_RAFT_AUTO_INIT",
             "a node can either bootstrap a cluster (RNACOS_RAFT_AUTO_INIT=true) or join one (RNACOS_RAFT_JOIN_ADDR), \
              not both",
@@ -269,7 +271,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         required,
         certificate: network.grpc_tls.clone(),
     });
-    let level = |text: &str| value::within(text, 1, 1_000);
+    let level = |text: &str| value::in_range(text, 1, 1_000);
     let level_max = sources.take_optional("RNACOS_FEATURE_LEVEL_MAX", level);
     Cluster {
         name: sources.take_optional("RNACOS_CLUSTER_NAME", value::title),
@@ -289,8 +291,8 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
 
 fn config(sources: &mut Sources) -> Config {
     let content =
-        |text: &str| value::bytes(text).and_then(|n| value::within(&n.to_string(), 1, CONTENT_BYTES_MAX));
-    let history = |text: &str| value::within(text, 1, 10_000);
+        |text: &str| value::bytes(text).and_then(|n| value::in_range(&n.to_string(), 1, CONTENT_BYTES_MAX));
+    let history = |text: &str| value::in_range(text, 1, 10_000);
     let consistency = |text: &str| {
         let consistency = Consistency::parse(&text.to_ascii_lowercase());
         consistency.ok_or_else(|| "expected local or linearizable".to_owned())
@@ -316,7 +318,7 @@ fn naming(sources: &mut Sources) -> Naming {
         _ => Err("expected off, tcp or all".to_owned()),
     };
     let keep = "RNACOS_NAMING_KEEP_EMPTY_SERVICES";
-    let metadata = |text: &str| value::within(text, 1, METADATA_MOST).map(|n| n as usize);
+    let metadata = |text: &str| value::in_range(text, 1, METADATA_LIMIT_MAX).map(|n| n as usize);
     Naming {
         health_checks: sources.take("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
         check_networks: sources
@@ -334,8 +336,8 @@ fn naming(sources: &mut Sources) -> Naming {
 }
 
 fn operation(sources: &mut Sources, memory_bytes: usize) -> Operation {
-    let timeout = |text: &str| value::within(text, 100, 60_000);
-    let stop = |text: &str| value::within(text, 1, 600);
+    let timeout = |text: &str| value::in_range(text, 100, 60_000);
+    let stop = |text: &str| value::in_range(text, 1, 600);
     let format = |text: &str| match text.to_ascii_lowercase().as_str() {
         "text" => Ok(LogFormat::Text),
         "json" => Ok(LogFormat::Json),

@@ -20,7 +20,7 @@ pub(super) fn remove(environment: &mut BTreeMap<String, String>) -> Vec<String> 
     environment.retain(|name, value| {
         let is_link = |service: &String| match name.strip_prefix(service.as_str()) {
             Some("_PORT") => value.contains("://"),
-            Some(rest) => rest.starts_with("_SERVICE_") || is_of_port(rest),
+            Some(rest) => rest.starts_with("_SERVICE_") || is_port_link_suffix(rest),
             None => false,
         };
         let Some(service) = services.iter().find(|service| is_link(service)) else {
@@ -39,7 +39,7 @@ pub(super) fn remove(environment: &mut BTreeMap<String, String>) -> Vec<String> 
 }
 
 /// Whether this is `_PORT_8848_TCP` or begins with it.
-fn is_of_port(rest: &str) -> bool {
+fn is_port_link_suffix(rest: &str) -> bool {
     let mut parts = rest.strip_prefix("_PORT_").unwrap_or_default().split('_');
     let port = parts.next().unwrap_or_default();
     let is_protocol = parts
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_of_a_service_are_removed_and_settings_stay() {
+    fn service_links_are_removed_and_settings_kept() {
         let mut all = environment(&[
             ("RNACOS_HTTP_SERVICE_HOST", "10.96.0.17"),
             ("RNACOS_HTTP_SERVICE_PORT", "8848"),
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_beside_a_service_of_that_name_is_a_setting() {
+    fn port_setting_is_kept_despite_service_of_same_name() {
         let mut all = environment(&[
             ("RNACOS_HTTP_SERVICE_HOST", "10.96.0.17"),
             ("RNACOS_HTTP_SERVICE_PORT", "8848"),

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::quotes::Stored;
-use super::table::{NOT_TAKEN, SETTINGS, find};
+use super::quotes::ExistingData;
+use super::table::{SETTINGS, UNSUPPORTED_VARIABLES, find};
 use super::{env_file, service_links, value};
 
 /// Variables of the commands in the crate `cli`. The server does not use them.
-pub const COMMAND_LINE: [&str; 14] = [
+pub const CLI_VARIABLES: [&str; 14] = [
     "RNACOS_CA_FILE",
     "RNACOS_CERT_FILE",
     "RNACOS_KEY_FILE",
@@ -77,7 +77,7 @@ impl fmt::Display for Mistakes {
         for mistake in &self.0 {
             match &mistake.given {
                 Some((given, source)) => {
-                    let given = hide_login(given);
+                    let given = mask_credentials(given);
                     writeln!(f, "  {}={given} ({source}): {}", mistake.name, mistake.expected)?
                 }
                 None => writeln!(f, "  {}: {}", mistake.name, mistake.expected)?,
@@ -100,7 +100,7 @@ pub struct Sources {
     /// Kubernetes service link variables that have the name of a setting.
     links: Vec<String>,
     /// Data stored by an earlier version.
-    stored: Stored,
+    stored: ExistingData,
     mistakes: Vec<Mistake>,
     /// Name, effective value (secrets masked) and source of each setting, in the order in which they were read.
     taken: Vec<(String, String, ValueSource)>,
@@ -122,7 +122,7 @@ impl Sources {
             path,
             remarks: Vec::new(),
             links,
-            stored: Stored::default(),
+            stored: ExistingData::default(),
             mistakes: Vec::new(),
             taken: Vec::new(),
         }
@@ -156,14 +156,14 @@ impl Sources {
         }
     }
 
-    /// Looks for data of an earlier version, which may affect how the settings are interpreted (`Stored`). `holds_data`
+    /// Looks for data of an earlier version, which may affect how the settings are interpreted (`ExistingData`). `holds_data`
     /// returns whether a node has used a directory.
-    pub fn look_for_data(&mut self, holds_data: impl Fn(&Path) -> bool) {
-        self.stored = Stored::find(self, holds_data);
+    pub fn detect_existing_data(&mut self, holds_data: impl Fn(&Path) -> bool) {
+        self.stored = ExistingData::find(self, holds_data);
     }
 
     /// Data stored by an earlier version.
-    pub(super) fn stored(&self) -> &Stored {
+    pub(super) fn existing_data(&self) -> &ExistingData {
         &self.stored
     }
 
@@ -208,7 +208,9 @@ impl Sources {
         };
         self.taken.push((name.to_owned(), shown.clone(), source.clone()));
         let parsed = parse(&text).or_else(|expected| {
-            let earlier = self.accepted_earlier(name).and_then(|quoted| parse(&quoted).ok());
+            let earlier = self
+                .legacy_quoted_value(name)
+                .and_then(|quoted| parse(&quoted).ok());
             earlier.ok_or(expected)
         });
         match parsed {
@@ -236,7 +238,7 @@ impl Sources {
 
     /// The value with its quotes, if this node has data. The node was running with that value, so it may keep using it
     /// even if the unquoted value is invalid.
-    pub(super) fn accepted_earlier(&self, name: &str) -> Option<String> {
+    pub(super) fn legacy_quoted_value(&self, name: &str) -> Option<String> {
         self.quoted(name).filter(|_| self.stored.has_data)
     }
 
@@ -247,7 +249,7 @@ impl Sources {
 
     /// The value with the quotes in which it was given; `None` without quotes.
     pub(super) fn quoted(&self, name: &str) -> Option<String> {
-        let (text, source) = self.given(name)?;
+        let (text, source) = self.raw_value(name)?;
         let is_quoted = !matches!(source, ValueSource::File(_)) && env_file::unquoted(text).is_some();
         is_quoted.then(|| text.to_owned())
     }
@@ -258,7 +260,7 @@ impl Sources {
     }
 
     /// Records that a value conflicts with another setting.
-    pub(super) fn mistake(&mut self, name: &'static str, expected: &str) {
+    pub(super) fn report_error(&mut self, name: &'static str, expected: &str) {
         let is_secret = find(name).is_some_and(|setting| setting.secret);
         let given = self.look_up(name).map(|(text, source)| match is_secret {
             true => ("(hidden)".to_owned(), source),
@@ -272,7 +274,7 @@ impl Sources {
     }
 
     fn look_up(&self, name: &str) -> Option<(String, ValueSource)> {
-        let (text, source) = self.given(name)?;
+        let (text, source) = self.raw_value(name)?;
         let text = match source {
             // Its quotes were removed when it was read.
             ValueSource::File(_) => text.to_owned(),
@@ -282,7 +284,7 @@ impl Sources {
     }
 
     /// The effective raw value and its source.
-    fn given(&self, name: &str) -> Option<(&str, ValueSource)> {
+    fn raw_value(&self, name: &str) -> Option<(&str, ValueSource)> {
         let mut sources = [
             (&self.flags, ValueSource::Flag),
             (&self.environment, ValueSource::Environment),
@@ -294,7 +296,7 @@ impl Sources {
 
     /// Warns about secrets whose value in the file is overridden by a different one. During secret rotation, the old
     /// value may still be in the shell's environment.
-    fn hidden_secrets(&self) -> impl Iterator<Item = String> {
+    fn overridden_secrets(&self) -> impl Iterator<Item = String> {
         SETTINGS.iter().filter(|setting| setting.secret).filter_map(|setting| {
             let (name, path) = (setting.name, self.path.display());
             let in_file = self.file.get(name)?;
@@ -335,11 +337,11 @@ impl Sources {
                 })
             });
         let names = self
-            .foreign_names()
+            .unknown_names()
             .into_iter()
-            .filter_map(|name| self.about(name));
+            .filter_map(|name| self.explain_unknown_name(name));
         let links = self.links.iter().cloned();
-        let hidden = self.hidden_secrets();
+        let hidden = self.overridden_secrets();
         links
             .chain(remarks)
             .chain(literal)
@@ -349,18 +351,23 @@ impl Sources {
     }
 
     /// Explains why a name that is not a setting has no effect.
-    fn about(&self, name: &str) -> Option<String> {
-        if COMMAND_LINE.contains(&name) {
+    fn explain_unknown_name(&self, name: &str) -> Option<String> {
+        if CLI_VARIABLES.contains(&name) {
             return None;
         }
-        if let Some(variable) = NOT_TAKEN.iter().find(|variable| variable.name == name) {
+        if let Some(variable) = UNSUPPORTED_VARIABLES
+            .iter()
+            .find(|variable| variable.name == name)
+        {
             return Some(format!("{name} is ignored: {}", variable.why));
         }
-        let spelled = spelled(name);
-        if spelled != name && (find(&spelled).is_some() || NOT_TAKEN.iter().any(|no| no.name == spelled)) {
+        let spelled = normalize_name(name);
+        if spelled != name
+            && (find(&spelled).is_some() || UNSUPPORTED_VARIABLES.iter().any(|no| no.name == spelled))
+        {
             return Some(format!("{name} has no effect: the correct spelling is {spelled}"));
         }
-        Some(match nearest(&spelled) {
+        Some(match closest_setting(&spelled) {
             Some(near) => format!("unknown setting {name}; did you mean {near}?"),
             None => format!("unknown setting {name}"),
         })
@@ -394,20 +401,20 @@ impl Sources {
 
     /// Unknown names that were meant for this server: those that begin with RNACOS_, in any spelling, and those in the
     /// file that closely resemble a setting.
-    fn foreign_names(&self) -> BTreeSet<&str> {
-        let is_ours = |name: &str| spelled(name).starts_with("RNACOS_");
+    fn unknown_names(&self) -> BTreeSet<&str> {
+        let is_ours = |name: &str| normalize_name(name).starts_with("RNACOS_");
         let environment = self.environment.keys().filter(|name| is_ours(name));
         let file = self
             .file
             .keys()
-            .filter(|name| is_ours(name) || nearest(&spelled(name)).is_some());
+            .filter(|name| is_ours(name) || closest_setting(&normalize_name(name)).is_some());
         let names = environment.chain(file).map(String::as_str);
         names.filter(|name| find(name).is_none()).collect()
     }
 }
 
 /// Normalizes a name to the spelling used for settings.
-fn spelled(name: &str) -> String {
+fn normalize_name(name: &str) -> String {
     name.to_ascii_uppercase().replace(['-', '.'], "_")
 }
 
@@ -421,12 +428,12 @@ fn without_empty(mut values: BTreeMap<String, String>) -> BTreeMap<String, Strin
 }
 
 /// The setting whose name is at most three edits away.
-fn nearest(name: &str) -> Option<&'static str> {
+fn closest_setting(name: &str) -> Option<&'static str> {
     domain::model::nearest(name, SETTINGS.iter().map(|setting| setting.name), 3)
 }
 
 /// Replaces the credentials with `***`, if the value is a URL that contains any.
-fn hide_login(value: &str) -> String {
+fn mask_credentials(value: &str) -> String {
     let Some((login, place)) = value.rsplit_once('@').filter(|(login, _)| login.contains(':')) else {
         return value.to_owned();
     };

@@ -25,7 +25,7 @@ pub struct Setting {
 /// An r-nacos variable that this server does not support. It is listed so that a warning can explain why it has no
 /// effect.
 #[derive(Clone, Copy, Debug)]
-pub struct NotTaken {
+pub struct UnsupportedVariable {
     /// Name of the variable.
     pub name: &'static str,
     /// Why it is not supported, and what to do instead.
@@ -39,7 +39,7 @@ const CONFIG: &str = "Configuration store";
 const NAMING: &str = "Service registry";
 const DNS: &str = "DNS";
 const ACCESS: &str = "Authentication and permissions";
-const COMPANY: &str = "SSO and LDAP";
+const EXTERNAL_AUTH: &str = "SSO and LDAP";
 const OPERATION: &str = "Operation";
 
 const fn row(
@@ -736,7 +736,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_URL",
         "ldap-url",
@@ -746,7 +746,7 @@ pub const SETTINGS: &[Setting] = &[
          with commas. See [logins.md](logins.md) for all LDAP settings.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_STARTTLS",
         "ldap-starttls",
@@ -755,7 +755,7 @@ pub const SETTINGS: &[Setting] = &[
         "Use StartTLS on `ldap://` connections before sending anything else.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_CA_FILE",
         "ldap-ca-file",
@@ -764,7 +764,7 @@ pub const SETTINGS: &[Setting] = &[
         "CA certificates (PEM) for verifying the LDAP server, or the certificate of the LDAP server itself.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_BIND_DN",
         "ldap-bind-dn",
@@ -775,7 +775,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            COMPANY,
+            EXTERNAL_AUTH,
             "0.3",
             "RNACOS_LDAP_BIND_PASSWORD",
             "ldap-bind-password",
@@ -785,7 +785,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_BIND_PASSWORD_FILE",
         "ldap-bind-password-file",
@@ -795,7 +795,7 @@ pub const SETTINGS: &[Setting] = &[
          it needs the password.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_BASE_DN",
         "ldap-user-base-dn",
@@ -804,7 +804,7 @@ pub const SETTINGS: &[Setting] = &[
         "Base DN for users.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_FILTER",
         "ldap-user-filter",
@@ -814,7 +814,7 @@ pub const SETTINGS: &[Setting] = &[
          default applies only with RNACOS_LDAP_BIND_DN.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DN",
         "ldap-user-dn",
@@ -823,7 +823,7 @@ pub const SETTINGS: &[Setting] = &[
         "DN with which users bind if RNACOS_LDAP_BIND_DN is not set; `%s` is replaced by the username.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_GROUP_BASE_DN",
         "ldap-group-base-dn",
@@ -832,7 +832,7 @@ pub const SETTINGS: &[Setting] = &[
         "Base DN for groups.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_GROUP_FILTER",
         "ldap-group-filter",
@@ -842,7 +842,7 @@ pub const SETTINGS: &[Setting] = &[
          `(member=%s)`.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_ROLES",
         "ldap-roles",
@@ -853,7 +853,7 @@ pub const SETTINGS: &[Setting] = &[
          nodes.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_ENABLE",
         "ldap-enable",
@@ -862,7 +862,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility. With `false`, the other LDAP settings have no effect.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_ADMIN_GROUP",
         "ldap-user-admin-group",
@@ -871,7 +871,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: groups mapped to ROLE_ADMIN.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DEVELOPER_GROUP",
         "ldap-user-developer-group",
@@ -880,7 +880,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: groups mapped to the role `developer`.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DEFAULT_ROLE",
         "ldap-user-default-role",
@@ -889,7 +889,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: role of every user who logs in with LDAP: ROLE_ADMIN, `developer` or `visitor`.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_ISSUER",
         "oidc-issuer",
@@ -899,7 +899,7 @@ pub const SETTINGS: &[Setting] = &[
          [logins.md](logins.md) for the settings of several providers.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_CLIENT_ID",
         "oidc-client-id",
@@ -910,7 +910,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            COMPANY,
+            EXTERNAL_AUTH,
             "0.3",
             "RNACOS_OIDC_CLIENT_SECRET",
             "oidc-client-secret",
@@ -920,7 +920,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_CLIENT_SECRET_FILE",
         "oidc-client-secret-file",
@@ -930,7 +930,7 @@ pub const SETTINGS: &[Setting] = &[
          can be replaced without a restart.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_REDIRECT_URL",
         "oidc-redirect-url",
@@ -941,7 +941,7 @@ pub const SETTINGS: &[Setting] = &[
          serve it.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_SCOPES",
         "oidc-scopes",
@@ -950,7 +950,7 @@ pub const SETTINGS: &[Setting] = &[
         "Scopes to request from the identity provider, separated by spaces.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_USER_CLAIM",
         "oidc-user-claim",
@@ -959,7 +959,7 @@ pub const SETTINGS: &[Setting] = &[
         "Claim that contains the username for a new user.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_GROUPS_CLAIM",
         "oidc-groups-claim",
@@ -968,7 +968,7 @@ pub const SETTINGS: &[Setting] = &[
         "Claim that contains the groups, or a path to it, such as `realm_access.roles`.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_ROLES",
         "oidc-roles",
@@ -978,7 +978,7 @@ pub const SETTINGS: &[Setting] = &[
          `shop=client:shop-ci`. Use the same value on all nodes.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_BUTTON",
         "oidc-button",
@@ -987,7 +987,7 @@ pub const SETTINGS: &[Setting] = &[
         "Label of the SSO button on the login page.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_AUDIENCE",
         "oidc-audience",
@@ -997,7 +997,7 @@ pub const SETTINGS: &[Setting] = &[
          server.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_PASSWORD_LOGIN",
         "password-login",
@@ -1007,7 +1007,7 @@ pub const SETTINGS: &[Setting] = &[
          Applications are not affected.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_ENABLE",
         "oauth2-enable",
@@ -1017,7 +1017,7 @@ pub const SETTINGS: &[Setting] = &[
          settings have no effect.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_CLIENT_ID",
         "oauth2-client-id",
@@ -1028,7 +1028,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            COMPANY,
+            EXTERNAL_AUTH,
             "0.3",
             "RNACOS_OAUTH2_CLIENT_SECRET",
             "oauth2-client-secret",
@@ -1038,7 +1038,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_REDIRECT_URI",
         "oauth2-redirect-uri",
@@ -1048,7 +1048,7 @@ pub const SETTINGS: &[Setting] = &[
          `/rnacos/p/login` or `/v3/auth/oidc/callback`.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_SERVER_URL",
         "oauth2-server-url",
@@ -1057,7 +1057,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: base URL of the provider.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_AUTHORIZATION_URL",
         "oauth2-authorization-url",
@@ -1066,7 +1066,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL of the authorization endpoint.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_TOKEN_URL",
         "oauth2-token-url",
@@ -1075,7 +1075,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL of the token endpoint.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USERINFO_URL",
         "oauth2-userinfo-url",
@@ -1084,7 +1084,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL of the user info endpoint.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_SCOPES",
         "oauth2-scopes",
@@ -1093,7 +1093,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: scopes to request from the provider.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USERNAME_CLAIM_NAME",
         "oauth2-username-claim-name",
@@ -1102,7 +1102,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: field that contains the username for a new user.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME",
         "oauth2-nickname-claim-name",
@@ -1111,7 +1111,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: field that contains the display name shown in the console.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USER_DEFAULT_ROLE",
         "oauth2-user-default-role",
@@ -1121,7 +1121,7 @@ pub const SETTINGS: &[Setting] = &[
          `visitor`.",
     ),
     row(
-        COMPANY,
+        EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_BUTTON",
         "oauth2-button",
@@ -1221,68 +1221,68 @@ pub const SETTINGS: &[Setting] = &[
     ),
 ];
 
-const fn no(name: &'static str, why: &'static str) -> NotTaken {
-    NotTaken { name, why }
+const fn unsupported(name: &'static str, why: &'static str) -> UnsupportedVariable {
+    UnsupportedVariable { name, why }
 }
 
 const WRONG_PASSWORDS: &str = "use RNACOS_LOGIN_FAILURES_PER_MINUTE to limit failed logins";
-const BEAT_TIMEOUTS: &str = "the heartbeat timeouts are 15 s and 30 s, as in Nacos; instances can override them in their metadata \
+const HEARTBEAT_TIMEOUTS: &str = "the heartbeat timeouts are 15 s and 30 s, as in Nacos; instances can override them in their metadata \
      (preserved.heart.beat.timeout, preserved.ip.delete.timeout)";
 
 /// The r-nacos variables that are not supported.
-pub const NOT_TAKEN: &[NotTaken] = &[
-    no("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
-    no(
+pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
+    unsupported("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
+    unsupported(
         "RNACOS_RUN_IN_DOCKER",
         "the defaults do not depend on where the server runs",
     ),
-    no(
+    unsupported(
         "RNACOS_RAFT_SNAPSHOT_LOG_SIZE",
         "the server truncates the log automatically, by size in bytes",
     ),
-    no(
+    unsupported(
         "RNACOS_ENABLE_NO_AUTH_CONSOLE",
         "RNACOS_ENABLE_CONSOLE_AUTH=false disables the console login, but only if RNACOS_SDK_HOST is a loopback \
          address",
     ),
-    no("RNACOS_CONSOLE_LOGIN_ONE_HOUR_LIMIT", WRONG_PASSWORDS),
-    no("RNACOS_CONSOLE_ENABLE_CAPTCHA", WRONG_PASSWORDS),
-    no(
+    unsupported("RNACOS_CONSOLE_LOGIN_ONE_HOUR_LIMIT", WRONG_PASSWORDS),
+    unsupported("RNACOS_CONSOLE_ENABLE_CAPTCHA", WRONG_PASSWORDS),
+    unsupported(
         "RNACOS_API_LOGIN_ONE_MINUTE_LIMIT",
         "only failed logins are limited, by RNACOS_LOGIN_FAILURES_PER_MINUTE",
     ),
-    no("RNACOS_GMT_OFFSET_HOURS", "logs are in UTC"),
-    no(
+    unsupported("RNACOS_GMT_OFFSET_HOURS", "logs are in UTC"),
+    unsupported(
         "RNACOS_METRICS_ENABLE_LOG",
         "metrics are not logged: scrape /metrics",
     ),
-    no(
+    unsupported(
         "RNACOS_METRICS_COLLECT_INTERVAL_SECOND",
         "the server collects metrics on each request to /metrics",
     ),
-    no(
+    unsupported(
         "RNACOS_METRICS_LOG_INTERVAL_SECOND",
         "metrics are not logged: scrape /metrics",
     ),
-    no("RNACOS_NAMING_HEALTH_TIMEOUT_SECOND", BEAT_TIMEOUTS),
-    no("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", BEAT_TIMEOUTS),
-    no(
+    unsupported("RNACOS_NAMING_HEALTH_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS),
+    unsupported("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS),
+    unsupported(
         "RNACOS_NAMING_PERPETUAL_INSTANCE_PROBE_INTERVAL_SECOND",
         "the interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
     ),
-    no(
+    unsupported(
         "RNACOS_NAMING_INSTANCE_METADATA_PERSISTENCE_ENABLE",
         "changes that operators make to instances are always stored",
     ),
-    no(
+    unsupported(
         "RNACOS_GRPC_DETECTION_TIMEOUT_SECOND",
         "a client that is idle for 20 s is probed and has 5 s to respond, as in Nacos",
     ),
-    no(
+    unsupported(
         "RNACOS_ENABLE_GRPC_DETECTION_LOG",
         "the server always logs closed connections, and counts them in /metrics",
     ),
-    no(
+    unsupported(
         "RNACOS_MCP_HTTP_TIMEOUT_SECOND",
         "the server lists MCP servers (docs/ai.md), but does not call their tools",
     ),
@@ -1319,9 +1319,9 @@ pub fn markdown() -> String {
 }
 
 /// Renders the unsupported r-nacos variables as a Markdown table.
-pub fn not_taken_markdown() -> String {
+pub fn unsupported_markdown() -> String {
     let mut text = String::from("| Variable of r-nacos | Reason, or replacement |\n|---|---|\n");
-    for variable in NOT_TAKEN {
+    for variable in UNSUPPORTED_VARIABLES {
         text.push_str(&format!("| `{}` | {} |\n", variable.name, variable.why));
     }
     text

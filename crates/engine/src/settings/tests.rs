@@ -41,7 +41,7 @@ fn invoke(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<Load
     })
 }
 
-fn mistakes(result: Result<Loaded, Mistakes>) -> Vec<Mistake> {
+fn setting_errors(result: Result<Loaded, Mistakes>) -> Vec<Mistake> {
     match result {
         Err(mistakes) => mistakes.0,
         other => panic!("mistakes expected, got {other:?}"),
@@ -49,7 +49,7 @@ fn mistakes(result: Result<Loaded, Mistakes>) -> Vec<Mistake> {
 }
 
 #[test]
-fn defaults_are_those_of_the_announcement() {
+fn defaults_match_documentation() {
     let settings = invoke(&[], &[], "").unwrap().settings;
     assert_eq!(settings.network.http_address().to_string(), "0.0.0.0:8848");
     assert_eq!(settings.network.grpc_address().to_string(), "0.0.0.0:9848");
@@ -67,7 +67,7 @@ fn defaults_are_those_of_the_announcement() {
 }
 
 #[test]
-fn connections_follow_the_memory_unless_they_are_set() {
+fn connection_limit_scales_with_memory_unless_set() {
     let connections = |pairs: &[(&str, &str)]| {
         let settings = invoke(&[], pairs, "").unwrap().settings;
         settings.network.grpc_connections_max
@@ -78,7 +78,7 @@ fn connections_follow_the_memory_unless_they_are_set() {
     assert_eq!(connections(&both), 7);
     for wrong in ["24", "0", "much", "1.5GiB"] {
         assert_eq!(
-            mistakes(invoke(&[], &[("RNACOS_MEMORY", wrong)], "")).len(),
+            setting_errors(invoke(&[], &[("RNACOS_MEMORY", wrong)], "")).len(),
             1,
             "{wrong}"
         );
@@ -86,7 +86,7 @@ fn connections_follow_the_memory_unless_they_are_set() {
 }
 
 #[test]
-fn a_service_of_kubernetes_sets_no_port() {
+fn kubernetes_service_link_sets_no_port() {
     let pairs = [
         ("RNACOS_HTTP_SERVICE_HOST", "10.96.0.17"),
         ("RNACOS_HTTP_SERVICE_PORT", "8848"),
@@ -104,7 +104,7 @@ fn a_service_of_kubernetes_sets_no_port() {
 }
 
 #[test]
-fn the_three_node_example_of_the_announcement() {
+fn documented_three_node_example_is_valid() {
     let file = "RNACOS_HTTP_PORT=8849\nRNACOS_GRPC_PORT=9849\nRNACOS_RAFT_NODE_ADDR=127.0.0.1:9849\n\
                 RNACOS_CONFIG_DB_DIR=db02\nRNACOS_RAFT_NODE_ID=2\nRNACOS_RAFT_JOIN_ADDR=127.0.0.1:9848\n";
     let settings = invoke(&["-e", "env01"], &[], file).unwrap().settings;
@@ -129,7 +129,7 @@ fn flag_wins_over_environment_over_file_over_default() {
 }
 
 #[test]
-fn data_dir_wins_over_config_db_dir_wherever_it_stands() {
+fn data_dir_overrides_config_db_dir_from_any_source() {
     let file = "RNACOS_DATA_DIR=a\n";
     let settings = invoke(&["-e", "env01", "--config-db-dir", "b"], &[], file)
         .unwrap()
@@ -151,13 +151,13 @@ fn auto_init_follows_node_id_and_join_address() {
         ("RNACOS_RAFT_JOIN_ADDR", "h:1"),
         ("RNACOS_RAFT_AUTO_INIT", "true"),
     ];
-    let wrong = mistakes(invoke(&[], &both, ""));
+    let wrong = setting_errors(invoke(&[], &both, ""));
     assert_eq!(wrong.len(), 1);
     assert_eq!(wrong[0].name, "RNACOS_RAFT_AUTO_INIT");
 }
 
 #[test]
-fn a_pod_has_its_id_from_its_name_and_a_list_says_who_founds() {
+fn pod_name_sets_node_id_and_member_list_controls_bootstrap() {
     let pods = (
         "RNACOS_RAFT_MEMBERS",
         "rnacos-0.rnacos:9848, rnacos-1.rnacos:9848",
@@ -166,21 +166,21 @@ fn a_pod_has_its_id_from_its_name_and_a_list_says_who_founds() {
     let cluster = settings.unwrap().settings.cluster;
     assert_eq!((cluster.node_id, cluster.auto_init), (1, false));
     assert_eq!(cluster.members, ["rnacos-0.rnacos:9848", "rnacos-1.rnacos:9848"]);
-    let wrong = mistakes(invoke(&[], &[pods, ("RNACOS_RAFT_JOIN_ADDR", "h:1")], ""));
+    let wrong = setting_errors(invoke(&[], &[pods, ("RNACOS_RAFT_JOIN_ADDR", "h:1")], ""));
     assert_eq!(wrong[0].name, "RNACOS_RAFT_MEMBERS");
-    let wrong = mistakes(invoke(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-a")], ""));
+    let wrong = setting_errors(invoke(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-a")], ""));
     assert_eq!(wrong[0].name, "RNACOS_RAFT_NODE_ID");
 }
 
 #[test]
-fn every_mistake_is_reported_at_once_with_name_value_and_expectation() {
+fn all_errors_are_reported_with_name_value_and_expectation() {
     let env = [
         ("RNACOS_HTTP_PORT", "abc"),
         ("RNACOS_RAFT_NODE_ID", "0"),
         ("RNACOS_RAFT_NODE_ADDR", "nowhere"),
         ("RNACOS_CLUSTER_TOKEN", "short"),
     ];
-    let wrong = mistakes(invoke(&["--config-max-content", "11MiB"], &env, ""));
+    let wrong = setting_errors(invoke(&["--config-max-content", "11MiB"], &env, ""));
     let names: Vec<_> = wrong.iter().map(|mistake| mistake.name.as_str()).collect();
     let expected = [
         "RNACOS_HTTP_PORT",
@@ -201,7 +201,7 @@ fn every_mistake_is_reported_at_once_with_name_value_and_expectation() {
 }
 
 #[test]
-fn a_cluster_has_a_name_in_any_language_and_a_colour() {
+fn cluster_accepts_unicode_name_and_colour() {
     let name = "上海生产".repeat(10);
     let given = [
         ("RNACOS_CLUSTER_NAME", name.as_str()),
@@ -213,24 +213,24 @@ fn a_cluster_has_a_name_in_any_language_and_a_colour() {
         (Some(name.clone()), Some("#1A7f37".to_owned()))
     );
     for wrong in [format!("{name}x").as_str(), "a\tb"] {
-        let wrong = mistakes(invoke(&[], &[("RNACOS_CLUSTER_NAME", wrong)], ""));
+        let wrong = setting_errors(invoke(&[], &[("RNACOS_CLUSTER_NAME", wrong)], ""));
         assert!(wrong[0].expected.contains("at most 40 characters"), "{wrong:?}");
     }
     for wrong in ["1a7f37", "#1a7f3", "#1a7f377", "#1a7f3g", "red", "#éab7"] {
-        let wrong = mistakes(invoke(&[], &[("RNACOS_CLUSTER_COLOUR", wrong)], ""));
+        let wrong = setting_errors(invoke(&[], &[("RNACOS_CLUSTER_COLOUR", wrong)], ""));
         assert_eq!(wrong[0].expected, "expected a colour such as #1a7f37");
     }
 }
 
 #[test]
-fn ports_must_fit_together() {
+fn ports_must_be_consistent() {
     assert_eq!(
-        mistakes(invoke(&["--http-port", "65000"], &[], ""))[0].name,
+        setting_errors(invoke(&["--http-port", "65000"], &[], ""))[0].name,
         "RNACOS_HTTP_PORT"
     );
     assert!(invoke(&["--http-port", "65000", "--grpc-port", "9000"], &[], "").is_ok());
     assert_eq!(
-        mistakes(invoke(&["--http-port", "9", "--grpc-port", "9"], &[], ""))[0].name,
+        setting_errors(invoke(&["--http-port", "9", "--grpc-port", "9"], &[], ""))[0].name,
         "RNACOS_GRPC_PORT"
     );
     let free = invoke(&["--http-port", "0"], &[], "").unwrap().settings;
@@ -238,7 +238,7 @@ fn ports_must_fit_together() {
 }
 
 #[test]
-fn unknown_and_untaken_names_warn() {
+fn unknown_and_unsupported_names_warn() {
     let env = [
         ("RNACOS_HTTP_PROT", "1"),
         ("RNACOS_NONSENSE", "1"),
@@ -258,7 +258,7 @@ fn unknown_and_untaken_names_warn() {
 }
 
 #[test]
-fn a_single_quote_around_a_value_is_reported() {
+fn unmatched_quote_is_reported() {
     let here = ["--sdk-host", "127.0.0.1"];
     let warnings = |value: &str| {
         let given = [("RNACOS_DATA_DIR", value)];
@@ -291,7 +291,7 @@ fn names_in_other_spellings_are_reported() {
 }
 
 #[test]
-fn values_that_nobody_replaced_are_reported() {
+fn unsubstituted_variables_are_reported() {
     let here = ["--sdk-host", "127.0.0.1", "-e", "env01"];
     let env = [
         ("RNACOS_RAFT_NODE_ADDR", "$(POD_IP):9848"),
@@ -312,7 +312,7 @@ fn values_that_nobody_replaced_are_reported() {
 }
 
 #[test]
-fn who_listens_to_everybody_is_warned_and_print_settings_says_so() {
+fn public_listener_warns_in_printed_settings() {
     let printed = |arguments: &[&str]| invoke(arguments, &[], "").unwrap().printed;
     let open = printed(&[]);
     assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
@@ -330,7 +330,7 @@ fn who_listens_to_everybody_is_warned_and_print_settings_says_so() {
 }
 
 #[test]
-fn a_node_is_found_where_it_listens() {
+fn node_address_defaults_to_listen_address() {
     for (host, address) in [
         ("::1", "[::1]:9848"),
         ("[::1]", "[::1]:9848"),
@@ -344,7 +344,7 @@ fn a_node_is_found_where_it_listens() {
 }
 
 #[test]
-fn words_are_taken_in_any_case() {
+fn keywords_are_case_insensitive() {
     let env = [
         ("RNACOS_LOG_FORMAT", "JSON"),
         ("RNACOS_CONFIG_DEFAULT_CONSISTENCY", "Linearizable"),
@@ -355,15 +355,15 @@ fn words_are_taken_in_any_case() {
 }
 
 #[test]
-fn a_named_file_must_be_there_and_readable() {
-    let wrong = mistakes(invoke(&["-e", "missing"], &[], ""));
+fn specified_file_must_exist_and_be_readable() {
+    let wrong = setting_errors(invoke(&["-e", "missing"], &[], ""));
     assert_eq!(wrong[0].name, "missing");
-    let wrong = mistakes(invoke(&["-e", "env01"], &[], "A=1\nnonsense\n"));
+    let wrong = setting_errors(invoke(&["-e", "env01"], &[], "A=1\nnonsense\n"));
     assert_eq!(wrong[0].expected, "line 2: expected KEY=VALUE");
 }
 
 #[test]
-fn empty_values_are_no_values() {
+fn empty_values_count_as_unset() {
     let env = [("RNACOS_RAFT_JOIN_ADDR", ""), ("RNACOS_HTTP_PORT", " ")];
     let settings = invoke(&[], &env, "").unwrap().settings;
     assert_eq!(settings.network.http_port, 8848);
@@ -371,7 +371,7 @@ fn empty_values_are_no_values() {
 }
 
 #[test]
-fn printed_settings_tell_the_origin_and_no_secret() {
+fn printed_settings_show_source_and_mask_secrets() {
     let env = [("RNACOS_CLUSTER_TOKEN", "hunter2-hunter2")];
     let invocation = invoke(&["--http-port", "1"], &env, "").unwrap();
     assert!(
@@ -410,11 +410,11 @@ fn printed_settings_tell_the_origin_and_no_secret() {
 }
 
 #[test]
-fn names_and_flags_are_unique_and_taken_or_not() {
+fn names_and_flags_are_unique_across_tables() {
     let mut names: Vec<_> = SETTINGS
         .iter()
         .map(|setting| setting.name)
-        .chain(NOT_TAKEN.iter().map(|no| no.name))
+        .chain(UNSUPPORTED_VARIABLES.iter().map(|no| no.name))
         .collect();
     let count = names.len();
     names.sort_unstable();
@@ -427,9 +427,9 @@ fn names_and_flags_are_unique_and_taken_or_not() {
 }
 
 #[test]
-fn logins_and_permissions_are_checked_together() {
+fn auth_settings_are_validated_together() {
     let names = |env: &[(&str, &str)]| {
-        let wrong = mistakes(invoke(&[], env, ""));
+        let wrong = setting_errors(invoke(&[], env, ""));
         wrong.into_iter().map(|mistake| mistake.name).collect::<Vec<_>>()
     };
     let published = [
@@ -456,7 +456,7 @@ fn logins_and_permissions_are_checked_together() {
 }
 
 #[test]
-fn quotes_that_docker_hands_over_are_no_part_of_a_value() {
+fn quotes_passed_by_docker_are_stripped() {
     let env = [
         ("RNACOS_DATA_DIR", "\"/data\""),
         ("RNACOS_HTTP_PORT", "'18848'"),
@@ -481,7 +481,7 @@ fn quotes_that_docker_hands_over_are_no_part_of_a_value() {
 }
 
 #[test]
-fn an_old_secret_in_the_shell_is_reported() {
+fn old_secret_in_environment_is_reported() {
     let file = "RNACOS_CLUSTER_TOKEN=the-new-one\nRNACOS_DATA_DIR=a\n";
     let warnings = |token: &str| {
         let env = [("RNACOS_CLUSTER_TOKEN", token), ("RNACOS_DATA_DIR", "b")];

@@ -113,7 +113,7 @@ pub(super) fn count(value: &str) -> Parsed<usize> {
     positive(value).and_then(|n| usize::try_from(n).map_err(|_| "the number is too large".to_owned()))
 }
 
-pub(super) fn within(value: &str, least: u64, most: u64) -> Parsed<u64> {
+pub(super) fn in_range(value: &str, least: u64, most: u64) -> Parsed<u64> {
     let expected = || format!("expected an integer from {least} to {most}");
     value
         .parse()
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_do_not_show() {
+    fn secrets_are_masked() {
         assert_eq!(format!("{:?}", Secret::new("hunter22".to_owned())), "(hidden)");
     }
 }

@@ -15,7 +15,7 @@ use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{self, RootCertStore};
 use x509_cert::der::Decode;
 
-use super::kept::Content;
+use super::saved_copies::Content;
 use crate::clock::Validity;
 
 /// Maximum size of a file. A complete system CA bundle is about 250 KiB.
@@ -89,7 +89,7 @@ impl Certificate {
 }
 
 /// A certificate chain with its key.
-pub struct Pair {
+pub struct CertificateKeyPair {
     /// The chain and key in the form that the TLS library needs.
     pub(super) certified: Arc<CertifiedKey>,
     /// The certificates, beginning with the server's own.
@@ -98,17 +98,17 @@ pub struct Pair {
     pub(super) contents: [Content; 2],
 }
 
-impl Pair {
+impl CertificateKeyPair {
     /// Reads a pair and checks that the certificate and the key match. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`] names the file.
-    pub fn read(certificates: &Path, key: &Path) -> Result<Pair, TlsError> {
-        Pair::decode([read(certificates)?, read(key)?])
+    pub fn read(certificates: &Path, key: &Path) -> Result<CertificateKeyPair, TlsError> {
+        CertificateKeyPair::decode([read(certificates)?, read(key)?])
     }
 
     /// Decodes the contents of both files. The file names are used in errors.
-    pub(super) fn decode(contents: [Content; 2]) -> Result<Pair, TlsError> {
+    pub(super) fn decode(contents: [Content; 2]) -> Result<CertificateKeyPair, TlsError> {
         let [(chain, chain_pem), (key, key_pem)] = &contents;
         let ders = certificates(chain, chain_pem)?;
         let der = private_key(key, key_pem)?;
@@ -120,12 +120,12 @@ impl Pair {
             },
             // Both are decoded in one step, and a certificate error has its own variant.
             rustls::Error::InvalidCertificate(why) => {
-                wrong(chain, format!("contains an invalid certificate: {why:?}"))
+                invalid_content(chain, format!("contains an invalid certificate: {why:?}"))
             }
-            other => wrong(key, format!("contains an invalid private key: {other}")),
+            other => invalid_content(key, format!("contains an invalid private key: {other}")),
         };
         let certified = CertifiedKey::from_der(ders, der, &ring::default_provider()).map_err(unusable)?;
-        Ok(Pair {
+        Ok(CertificateKeyPair {
             certified: Arc::new(certified),
             certificates: shown,
             contents,
@@ -133,7 +133,7 @@ impl Pair {
     }
 }
 
-impl fmt::Debug for Pair {
+impl fmt::Debug for CertificateKeyPair {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pair")
             .field("certificates", &self.certificates)
@@ -143,7 +143,7 @@ impl fmt::Debug for Pair {
 
 /// CA certificates for verifying client certificates.
 #[derive(Debug)]
-pub struct Authorities {
+pub struct ClientCaBundle {
     /// Verifies client certificates.
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
     /// The CA certificates.
@@ -152,28 +152,29 @@ pub struct Authorities {
     pub(super) contents: Content,
 }
 
-impl Authorities {
+impl ClientCaBundle {
     /// Reads the CA certificates. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`] names the file.
-    pub fn read(file: &Path) -> Result<Authorities, TlsError> {
-        Authorities::decode(read(file)?)
+    pub fn read(file: &Path) -> Result<ClientCaBundle, TlsError> {
+        ClientCaBundle::decode(read(file)?)
     }
 
     /// Decodes the contents of the file. The file name is used in errors.
-    pub(super) fn decode(contents: Content) -> Result<Authorities, TlsError> {
+    pub(super) fn decode(contents: Content) -> Result<ClientCaBundle, TlsError> {
         let (file, pem) = &contents;
         let ders = certificates(file, pem)?;
         let shown = ders.iter().map(Certificate::of).collect();
-        let unusable = |why: String| wrong(file, format!("contains no valid CA certificate: {why}"));
+        let unusable =
+            |why: String| invalid_content(file, format!("contains no valid CA certificate: {why}"));
         let mut roots = RootCertStore::empty();
         for der in ders {
             roots.add(der).map_err(|error| unusable(error.to_string()))?;
         }
         let provider = Arc::new(ring::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
-        Ok(Authorities {
+        Ok(ClientCaBundle {
             verifier: verifier.map_err(|error| unusable(error.to_string()))?,
             certificates: shown,
             contents,
@@ -198,7 +199,7 @@ fn read(path: &Path) -> Result<Content, TlsError> {
     })
 }
 
-fn wrong(path: &Path, problem: impl Into<String>) -> TlsError {
+fn invalid_content(path: &Path, problem: impl Into<String>) -> TlsError {
     TlsError::Contents {
         path: path.to_owned(),
         problem: problem.into(),
@@ -208,11 +209,11 @@ fn wrong(path: &Path, problem: impl Into<String>) -> TlsError {
 /// All certificates of a file. There is at least one.
 fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.map_err(|error| wrong(path, format!("is not a valid PEM file: {error}")))?;
+    let found = found.map_err(|error| invalid_content(path, format!("is not a valid PEM file: {error}")))?;
     if found.is_empty() {
-        return Err(wrong(
+        return Err(invalid_content(
             path,
-            missing(pem, "certificate", "openssl x509 -inform der"),
+            missing_section_message(pem, "certificate", "openssl x509 -inform der"),
         ));
     }
     Ok(found)
@@ -220,15 +221,18 @@ fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
 
 fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
     if is_encrypted(pem) {
-        return Err(wrong(
+        return Err(invalid_content(
             path,
             "contains a password-protected private key, which is not supported: decrypt it (`openssl pkey -in OLD \
              -out NEW`), and make it readable only by the user that runs the server",
         ));
     }
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
-        pem::Error::NoItemsFound => wrong(path, missing(pem, "private key", "openssl pkey -inform der")),
-        error => wrong(path, format!("is not a valid PEM file: {error}")),
+        pem::Error::NoItemsFound => invalid_content(
+            path,
+            missing_section_message(pem, "private key", "openssl pkey -inform der"),
+        ),
+        error => invalid_content(path, format!("is not a valid PEM file: {error}")),
     })
 }
 
@@ -239,7 +243,7 @@ fn is_encrypted(pem: &[u8]) -> bool {
 }
 
 /// Describes the problem with a file that contains no `wanted`.
-fn missing(found: &[u8], wanted: &str, convert: &str) -> String {
+fn missing_section_message(found: &[u8], wanted: &str, convert: &str) -> String {
     // DER begins with a sequence, and so does PKCS#12.
     if found.first() == Some(&0x30) {
         return format!("contains no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)");

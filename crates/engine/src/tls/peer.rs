@@ -1,7 +1,7 @@
 //! TLS between nodes.
 //!
 //! A node does not verify the certificate of another node: both authenticate with the cluster token, and over TLS the
-//! proof is bound to the channel ([`Binding`]). A man in the middle has two channels, and a proof for neither.
+//! proof is bound to the channel ([`ChannelBinding`]). A man in the middle has two channels, and a proof for neither.
 
 use std::io;
 use std::path::PathBuf;
@@ -21,20 +21,20 @@ use tokio_rustls::rustls::{
     version,
 };
 
-use super::pair::Pair;
-use super::reread::Reread;
+use super::pair::CertificateKeyPair;
+use super::reloadable::Reloadable;
 
 /// TLS channel binding: bytes that only the two ends of the channel know.
-pub type Binding = [u8; 32];
+pub type ChannelBinding = [u8; 32];
 
 /// RFC 5705 requires a distinct label for each use.
-const LABEL: &[u8] = b"EXPORTER-rnacos-peer";
+const EXPORTER_LABEL: &[u8] = b"EXPORTER-rnacos-peer";
 
 /// Exporters of older TLS versions do not cover the entire handshake.
 const VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
 /// Server name (SNI) that nodes send. Their certificates have other names, or none.
-pub const NAME: &str = "rnacos";
+pub const PEER_SERVER_NAME: &str = "rnacos";
 
 /// TLS settings for outgoing peer connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,12 +50,12 @@ pub struct PeerTls {
 pub struct Connector {
     required: bool,
     /// Presented to nodes that request a certificate, which only older versions require.
-    own: Option<Arc<Reread<Pair>>>,
+    own: Option<Arc<Reloadable<CertificateKeyPair>>>,
 }
 
 impl Connector {
     /// Creates the connector for a node. `own` is the certificate of its gRPC port.
-    pub fn of_node(settings: &PeerTls, own: Option<Arc<Reread<Pair>>>) -> Connector {
+    pub fn for_node(settings: &PeerTls, own: Option<Arc<Reloadable<CertificateKeyPair>>>) -> Connector {
         Connector {
             required: settings.required,
             own,
@@ -64,12 +64,12 @@ impl Connector {
 
     /// Creates the connector for a CLI command. The command may run as a user who cannot read the key, and does not
     /// need it to reach nodes of this version. Blocks on disk I/O.
-    pub fn of_command(settings: &PeerTls) -> Connector {
+    pub fn for_command(settings: &PeerTls) -> Connector {
         let own = settings.certificate.clone().and_then(|(certificates, key)| {
             let files = vec![certificates.clone(), key.clone()];
-            Reread::load(files, move || Pair::read(&certificates, &key)).ok()
+            Reloadable::load(files, move || CertificateKeyPair::read(&certificates, &key)).ok()
         });
-        Connector::of_node(settings, own.map(Arc::new))
+        Connector::for_node(settings, own.map(Arc::new))
     }
 
     /// Whether TLS is required, without a plaintext fallback.
@@ -81,33 +81,34 @@ impl Connector {
     ///
     /// # Errors
     /// The remote node has no certificate, or rejects the certificate of this node.
-    pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, Binding)> {
+    pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, ChannelBinding)> {
         let config = config(self.own.as_ref().map(|own| own.get()))?;
         let connector = TlsConnector::from(Arc::new(config));
-        let name = ServerName::try_from(NAME).map_err(io::Error::other)?;
+        let name = ServerName::try_from(PEER_SERVER_NAME).map_err(io::Error::other)?;
         let stream = connector.connect(name, stream).await?;
-        let binding = stream
-            .get_ref()
-            .1
-            .export_keying_material(Binding::default(), LABEL, None);
+        let binding =
+            stream
+                .get_ref()
+                .1
+                .export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
         Ok((stream, binding.map_err(io::Error::other)?))
     }
 }
 
 /// Returns the channel binding on the server side; `None` for a TLS version without a secure one.
-pub fn binding(connection: &rustls::ServerConnection) -> Option<Binding> {
+pub fn binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> {
     let is_new = connection.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3);
-    let binding = connection.export_keying_material(Binding::default(), LABEL, None);
+    let binding = connection.export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
     binding.ok().filter(|_| is_new)
 }
 
-fn config(own: Option<Arc<Pair>>) -> io::Result<ClientConfig> {
+fn config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(VERSIONS)
         .map_err(io::Error::other)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(TokenDecides(provider)));
+        .with_custom_certificate_verifier(Arc::new(AnyServerCertificate(provider)));
     let mut config = match own {
         None => config.with_no_client_auth(),
         Some(pair) => {
@@ -122,9 +123,9 @@ fn config(own: Option<Arc<Pair>>) -> io::Result<ClientConfig> {
 
 /// Accepts any certificate whose owner has the key.
 #[derive(Debug)]
-struct TokenDecides(Arc<CryptoProvider>);
+struct AnyServerCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for TokenDecides {
+impl ServerCertVerifier for AnyServerCertificate {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -168,16 +169,16 @@ impl ServerCertVerifier for TokenDecides {
 
 /// Requests a certificate in the same way as for clients, but accepts any, or none.
 #[derive(Debug)]
-pub(super) struct AnyCertificate(Arc<dyn ClientCertVerifier>);
+pub(super) struct AnyClientCertificate(Arc<dyn ClientCertVerifier>);
 
-impl AnyCertificate {
+impl AnyClientCertificate {
     /// `clients` is the verifier for client certificates.
-    pub(super) fn of_clients(clients: Arc<dyn ClientCertVerifier>) -> AnyCertificate {
-        AnyCertificate(clients)
+    pub(super) fn wrapping(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
+        AnyClientCertificate(clients)
     }
 }
 
-impl ClientCertVerifier for AnyCertificate {
+impl ClientCertVerifier for AnyClientCertificate {
     fn client_auth_mandatory(&self) -> bool {
         false
     }

@@ -8,15 +8,15 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 
 /// A response of at most this many times the size of its query is always sent.
-pub const FREE_FACTOR: usize = 3;
+pub const FREE_AMPLIFICATION_FACTOR: usize = 3;
 /// Rate limit for the response bytes above the free size.
-const BYTES: Rate = Rate {
+const RESPONSE_BYTES_RATE: Rate = Rate {
     per_second: 32_000,
     at_once: 64_000,
 };
 /// Rate limit for queries under overload. One address is often the resolver of an entire site, so only a rate that
 /// itself loads the node is limited. This rate takes a few percent of a CPU.
-const QUESTIONS: Rate = Rate {
+const QUERY_RATE: Rate = Rate {
     per_second: 2_000,
     at_once: 2_000,
 };
@@ -27,14 +27,14 @@ const BUDGETS: usize = 4_096;
 /// The budgets of all addresses.
 #[derive(Debug, Default)]
 pub struct Budgets {
-    bytes: Buckets,
-    questions: Buckets,
+    bytes: TokenBuckets,
+    questions: TokenBuckets,
 }
 
 impl Budgets {
     /// Returns whether an overloaded node answers this query, and charges it if so.
     pub fn admit_under_pressure(&mut self, now_ms: u64, asker: IpAddr) -> bool {
-        self.questions.take(QUESTIONS, now_ms, asker, 1)
+        self.questions.take(QUERY_RATE, now_ms, asker, 1)
     }
 
     /// Returns whether a response may be sent, and charges it if so.
@@ -45,8 +45,8 @@ impl Budgets {
         question_bytes: usize,
         answer_bytes: usize,
     ) -> bool {
-        let excess = answer_bytes.saturating_sub(FREE_FACTOR * question_bytes);
-        excess == 0 || self.bytes.take(BYTES, now_ms, asker, excess as u64)
+        let excess = answer_bytes.saturating_sub(FREE_AMPLIFICATION_FACTOR * question_bytes);
+        excess == 0 || self.bytes.take(RESPONSE_BYTES_RATE, now_ms, asker, excess as u64)
     }
 }
 
@@ -59,22 +59,22 @@ struct Rate {
 
 /// Token buckets.
 #[derive(Debug)]
-struct Buckets {
+struct TokenBuckets {
     hashing: RandomState,
     /// For each bucket, the time at which it is full again, measured in the tokens accrued since time 0.
     full_at: Box<[u64]>,
 }
 
-impl Default for Buckets {
-    fn default() -> Buckets {
-        Buckets {
+impl Default for TokenBuckets {
+    fn default() -> TokenBuckets {
+        TokenBuckets {
             hashing: RandomState::new(),
             full_at: vec![0; BUDGETS].into(),
         }
     }
 }
 
-impl Buckets {
+impl TokenBuckets {
     fn take(&mut self, rate: Rate, now_ms: u64, asker: IpAddr, tokens: u64) -> bool {
         // A single machine may receive traffic for an entire /64 network.
         let asker = match asker.to_canonical() {

@@ -4,7 +4,7 @@ use hickory_proto::op::{Header, MessageType, Metadata, Query};
 use hickory_proto::rr::{Name, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 
-use super::QUESTION_BYTES_MAX;
+use super::QUERY_BYTES_MAX;
 
 /// The flag with which a client accepts DNSSEC records. Responses echo it (RFC 3225, 3).
 const DNSSEC_OK: u16 = 0x8000;
@@ -31,7 +31,7 @@ impl Question {
     /// Returns `None` if the message is malformed or too large, or if it is a response: two servers must not respond to
     /// each other forever.
     pub(super) fn read(message: &[u8]) -> Option<Question> {
-        if message.len() > QUESTION_BYTES_MAX {
+        if message.len() > QUERY_BYTES_MAX {
             return None;
         }
         let decoder = &mut BinDecoder::new(message);

@@ -7,7 +7,7 @@ use hickory_proto::rr::{DNSClass, RecordType};
 use hickory_proto::serialize::binary::{BinEncodable as _, BinEncoder};
 
 use super::question::{Edns, Question};
-use super::{Outcome, QUESTION_BYTES_MAX, Zone};
+use super::{Outcome, QUERY_BYTES_MAX, Zone};
 use domain::model::dns::{self, AddressLabel};
 use domain::naming::Host;
 
@@ -31,7 +31,7 @@ pub(super) struct Reply<'a> {
     header: Header,
     edns: Option<Edns>,
     bytes_max: usize,
-    /// Offset of the zone's name within the question, after [`Reply::enter`].
+    /// Offset of the zone's name within the question, after [`Reply::match_zone`].
     zone_at: usize,
     /// Offset of the first record.
     records_at: usize,
@@ -63,7 +63,7 @@ impl<'a> Reply<'a> {
 
     /// Returns whether the question is in the zone. If so, `name` becomes the part before the zone, in lower case. A
     /// byte that no service name contains, such as a dot within a label, becomes `?`.
-    pub(super) fn enter(&mut self, zone: &[u8], name: &mut String) -> bool {
+    pub(super) fn match_zone(&mut self, zone: &[u8], name: &mut String) -> bool {
         name.clear();
         let name_end = self.records_at - 4;
         let mut rest = self.bytes.get(HEADER_BYTES..name_end).unwrap_or_default();
@@ -75,7 +75,7 @@ impl<'a> Reply<'a> {
             else {
                 return false;
             };
-            name.extend(label.iter().map(|byte| match dns::is_of_label(*byte) {
+            name.extend(label.iter().map(|byte| match dns::is_label_byte(*byte) {
                 true => char::from(byte.to_ascii_lowercase()),
                 false => '?',
             }));
@@ -99,7 +99,7 @@ impl<'a> Reply<'a> {
     }
 
     /// Remaining space for records.
-    pub(super) fn room_bytes(&self) -> usize {
+    pub(super) fn remaining_bytes(&self) -> usize {
         self.bytes_max.saturating_sub(self.size_bytes())
     }
 
@@ -155,7 +155,7 @@ impl<'a> Reply<'a> {
     }
 
     /// Writes a negative response: the name, or a record of this type, does not exist.
-    pub(super) fn deny(&mut self, code: ResponseCode) -> Outcome {
+    pub(super) fn write_negative(&mut self, code: ResponseCode) -> Outcome {
         self.header.metadata.response_code = code;
         self.header.counts.authorities += 1;
         self.soa();
@@ -166,7 +166,7 @@ impl<'a> Reply<'a> {
     }
 
     /// Writes an error response that makes no statement about the name.
-    pub(super) fn refuse(&mut self, code: ResponseCode) -> Outcome {
+    pub(super) fn write_error(&mut self, code: ResponseCode) -> Outcome {
         self.header.metadata.response_code = code;
         self.header.metadata.authoritative = false;
         match code {
@@ -196,7 +196,7 @@ impl<'a> Reply<'a> {
             self.bytes.push(0);
             for number in [
                 RecordType::OPT.into(),
-                QUESTION_BYTES_MAX as u16,
+                QUERY_BYTES_MAX as u16,
                 code,
                 edns.flags,
                 0,

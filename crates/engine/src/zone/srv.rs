@@ -10,18 +10,18 @@ use rand::seq::SliceRandom as _;
 
 use super::Zone;
 use super::reply::{POINTER_END, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
-use domain::naming::{Host, Target, part_for};
+use domain::naming::{Host, SrvTarget, ring_order_for};
 
 /// Buffers that are reused for each response. They are bounded by the message size.
 #[derive(Debug, Default)]
 pub(super) struct Scratch {
-    chosen: Vec<Chosen>,
+    chosen: Vec<SelectedRecord>,
     /// Addresses of the chosen records. Several instances may share one, and it is written once.
     addresses: HashSet<IpAddr>,
 }
 
 #[derive(Debug)]
-struct Chosen {
+struct SelectedRecord {
     /// Position among the targets.
     place: usize,
     /// The address that this record adds to the additional section.
@@ -35,7 +35,7 @@ impl Scratch {
     pub(super) fn write(
         &mut self,
         zone: &Zone,
-        targets: &[Target],
+        targets: &[SrvTarget],
         asker: IpAddr,
         reply: &mut Reply<'_>,
     ) -> bool {
@@ -45,7 +45,7 @@ impl Scratch {
         front.shuffle(&mut rand::rng());
         back.shuffle(&mut rand::rng());
         for (number, chosen) in self.chosen.iter_mut().enumerate() {
-            if let Some(Target { host, port, weight }) = targets.get(chosen.place) {
+            if let Some(SrvTarget { host, port, weight }) = targets.get(chosen.place) {
                 let target_at = reply.answer_srv(zone, host, *port, *weight);
                 chosen.target_at = (number < near).then_some(target_at);
             }
@@ -59,11 +59,11 @@ impl Scratch {
     }
 
     /// Fills `chosen`. Returns the number of leading records that end within pointer range.
-    fn choose(&mut self, zone: &Zone, targets: &[Target], asker: IpAddr, reply: &Reply<'_>) -> usize {
+    fn choose(&mut self, zone: &Zone, targets: &[SrvTarget], asker: IpAddr, reply: &Reply<'_>) -> usize {
         self.chosen.clear();
         self.addresses.clear();
-        let (mut room_bytes, mut end, mut near) = (reply.room_bytes(), reply.offset(), 0);
-        for place in part_for(asker, targets) {
+        let (mut room_bytes, mut end, mut near) = (reply.remaining_bytes(), reply.offset(), 0);
+        for place in ring_order_for(asker, targets) {
             let Some(target) = targets.get(place) else { break };
             let record_bytes = RECORD_BYTES + 6 + host_bytes(zone, &target.host);
             end += record_bytes;
@@ -81,7 +81,7 @@ impl Scratch {
             };
             room_bytes = left;
             near += usize::from(is_near);
-            self.chosen.push(Chosen {
+            self.chosen.push(SelectedRecord {
                 place,
                 address,
                 target_at: None,

@@ -21,9 +21,9 @@ use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Instance, Origin, Owner, Registry, StampClock};
 
-const ASKER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+const CLIENT_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
-struct Site {
+struct TestZone {
     zone: Zone,
     registry: Registry,
     scratch: Scratch,
@@ -31,18 +31,18 @@ struct Site {
     now_ms: u64,
 }
 
-impl Site {
+impl TestZone {
     /// A zone with the service `s`, which has these instances.
-    fn with(hosts: impl IntoIterator<Item = (String, u16)>) -> Site {
+    fn with(hosts: impl IntoIterator<Item = (String, u16)>) -> TestZone {
         let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
-        registry.keep_dns_names(&Namespaces::All);
-        let service = ServiceKey::of_client(&NamespaceId::default(), "", "s");
+        registry.enable_dns_names(&Namespaces::All);
+        let service = ServiceKey::from_client(&NamespaceId::default(), "", "s");
         for (host, port) in hosts {
             let place = Endpoint::new(&host, port, "");
             let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
-        Site {
+        TestZone {
             zone: Zone::new("nacos", 5, Host::parse("10.9.9.9").unwrap()),
             registry,
             scratch: Scratch::default(),
@@ -51,8 +51,8 @@ impl Site {
         }
     }
 
-    fn wide(count: u32) -> Site {
-        Site::with((0..count).map(|number| (Ipv4Addr::from_bits(0x0A00_0000 + number).to_string(), 80)))
+    fn with_instance_count(count: u32) -> TestZone {
+        TestZone::with((0..count).map(|number| (Ipv4Addr::from_bits(0x0A00_0000 + number).to_string(), 80)))
     }
 
     fn send(&mut self, message: &[u8], asker: IpAddr, is_udp: bool) -> Option<Message> {
@@ -70,13 +70,13 @@ impl Site {
         (outcome != Outcome::Malformed).then(|| Message::from_vec(self.scratch.answer()).unwrap())
     }
 
-    fn ask(&mut self, question: &Message, is_udp: bool) -> Message {
-        self.send(&question.to_vec().unwrap(), ASKER, is_udp).unwrap()
+    fn query(&mut self, question: &Message, is_udp: bool) -> Message {
+        self.send(&question.to_vec().unwrap(), CLIENT_IP, is_udp).unwrap()
     }
 
     /// Formats the response code, and all records with their sections.
     fn text(&mut self, name: &str, kind: RecordType) -> String {
-        let answer = self.ask(&question(name, kind, None), true);
+        let answer = self.query(&question(name, kind, None), true);
         let lines = |records: &[Record]| {
             let lines: BTreeSet<String> = records.iter().map(ToString::to_string).collect();
             lines.into_iter().collect::<Vec<_>>().join(", ")
@@ -104,7 +104,7 @@ fn data(records: &[Record]) -> BTreeSet<String> {
 }
 
 #[test]
-fn each_kind_of_name_has_its_records() {
+fn each_name_kind_has_expected_records() {
     use RecordType::{A, AAAA, ANY, NS, SOA, SRV, TXT};
     let hosts = [
         ("10.0.0.7", 80),
@@ -112,7 +112,7 @@ fn each_kind_of_name_has_its_records() {
         ("::1", 82),
         ("db.example", 83),
     ];
-    let mut site = Site::with(hosts.map(|(host, port)| (host.to_owned(), port)));
+    let mut site = TestZone::with(hosts.map(|(host, port)| (host.to_owned(), port)));
     let soa = "nacos. 1 IN SOA nacos. hostmaster.nacos. 1 3600 600 86400 1";
     let v6 = "00000000000000000000000000000001.addr.nacos.";
     let (empty, unknown) = (format!("NoError:  | {soa} | "), format!("NXDomain:  | {soa} | "));
@@ -158,23 +158,23 @@ fn each_kind_of_name_has_its_records() {
 }
 
 #[test]
-fn other_operations_classes_and_versions_are_refused() {
-    let mut site = Site::wide(1);
+fn unsupported_opcodes_classes_and_versions_are_rejected() {
+    let mut site = TestZone::with_instance_count(1);
     let plain = question("s.nacos.", RecordType::A, Some(1_232));
     let (mut update, mut chaos, mut newer) = (plain.clone(), plain.clone(), plain);
     update.metadata.op_code = OpCode::Update;
     chaos.queries[0].set_query_class(DNSClass::CH);
     newer.edns.as_mut().unwrap().set_version(1);
     for (question, code) in [(update, 4), (chaos, 5), (newer, 16)] {
-        let answer = site.ask(&question, true);
+        let answer = site.query(&question, true);
         assert_eq!((u16::from(answer.response_code), answer.answers.len()), (code, 0));
         assert_eq!(answer.edns.map(|edns| edns.version()), Some(0));
     }
 }
 
 #[test]
-fn what_is_no_question_gets_no_answer() {
-    let mut site = Site::wide(1);
+fn non_query_gets_no_response() {
+    let mut site = TestZone::with_instance_count(1);
     let plain = question("s.nacos.", RecordType::A, Some(1_232));
     let bytes = plain.to_vec().unwrap();
     let mut two = plain.clone();
@@ -188,13 +188,13 @@ fn what_is_no_question_gets_no_answer() {
         padded,
     ];
     for message in cut.chain(others).chain([[&bytes[..], &[0]].concat()]) {
-        assert_eq!(site.send(&message, ASKER, true), None, "{message:?}");
+        assert_eq!(site.send(&message, CLIENT_IP, true), None, "{message:?}");
     }
 }
 
 #[test]
-fn a_part_of_a_wide_service_is_random_only_for_addresses_over_udp() {
-    let mut site = Site::wide(5_000);
+fn large_service_subset_is_random_only_for_udp_address_queries() {
+    let mut site = TestZone::with_instance_count(5_000);
     for (kind, is_udp, bytes_max, counts, is_marked, is_stable) in [
         (RecordType::A, true, None, 30..=30, false, false),
         (RecordType::A, true, Some(1_232), 74..=74, false, false),
@@ -204,7 +204,7 @@ fn a_part_of_a_wide_service_is_random_only_for_addresses_over_udp() {
         (RecordType::SRV, false, None, 950..=1_050, false, true),
     ] {
         let question = question("s.nacos.", kind, bytes_max);
-        let (first, second) = (site.ask(&question, is_udp), site.ask(&question, is_udp));
+        let (first, second) = (site.query(&question, is_udp), site.query(&question, is_udp));
         let case = format!("{kind}, UDP: {is_udp}, {} records", first.answers.len());
         assert!(counts.contains(&first.answers.len()), "{case}");
         assert_eq!(first.truncation, is_marked, "{case}");
@@ -219,20 +219,20 @@ fn a_part_of_a_wide_service_is_random_only_for_addresses_over_udp() {
 }
 
 #[test]
-fn an_address_gets_large_answers_only_at_a_rate() {
-    let mut site = Site::wide(100);
+fn large_responses_are_rate_limited_per_address() {
+    let mut site = TestZone::with_instance_count(100);
     let large = question("s.nacos.", RecordType::A, Some(1_232));
-    let whole = |site: &mut Site| (0..200).filter(|_| !site.ask(&large, true).truncation).count();
+    let whole = |site: &mut TestZone| (0..200).filter(|_| !site.query(&large, true).truncation).count();
     assert_eq!(
         whole(&mut site),
         57,
         "64,000 bytes, and 1,112 of each answer count"
     );
     assert_eq!(site.scratch.answer().len(), large.to_vec().unwrap().len());
-    assert_eq!(site.ask(&large, false).answers.len(), 100);
+    assert_eq!(site.query(&large, false).answers.len(), 100);
     assert!(
         !site
-            .ask(&question("t.nacos.", RecordType::A, None), true)
+            .query(&question("t.nacos.", RecordType::A, None), true)
             .truncation
     );
     let others = (2..10).map(|last| IpAddr::from([192, 0, 2, last]));
@@ -246,7 +246,7 @@ fn an_address_gets_large_answers_only_at_a_rate() {
 }
 
 #[test]
-fn under_pressure_an_address_has_2000_questions_a_second() {
+fn overload_limits_address_to_2000_queries_per_second() {
     let mut budgets = Budgets::default();
     let mut admitted = |now_ms, asker: &str| {
         let asker = asker.parse().unwrap();
@@ -298,12 +298,12 @@ fn check_additional(answer: &Message, seed: u64) {
 
 /// Services of random sizes, queried with random size limits; then the same queries with random corruption.
 #[test]
-fn any_answer_fits_and_repeats_its_question() {
+fn every_response_fits_and_echoes_question() {
     for seed in 0..100 {
         let random = &mut StdRng::seed_from_u64(seed);
         let count = *[1, 2, 5, 9, 20, 40, 70, 100, 300, 1_500].choose(random).unwrap();
         let hosts: BTreeSet<_> = (0..count).map(|_| random_host(random)).collect();
-        let mut site = Site::with(hosts.clone());
+        let mut site = TestZone::with(hosts.clone());
         for _ in 0..10 {
             let name = ["s.nacos.", "_HTTP._tcp.S.default_GROUP.public.NACOS."]
                 .choose(random)
@@ -313,7 +313,7 @@ fn any_answer_fits_and_repeats_its_question() {
                 .unwrap();
             let offered = random.random::<bool>().then(|| random.random_range(512..5_000));
             let (asked, is_udp) = (question(name, kind, offered), random.random_bool(0.8));
-            let answer = site.ask(&asked, is_udp);
+            let answer = site.query(&asked, is_udp);
             let bytes_max = if is_udp { offered.unwrap_or(512) } else { u16::MAX };
             assert!(
                 site.scratch.answer().len() <= usize::from(bytes_max),
@@ -335,7 +335,7 @@ fn any_answer_fits_and_repeats_its_question() {
                 let place = random.random_range(0..damaged.len());
                 damaged[place] = random.random();
                 site.now_ms += 1_000;
-                if let Some(answer) = site.send(&damaged, ASKER, true) {
+                if let Some(answer) = site.send(&damaged, CLIENT_IP, true) {
                     assert_eq!(answer.id.to_be_bytes(), damaged[..2], "seed {seed}");
                 }
             }

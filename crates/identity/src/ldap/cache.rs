@@ -15,13 +15,13 @@ use sha2::Sha256;
 use tokio::time::Instant;
 
 /// Time for which a cached result replaces a query.
-const FRESH: Duration = Duration::from_mins(5);
+const FRESH_TTL: Duration = Duration::from_mins(5);
 
 /// Time for which valid credentials are accepted while the directory is unresponsive.
-const KEPT: Duration = Duration::from_hours(12);
+const STALE_TTL: Duration = Duration::from_hours(12);
 
 /// Maximum number of results of each kind. Beyond it the oldest is evicted.
-const ANSWERS_MAX: usize = 10_000;
+const CACHE_ENTRIES_MAX: usize = 10_000;
 
 /// Keyed hash of a name or ID, and a password.
 pub(super) type CacheKey = [u8; 32];
@@ -31,7 +31,7 @@ pub(super) struct Cache {
     /// Random key of this process. Without it, the hashes are useless for guessing passwords.
     secret: [u8; 32],
     /// Valid credentials, by name and password.
-    right: HashMap<CacheKey, Right>,
+    right: HashMap<CacheKey, ValidCredentials>,
     /// Hash of the account ID and the latest valid password, by account ID. An older password is no longer accepted,
     /// regardless of the name it was used with.
     newest: HashMap<Box<str>, CacheKey>,
@@ -39,17 +39,17 @@ pub(super) struct Cache {
     wrong: HashMap<CacheKey, Instant>,
 }
 
-struct Right {
+struct ValidCredentials {
     id: Box<str>,
     at: Instant,
 }
 
 /// The cached result for a name and a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Cached {
+pub(super) enum CachedResult {
     /// The credentials are valid for the account with this ID.
     Right(Box<str>),
-    /// The credentials were valid, but more than [`FRESH`] ago.
+    /// The credentials were valid, but more than [`FRESH_TTL`] ago.
     Old(Box<str>),
     /// The credentials are invalid.
     Wrong,
@@ -73,48 +73,49 @@ impl std::fmt::Debug for Cache {
 }
 
 impl Cache {
-    pub(super) fn get(&self, user: &str, password: &str, now: Instant) -> Option<Cached> {
+    pub(super) fn get(&self, user: &str, password: &str, now: Instant) -> Option<CachedResult> {
         let key = self.key_of(user, password);
         if let Some(at) = self.wrong.get(&key)
-            && now.duration_since(*at) < FRESH
+            && now.duration_since(*at) < FRESH_TTL
         {
-            return Some(Cached::Wrong);
+            return Some(CachedResult::Wrong);
         }
         let right = self.right.get(&key)?;
         if self.newest.get(&right.id) != Some(&self.key_of(&right.id, password)) {
             return None;
         }
         match now.duration_since(right.at) {
-            age if age < FRESH => Some(Cached::Right(right.id.clone())),
-            age if age < KEPT => Some(Cached::Old(right.id.clone())),
+            age if age < FRESH_TTL => Some(CachedResult::Right(right.id.clone())),
+            age if age < STALE_TTL => Some(CachedResult::Old(right.id.clone())),
             _ => None,
         }
     }
 
-    pub(super) fn insert_right(&mut self, user: &str, password: &str, id: &str, now: Instant) {
+    pub(super) fn insert_valid(&mut self, user: &str, password: &str, id: &str, now: Instant) {
         let key = self.key_of(user, password);
         self.wrong.remove(&key);
-        if self.right.len() >= ANSWERS_MAX {
-            self.right.retain(|_, right| now.duration_since(right.at) < KEPT);
-            forget_oldest(&mut self.right, |right| right.at);
+        if self.right.len() >= CACHE_ENTRIES_MAX {
+            self.right
+                .retain(|_, right| now.duration_since(right.at) < STALE_TTL);
+            evict_oldest(&mut self.right, |right| right.at);
             let known: std::collections::HashSet<_> = self.right.values().map(|right| &right.id).collect();
             self.newest.retain(|id, _| known.contains(id));
         }
         let newest = self.key_of(id, password);
         self.newest.insert(id.into(), newest);
-        let right = Right {
+        let right = ValidCredentials {
             id: id.into(),
             at: now,
         };
         self.right.insert(key, right);
     }
 
-    pub(super) fn insert_wrong(&mut self, user: &str, password: &str, now: Instant) {
+    pub(super) fn insert_invalid(&mut self, user: &str, password: &str, now: Instant) {
         let key = self.key_of(user, password);
         self.right.remove(&key);
-        if self.wrong.len() >= ANSWERS_MAX {
-            self.wrong.retain(|_, at| now.duration_since(*at) < FRESH);
-            forget_oldest(&mut self.wrong, |at| *at);
+        if self.wrong.len() >= CACHE_ENTRIES_MAX {
+            self.wrong.retain(|_, at| now.duration_since(*at) < FRESH_TTL);
+            evict_oldest(&mut self.wrong, |at| *at);
         }
         self.wrong.insert(key, now);
     }
@@ -134,8 +135,8 @@ impl Cache {
 }
 
 /// Evicts the oldest entry if the map is full.
-fn forget_oldest<V>(answers: &mut HashMap<CacheKey, V>, at: impl Fn(&V) -> Instant) {
-    if answers.len() < ANSWERS_MAX {
+fn evict_oldest<V>(answers: &mut HashMap<CacheKey, V>, at: impl Fn(&V) -> Instant) {
+    if answers.len() < CACHE_ENTRIES_MAX {
         return;
     }
     let oldest = answers
@@ -152,56 +153,68 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn answers_count_for_their_time() {
+    async fn results_expire_after_ttl() {
         let mut cache = Cache::default();
         let begin = Instant::now();
-        cache.insert_right("ann", "one", "7", begin);
-        cache.insert_wrong("ann", "two", begin);
+        cache.insert_valid("ann", "one", "7", begin);
+        cache.insert_invalid("ann", "two", begin);
         let known = |cache: &Cache, password, after| cache.get("ann", password, begin + after);
         let second = Duration::from_secs(1);
         assert_eq!(
-            known(&cache, "one", FRESH - second),
-            Some(Cached::Right("7".into()))
+            known(&cache, "one", FRESH_TTL - second),
+            Some(CachedResult::Right("7".into()))
         );
-        assert_eq!(known(&cache, "two", FRESH - second), Some(Cached::Wrong));
-        assert_eq!(known(&cache, "one", FRESH), Some(Cached::Old("7".into())));
-        assert_eq!(known(&cache, "two", FRESH), None);
-        assert_eq!(known(&cache, "one", KEPT), None);
+        assert_eq!(
+            known(&cache, "two", FRESH_TTL - second),
+            Some(CachedResult::Wrong)
+        );
+        assert_eq!(
+            known(&cache, "one", FRESH_TTL),
+            Some(CachedResult::Old("7".into()))
+        );
+        assert_eq!(known(&cache, "two", FRESH_TTL), None);
+        assert_eq!(known(&cache, "one", STALE_TTL), None);
         assert_eq!(known(&cache, "three", second), None);
         assert_eq!(cache.get("bob", "one", begin), None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_replaced_password_counts_under_no_name() {
+    async fn replaced_password_is_invalid_under_every_name() {
         let mut cache = Cache::default();
         let now = Instant::now();
-        cache.insert_right("ann", "old", "7", now);
-        cache.insert_right("ANN", "old", "7", now);
-        cache.insert_right("ann", "new", "7", now);
+        cache.insert_valid("ann", "old", "7", now);
+        cache.insert_valid("ANN", "old", "7", now);
+        cache.insert_valid("ann", "new", "7", now);
         assert_eq!(cache.get("ann", "old", now), None);
         assert_eq!(cache.get("ANN", "old", now), None);
-        assert_eq!(cache.get("ann", "new", now), Some(Cached::Right("7".into())));
-        cache.insert_wrong("ann", "new", now);
         assert_eq!(
-            cache.get("ann", "new", now + FRESH),
+            cache.get("ann", "new", now),
+            Some(CachedResult::Right("7".into()))
+        );
+        cache.insert_invalid("ann", "new", now);
+        assert_eq!(
+            cache.get("ann", "new", now + FRESH_TTL),
             None,
             "it does not come back"
         );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn floods_of_wrong_passwords_push_out_no_right_one() {
+    async fn wrong_password_flood_evicts_no_valid_entry() {
         let mut cache = Cache::default();
         let now = Instant::now();
-        cache.insert_right("ann", "one", "7", now);
-        for number in 0..ANSWERS_MAX + 5 {
-            cache.insert_wrong(
+        cache.insert_valid("ann", "one", "7", now);
+        for number in 0..CACHE_ENTRIES_MAX + 5 {
+            cache.insert_invalid(
                 "ann",
                 &number.to_string(),
                 now + Duration::from_millis(number as u64),
             );
         }
-        assert_eq!(cache.wrong.len(), ANSWERS_MAX);
-        assert_eq!(cache.get("ann", "one", now), Some(Cached::Right("7".into())));
+        assert_eq!(cache.wrong.len(), CACHE_ENTRIES_MAX);
+        assert_eq!(
+            cache.get("ann", "one", now),
+            Some(CachedResult::Right("7".into()))
+        );
     }
 }

@@ -12,7 +12,7 @@ use engine::error::with_causes;
 use engine::settings::LdapUrl;
 
 /// Timeout for connecting to one LDAP server, including the TLS handshake.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Attributes with the stable ID of an entry. Active Directory uses the second one.
 pub(super) const ENTRY_UUID: &str = "entryUUID";
@@ -55,11 +55,11 @@ impl Connection {
             let socket = StdStream::Tcp(socket.map_err(|error| error.to_string())?);
             let opened =
                 LdapConnAsync::with_settings(settings.set_std_stream(socket), &named.to_string()).await;
-            opened.map_err(said)
+            opened.map_err(describe_error)
         };
-        let connected = timeout(CONNECT_WITHIN, Box::pin(connect)).await;
-        let (connection, ldap) =
-            connected.map_err(|_| format!("connection timed out after {} s", CONNECT_WITHIN.as_secs()))??;
+        let connected = timeout(CONNECT_TIMEOUT, Box::pin(connect)).await;
+        let (connection, ldap) = connected
+            .map_err(|_| format!("connection timed out after {} s", CONNECT_TIMEOUT.as_secs()))??;
         let driver = tokio::task::spawn(async move {
             // The error is also reported by the query in progress.
             let _ended = connection.drive().await;
@@ -73,27 +73,27 @@ impl Connection {
     /// True if there is an entry with this name, and it matches the filter.
     pub(super) async fn matches(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
         let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
             0 => Ok(!entries.is_empty()),
             code if NO_ENTRY.contains(&code) => Ok(false),
-            _ => Err(refusal(&result)),
+            _ => Err(describe_result(&result)),
         }
     }
 
     /// True if the server reports that there is no such entry. It may report the same for an entry that is not
     /// readable.
-    pub(super) async fn lacks(&mut self, dn: &str) -> Outcome<bool> {
+    pub(super) async fn is_missing(&mut self, dn: &str) -> Outcome<bool> {
         let search = self
             .ldap
             .search(dn, Scope::Base, "(objectClass=*)", vec![NO_ATTRIBUTES]);
-        Ok(NO_ENTRY.contains(&search.await.map_err(said)?.1.rc))
+        Ok(NO_ENTRY.contains(&search.await.map_err(describe_error)?.1.rc))
     }
 }
 
 impl Entry {
     /// The string values of an attribute. The name is matched ignoring case, which varies between servers.
-    pub(super) fn texts(&self, name: &str) -> Vec<String> {
+    pub(super) fn string_values(&self, name: &str) -> Vec<String> {
         let found = self
             .0
             .attrs
@@ -109,7 +109,7 @@ impl Entry {
 
     /// Reads a stable ID from an attribute. Active Directory IDs are binary, but may happen to be valid text.
     pub(super) fn id_in(&self, name: &str) -> Option<String> {
-        let text = self.texts(name).into_iter().next();
+        let text = self.string_values(name).into_iter().next();
         if name == ENTRY_UUID {
             return text.map(|text| text.to_ascii_lowercase());
         }
@@ -125,7 +125,7 @@ impl Entry {
 }
 
 /// Formats a library error without exposing any password.
-pub(super) fn said(error: LdapError) -> String {
+pub(super) fn describe_error(error: LdapError) -> String {
     match error {
         // The error message would contain the request, and thus the password.
         LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
@@ -136,7 +136,7 @@ pub(super) fn said(error: LdapError) -> String {
 }
 
 /// Formats an LDAP result code and message as one line.
-pub(super) fn refusal(result: &LdapResult) -> String {
+pub(super) fn describe_result(result: &LdapResult) -> String {
     let text: String = result
         .text
         .chars()

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_name_in_several_spellings() {
+    fn equivalent_spellings_compare_equal() {
         let name = Dn::parse("cn=ops team,ou=groups,dc=a").unwrap();
         for same in [
             "CN=Ops  Team, OU=groups , DC=A",
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn signs_of_a_value_are_no_signs_of_the_name() {
+    fn escaped_characters_are_not_separators() {
         let odd = Dn::parse(r"cn=a\,ou\=b \(*\)\\,dc=a").unwrap();
         assert_eq!(odd, Dn::parse("dc=a").unwrap().child(r"a,ou=b (*)\"));
         assert_eq!(Dn::parse(r"cn=\E6\9D\8E,dc=a"), Dn::parse("cn=李,dc=a"));
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn the_domain_is_at_the_end() {
+    fn domain_is_trailing_dc_components() {
         let domain = domain_of(r"CN=a\,DC=x,OU=b,DC=corp,DC=example").unwrap();
         assert_eq!(domain, "DC=corp,DC=example");
         assert_eq!(domain_of("cn=a,o=b"), None);

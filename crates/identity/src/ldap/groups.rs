@@ -12,7 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
 
-use super::connection::{Connection, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, refusal, said};
+use super::connection::{
+    Connection, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, describe_error, describe_result,
+};
 use super::dn::{Dn, domain_of};
 use crate::SetUpError;
 use engine::settings;
@@ -26,7 +28,7 @@ const LEVELS_MAX: usize = 5;
 const GROUPS_MAX: usize = 1_000;
 
 /// Number of groups queried with one filter.
-const GROUPS_AT_ONCE: usize = 50;
+const GROUPS_PER_FILTER: usize = 50;
 
 /// Page size of paged searches. Active Directory returns at most 1,000 entries per page.
 const PAGE: i32 = 500;
@@ -90,7 +92,7 @@ impl Groups {
         let known = match &self.filter {
             Some(filter) => self.walk(connection, entry, Some((base, filter))).await?,
             None if !is_active_directory => self.walk(connection, entry, None).await?,
-            None if shows_groups(entry) => self.in_chain(connection, entry).await?,
+            None if exposes_member_of(entry) => self.in_chain(connection, entry).await?,
             // The entry has no groups, or the service account may only read the members of groups.
             None => {
                 let domain = domain_of(&entry.0.dn);
@@ -109,10 +111,10 @@ impl Groups {
     /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the entry.
     async fn in_chain(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<Dn>> {
         let mut known = HashSet::new();
-        add(&mut known, entry.texts(MEMBER_OF));
+        add(&mut known, entry.string_values(MEMBER_OF));
         let open = self.named.values().filter(|group| !known.contains(&group.dn));
         let open: Vec<&Group> = open.collect();
-        let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_AT_ONCE).collect();
+        let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_PER_FILTER).collect();
         while let Some(set) = sets.pop() {
             let each = set
                 .iter()
@@ -142,7 +144,7 @@ impl Groups {
         for level in 0..=LEVELS_MAX {
             let found = match search {
                 Some((base, filter)) => self.containing(connection, base, filter, &next).await?,
-                None if level == 0 => entry.texts(MEMBER_OF),
+                None if level == 0 => entry.string_values(MEMBER_OF),
                 None => parents(connection, &next).await?,
             };
             next = add(&mut known, found);
@@ -168,7 +170,7 @@ impl Groups {
         members: &[String],
     ) -> Outcome<Vec<String>> {
         let mut groups = Vec::new();
-        for members in members.chunks(GROUPS_AT_ONCE) {
+        for members in members.chunks(GROUPS_PER_FILTER) {
             let each = members
                 .iter()
                 .map(|member| filter.replace("%s", &ldap_escape(&**member)));
@@ -187,7 +189,7 @@ impl Groups {
     async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
-            && connection.lacks(base).await?
+            && connection.is_missing(base).await?
         {
             tracing::warn!(
                 "RNACOS_LDAP_GROUP_BASE_DN is {base}, but that LDAP entry does not exist or is not visible; groups \
@@ -199,7 +201,7 @@ impl Groups {
 }
 
 /// Active Directory puts more than 1,500 values into an attribute such as `memberOf;range=0-1499`.
-fn shows_groups(entry: &Entry) -> bool {
+fn exposes_member_of(entry: &Entry) -> bool {
     let is_member_of = |name: &str| {
         name.split(';')
             .next()
@@ -219,9 +221,9 @@ async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome
         vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(PAGE))];
     let ldap = &mut connection.ldap;
     let search = ldap.streaming_search_with(adapters, base, Scope::Subtree, filter, attributes);
-    let mut found = search.await.map_err(said)?;
+    let mut found = search.await.map_err(describe_error)?;
     let mut names = Vec::new();
-    while let Some(entry) = found.next().await.map_err(said)? {
+    while let Some(entry) = found.next().await.map_err(describe_error)? {
         names.push(SearchEntry::construct(entry).dn);
         if names.len() >= GROUPS_MAX {
             return Ok(names);
@@ -235,11 +237,11 @@ async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome
             tracing::warn!(
                 "LDAP server returned an incomplete group list (count: {}; {})",
                 names.len(),
-                refusal(&result)
+                describe_result(&result)
             );
             Ok(names)
         }
-        _ => Err(refusal(&result)),
+        _ => Err(describe_result(&result)),
     }
 }
 
@@ -250,15 +252,15 @@ async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<
         let search = connection
             .ldap
             .search(group, Scope::Base, "(objectClass=*)", vec![MEMBER_OF]);
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
             0 => {}
             // The group was just deleted, is on another server, or is not readable.
             code if NO_ENTRY.contains(&code) => continue,
-            _ => return Err(refusal(&result)),
+            _ => return Err(describe_result(&result)),
         }
         for entry in entries {
-            parents.extend(Entry(SearchEntry::construct(entry)).texts(MEMBER_OF));
+            parents.extend(Entry(SearchEntry::construct(entry)).string_values(MEMBER_OF));
         }
     }
     Ok(parents)

@@ -16,12 +16,13 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
-    Connection, ENTRY_UUID, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, refusal, said,
+    Connection, ENTRY_UUID, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, describe_error,
+    describe_result,
 };
 use super::groups::{Groups, MEMBER_OF};
 use crate::SetUpError;
 use client::http::{Tls, TlsFiles, first_success};
-use domain::access::{Account, CompanyLogin, CompanyUser, LDAP};
+use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
@@ -29,13 +30,13 @@ use engine::settings::{self, LdapLogin, LdapUrl};
 const QUERIES_MAX: usize = 16;
 
 /// LDAP result codes for a server that cannot respond now, or not over this connection.
-const NOT_NOW: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
+const UNAVAILABLE_CODES: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
 /// The subset of these codes that a single entry can cause, for example if another service checks its password.
-const OF_ONE_ENTRY: [u32; 2] = [1, 80];
+const PER_ENTRY_CODES: [u32; 2] = [1, 80];
 
 /// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
-const TOO_MANY: u32 = 4;
+const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const INVALID_VALUE: u32 = 21;
 
 /// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
@@ -43,9 +44,9 @@ const DISABLED: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
 
 /// The directory's result for a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum DirectoryAnswer {
+pub(super) enum LdapQueryResult {
     /// The credentials are valid for this account.
-    Proven(CompanyLogin),
+    Proven(ExternalLogin),
     /// The credentials are invalid.
     Refused,
     /// The account that had this name is deleted or disabled.
@@ -54,7 +55,7 @@ pub(super) enum DirectoryAnswer {
 
 /// Reason why a query has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum NoAnswer {
+pub(super) enum LdapQueryError {
     /// Too many queries are in progress.
     Busy,
     /// The directory is unresponsive, or its response is invalid.
@@ -65,7 +66,7 @@ pub(super) enum NoAnswer {
 
 /// Client for the LDAP directory.
 #[derive(Debug)]
-pub(super) struct Directory {
+pub(super) struct LdapClient {
     settings: settings::Ldap,
     tls: Option<Tls>,
     groups: Groups,
@@ -75,7 +76,7 @@ pub(super) struct Directory {
 }
 
 /// A login to be verified by the servers.
-struct Question {
+struct LoginQuery {
     user: String,
     password: String,
     /// ID of the account that had this name at an earlier login.
@@ -84,8 +85,8 @@ struct Question {
     has_reached_entry: AtomicBool,
 }
 
-impl Directory {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<Directory, SetUpError> {
+impl LdapClient {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetUpError> {
         let uses_tls = settings.starttls || settings.urls.iter().any(|url| url.is_tls);
         let files = TlsFiles {
             authorities: settings.authorities.clone(),
@@ -104,7 +105,7 @@ impl Directory {
             parse_filter(&example)
                 .map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
         }
-        Ok(Directory {
+        Ok(LdapClient {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
             groups: Groups::new(settings)?,
             settings: settings.clone(),
@@ -114,18 +115,18 @@ impl Directory {
     }
 
     /// Verifies a user name and password. `id` is the ID of the account that had this name at an earlier login.
-    pub(super) async fn ask(
+    pub(super) async fn authenticate(
         self: &Arc<Self>,
         user: &str,
         password: &str,
         id: Option<&str>,
         deadline: Instant,
-    ) -> Result<DirectoryAnswer, NoAnswer> {
+    ) -> Result<LdapQueryResult, LdapQueryError> {
         let permit = timeout_at(deadline, Arc::clone(&self.permits).acquire_owned()).await;
         let Ok(Ok(permit)) = permit else {
-            return Err(NoAnswer::Busy);
+            return Err(LdapQueryError::Busy);
         };
-        let question = Arc::new(Question {
+        let question = Arc::new(LoginQuery {
             user: user.to_owned(),
             password: password.to_owned(),
             id: id.map(str::to_owned),
@@ -135,20 +136,20 @@ impl Directory {
         // The LDAP library panics on some malformed responses. That must abort only this query.
         let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
             let _permit = permit;
-            here.answer(&asked, deadline).await
+            here.query_servers(&asked, deadline).await
         }));
         let answer = query
             .await
             .unwrap_or_else(|_| Err("malformed response".to_owned()));
         answer.map_err(|why| match question.has_reached_entry.load(Ordering::Relaxed) {
-            true => NoAnswer::ForThisUser(why),
-            false => NoAnswer::Silent(why),
+            true => LdapQueryError::ForThisUser(why),
+            false => LdapQueryError::Silent(why),
         })
     }
 
     /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
     /// parallel.
-    async fn answer(&self, question: &Question, deadline: Instant) -> Outcome<DirectoryAnswer> {
+    async fn query_servers(&self, question: &LoginQuery, deadline: Instant) -> Outcome<LdapQueryResult> {
         let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
         servers.rotate_left(self.first.load(Ordering::Relaxed));
         let shares = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
@@ -156,7 +157,7 @@ impl Directory {
         let mut attempts = Vec::new();
         for (at, url) in servers {
             attempts.push(async move {
-                let answer = timeout_at(deadline, self.answer_of(url, question)).await;
+                let answer = timeout_at(deadline, self.query_server(url, question)).await;
                 let answer = answer.unwrap_or_else(|_| Err("request timed out".to_owned()));
                 answer
                     .map(|answer| (at, answer))
@@ -172,7 +173,7 @@ impl Directory {
         Ok(answer)
     }
 
-    async fn answer_of(&self, url: &LdapUrl, question: &Question) -> Outcome<DirectoryAnswer> {
+    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> Outcome<LdapQueryResult> {
         let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
         match &self.settings.login {
             LdapLogin::Search { filter, .. } => self.search_and_bind(&mut connection, filter, question).await,
@@ -187,9 +188,9 @@ impl Directory {
         &self,
         connection: &mut Connection,
         filter: &str,
-        question: &Question,
-    ) -> Outcome<DirectoryAnswer> {
-        self.bind_own(connection).await?;
+        question: &LoginQuery,
+    ) -> Outcome<LdapQueryResult> {
+        self.bind_service_account(connection).await?;
         let (named, attributes) = (
             filter.replace("%s", &ldap_escape(&*question.user)),
             name_attributes(filter),
@@ -211,10 +212,10 @@ impl Directory {
             return Ok(if is_known {
                 refusal
             } else {
-                DirectoryAnswer::Refused
+                LdapQueryResult::Refused
             });
         }
-        self.bind_own(connection).await?;
+        self.bind_service_account(connection).await?;
         let groups = self.groups.of(connection, &entry).await?;
         Ok(self.login(&entry, &attributes, &groups))
     }
@@ -224,18 +225,18 @@ impl Directory {
         connection: &mut Connection,
         patterns: &[String],
         filter: Option<&str>,
-        question: &Question,
-    ) -> Outcome<DirectoryAnswer> {
+        question: &LoginQuery,
+    ) -> Outcome<LdapQueryResult> {
         let filter = filter.unwrap_or("(objectClass=*)");
         let filter = filter.replace("%s", &ldap_escape(&*question.user));
-        let mut refused = DirectoryAnswer::Refused;
+        let mut refused = LdapQueryResult::Refused;
         for pattern in patterns {
             let (dn, attributes) = (
                 pattern.replace("%s", &dn_escape(&*question.user)),
                 name_attributes(pattern),
             );
             match bind(connection, &dn, question).await? {
-                Some(DirectoryAnswer::Refused) => continue,
+                Some(LdapQueryResult::Refused) => continue,
                 Some(gone) => {
                     refused = gone;
                     continue;
@@ -261,9 +262,9 @@ impl Directory {
         connection: &mut Connection,
         filter: &str,
         id: Option<&str>,
-    ) -> Outcome<DirectoryAnswer> {
+    ) -> Outcome<LdapQueryResult> {
         let Some(id) = id else {
-            return Ok(DirectoryAnswer::Refused);
+            return Ok(LdapQueryResult::Refused);
         };
         let is_guid = id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
         let mut by_id = format!("({ENTRY_UUID}={})", ldap_escape(id));
@@ -282,15 +283,15 @@ impl Directory {
             &filter,
             vec![NO_ATTRIBUTES],
         );
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         Ok(match result.rc == 0 && entries.is_empty() {
-            true => DirectoryAnswer::Gone,
-            false => DirectoryAnswer::Refused,
+            true => LdapQueryResult::Gone,
+            false => LdapQueryResult::Refused,
         })
     }
 
     /// Binds with the service account. Without one, the connection stays bound as the user.
-    async fn bind_own(&self, connection: &mut Connection) -> Outcome<()> {
+    async fn bind_service_account(&self, connection: &mut Connection) -> Outcome<()> {
         let LdapLogin::Search { dn, password, .. } = &self.settings.login else {
             return Ok(());
         };
@@ -302,24 +303,28 @@ impl Directory {
             .ldap
             .simple_bind(dn, password.expose())
             .await
-            .map_err(said)?;
+            .map_err(describe_error)?;
         match bound.rc {
             0 => Ok(()),
             _ => Err(format!(
                 "bind as RNACOS_LDAP_BIND_DN was rejected ({})",
-                refusal(&bound)
+                describe_result(&bound)
             )),
         }
     }
 
     /// Builds the login for an entry whose password is valid. The name comes from the first of these attributes that is
     /// present.
-    fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> DirectoryAnswer {
-        let first_of = |names: &[&str]| names.iter().find_map(|name| entry.texts(name).into_iter().next());
+    fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> LdapQueryResult {
+        let first_of = |names: &[&str]| {
+            names
+                .iter()
+                .find_map(|name| entry.string_values(name).into_iter().next())
+        };
         let lacks = |names: &[&str]| {
             let (dn, names) = (&entry.0.dn, names.join(" or "));
             tracing::warn!("rejected login: attribute {names} of {dn} is missing or not readable");
-            DirectoryAnswer::Refused
+            LdapQueryResult::Refused
         };
         let Some(id) = entry.id() else {
             return lacks(&[ENTRY_UUID, OBJECT_GUID]);
@@ -328,14 +333,17 @@ impl Directory {
             return lacks(attributes);
         };
         let shown = first_of(&["displayName", "cn"]).unwrap_or_else(|| user.clone());
-        let roles = self.settings.roles.of_member(|group| groups.contains(group));
-        DirectoryAnswer::Proven(CompanyLogin {
+        let roles = self
+            .settings
+            .roles
+            .roles_for_member(|group| groups.contains(group));
+        LdapQueryResult::Proven(ExternalLogin {
             user: user.to_lowercase().into(),
-            company: CompanyUser {
+            company: ExternalUser {
                 account: Account {
                     source: LDAP.into(),
                     id: id.into(),
-                    name: cut(&shown).into(),
+                    name: truncate_name(&shown).into(),
                 },
                 roles: roles.into_iter().map(Arc::from).collect(),
                 lacks_groups: false,
@@ -358,21 +366,24 @@ async fn find(
     let ldap = &mut connection.ldap;
     // Two are enough to know that there are several.
     ldap.with_search_options(SearchOptions::new().sizelimit(2));
-    let found = ldap.search(base, scope, filter, attributes).await.map_err(said)?;
+    let found = ldap
+        .search(base, scope, filter, attributes)
+        .await
+        .map_err(describe_error)?;
     let ldap3::SearchResult(mut entries, result) = found;
-    if entries.len() > 1 || result.rc == TOO_MANY {
+    if entries.len() > 1 || result.rc == SIZE_LIMIT_EXCEEDED {
         tracing::warn!("rejected login: multiple LDAP entries match {filter}");
         return Ok(None);
     }
     match result.rc {
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
         INVALID_VALUE => Ok(None),
-        code if !NO_ENTRY.contains(&code) => Err(refusal(&result)),
+        code if !NO_ENTRY.contains(&code) => Err(describe_result(&result)),
         // Some directories also respond this way for an unknown name.
-        _ if scope == Scope::Subtree && connection.lacks(base).await? => Err(format!(
+        _ if scope == Scope::Subtree && connection.is_missing(base).await? => Err(format!(
             "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
              RNACOS_LDAP_BIND_DN ({})",
-            refusal(&result)
+            describe_result(&result)
         )),
         _ => Ok(None),
     }
@@ -400,25 +411,25 @@ fn any_name(filter: &str) -> String {
 async fn bind(
     connection: &mut Connection,
     dn: &str,
-    question: &Question,
-) -> Outcome<Option<DirectoryAnswer>> {
+    question: &LoginQuery,
+) -> Outcome<Option<LdapQueryResult>> {
     let bound = connection
         .ldap
         .simple_bind(dn, &question.password)
         .await
-        .map_err(said)?;
-    if bound.rc == 0 || OF_ONE_ENTRY.contains(&bound.rc) {
+        .map_err(describe_error)?;
+    if bound.rc == 0 || PER_ENTRY_CODES.contains(&bound.rc) {
         question.has_reached_entry.store(true, Ordering::Relaxed);
     }
     match bound.rc {
         0 => Ok(None),
-        code if NOT_NOW.contains(&code) => Err(refusal(&bound)),
-        _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(DirectoryAnswer::Gone)),
-        _ => Ok(Some(DirectoryAnswer::Refused)),
+        code if UNAVAILABLE_CODES.contains(&code) => Err(describe_result(&bound)),
+        _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(LdapQueryResult::Gone)),
+        _ => Ok(Some(LdapQueryResult::Refused)),
     }
 }
 
 /// Truncates a display name to the maximum length.
-fn cut(name: &str) -> &str {
+fn truncate_name(name: &str) -> &str {
     name.get(..name.floor_char_boundary(128)).unwrap_or_default()
 }

@@ -34,7 +34,7 @@ impl SingleFlight {
 
 impl Waiter<'_> {
     /// Acquires the lock, which is held until the guard is dropped.
-    pub(super) async fn turn(&self) -> MutexGuard<'_, ()> {
+    pub(super) async fn acquire(&self) -> MutexGuard<'_, ()> {
         self.lock.lock().await
     }
 }

@@ -4,10 +4,10 @@ use std::convert::Infallible;
 
 use super::*;
 use engine::settings::Settings;
-use support::directory::{ACCOUNT, BASE, BROKEN, MockDirectory, MockEntry, PASSWORD};
+use support::directory::{ACCOUNT, BASE, MockDirectory, MockEntry, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD};
 
 /// Creates an authenticator for the directory, with additional settings.
-fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapLogins {
+fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapAuthenticator {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
@@ -25,7 +25,7 @@ fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapLogins {
     let is_direct = more.iter().any(|(name, _)| *name == "RNACOS_LDAP_USER_DN");
     let all = [&settings[..], if is_direct { &[] } else { &account[..] }, more].concat();
     let settings = Settings::with(&all).expect("settings");
-    LdapLogins::new(&settings.access.company.ldap.expect("a directory")).expect("a usable one")
+    LdapAuthenticator::new(&settings.access.company.ldap.expect("a directory")).expect("a usable one")
 }
 
 fn person(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
@@ -51,7 +51,11 @@ fn group(name: &str, attribute: &str, others: &[&str]) -> MockEntry {
 }
 
 /// Returns the outcome, and the login if the directory has just verified it.
-async fn ask(logins: &LdapLogins, user: &str, password: &str) -> (Verdict, Option<CompanyLogin>) {
+async fn try_login(
+    logins: &LdapAuthenticator,
+    user: &str,
+    password: &str,
+) -> (LdapOutcome, Option<ExternalLogin>) {
     let mut told = None;
     let enter = async |login| {
         told = Some(login);
@@ -61,12 +65,12 @@ async fn ask(logins: &LdapLogins, user: &str, password: &str) -> (Verdict, Optio
     (verdict, told)
 }
 
-fn roles(login: &CompanyLogin) -> Vec<&str> {
+fn roles(login: &ExternalLogin) -> Vec<&str> {
     login.company.roles.iter().map(AsRef::as_ref).collect()
 }
 
 #[tokio::test]
-async fn a_login_tells_the_account_and_the_roles_of_its_groups() {
+async fn login_returns_account_and_mapped_roles() {
     let inner = group_name("inner");
     let entries = [
         person("Ann", "1", &["inner", "Shop\\, DEV"]),
@@ -76,9 +80,9 @@ async fn a_login_tells_the_account_and_the_roles_of_its_groups() {
     ];
     let directory = MockDirectory::with(&entries).await;
     let logins = logins(&directory, &[]);
-    let (verdict, login) = ask(&logins, "ANN", "password of 1").await;
+    let (verdict, login) = try_login(&logins, "ANN", "password of 1").await;
     let login = login.expect("a login");
-    assert_eq!(verdict, Verdict::Proven("1".into()));
+    assert_eq!(verdict, LdapOutcome::Proven("1".into()));
     assert_eq!((&*login.user, &*login.company.account.name), ("ann", "Ann Lee"));
     assert_eq!(roles(&login), ["ROLE_ADMIN", "shop"], "through {inner}");
 
@@ -86,12 +90,12 @@ async fn a_login_tells_the_account_and_the_roles_of_its_groups() {
     directory.change(|entries| entries[1].attributes.retain(|(name, _)| name != "memberOf"));
     directory.change(|entries| entries[1].attributes.push(("memberOf".to_owned(), mine)));
     let logins = self::logins(&directory, &[]);
-    let (_, login) = ask(&logins, "ann", "password of 1").await;
+    let (_, login) = try_login(&logins, "ann", "password of 1").await;
     assert!(login.expect("a login").company.roles.is_empty());
 }
 
 #[tokio::test]
-async fn groups_are_found_by_their_members_too() {
+async fn groups_are_found_by_member_search() {
     let entries = [
         person("ann", "1", &[]),
         group("inner", "member", &[&format!("uid=1,ou=people,{BASE}")]),
@@ -99,7 +103,7 @@ async fn groups_are_found_by_their_members_too() {
     ];
     let directory = MockDirectory::with(&entries).await;
     let by_filter = logins(&directory, &[("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
-    let (_, login) = ask(&by_filter, "ann", "password of 1").await;
+    let (_, login) = try_login(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
 
     // An Active Directory that does not show `memberOf`.
@@ -109,17 +113,17 @@ async fn groups_are_found_by_their_members_too() {
             .attributes
             .push(("objectGUID".to_owned(), "0123456789abcdef".to_owned()));
     });
-    let (verdict, login) = ask(&logins(&directory, &[]), "ann", "password of 1").await;
+    let (verdict, login) = try_login(&logins(&directory, &[]), "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
     assert_eq!(
         verdict,
-        Verdict::Proven("30313233343536373839616263646566".into())
+        LdapOutcome::Proven("30313233343536373839616263646566".into())
     );
 }
 
 /// The directory accepts a bind without a password for any name.
 #[tokio::test]
-async fn nobody_comes_in_without_a_password() {
+async fn empty_password_is_rejected() {
     let directory = MockDirectory::with(&[person("ann", "1", &["ops"])]).await;
     for more in [
         &[][..],
@@ -127,18 +131,22 @@ async fn nobody_comes_in_without_a_password() {
     ] {
         let logins = logins(&directory, more);
         for user in ["ann", "1"] {
-            assert_eq!(ask(&logins, user, "").await, (Verdict::Refused, None), "{user}");
+            assert_eq!(
+                try_login(&logins, user, "").await,
+                (LdapOutcome::Refused, None),
+                "{user}"
+            );
         }
     }
 }
 
 #[tokio::test]
-async fn signs_of_filters_and_names_stand_for_themselves() {
+async fn filter_and_dn_metacharacters_are_escaped() {
     let odd = "a*(b)\\,+李";
     let directory = MockDirectory::with(&[person(odd, "1", &["ops"]), person("bob", "2", &[])]).await;
     let logins = logins(&directory, &[]);
-    let (verdict, login) = ask(&logins, odd, "password of 1").await;
-    assert_eq!(verdict, Verdict::Proven("1".into()));
+    let (verdict, login) = try_login(&logins, odd, "password of 1").await;
+    assert_eq!(verdict, LdapOutcome::Proven("1".into()));
     assert_eq!(&*login.expect("a login").user, odd);
     for sly in [
         "*",
@@ -151,20 +159,23 @@ async fn signs_of_filters_and_names_stand_for_themselves() {
         "bob\0",
     ] {
         assert_eq!(
-            ask(&logins, sly, "password of 2").await,
-            (Verdict::Refused, None),
+            try_login(&logins, sly, "password of 2").await,
+            (LdapOutcome::Refused, None),
             "{sly}"
         );
     }
 }
 
 #[tokio::test]
-async fn one_name_is_one_entry() {
+async fn name_must_match_exactly_one_entry() {
     let directory = MockDirectory::with(&[person("ann", "1", &[]), person("Ann", "2", &["ops"])]).await;
     let found = logins(&directory, &[]);
     for id in ["1", "2"] {
         let password = format!("password of {id}");
-        assert_eq!(ask(&found, "ann", &password).await, (Verdict::Refused, None));
+        assert_eq!(
+            try_login(&found, "ann", &password).await,
+            (LdapOutcome::Refused, None)
+        );
     }
     // Without a service account, only the bound entry counts, not another one with the same name.
     let direct = [
@@ -172,38 +183,40 @@ async fn one_name_is_one_entry() {
         ("RNACOS_LDAP_USER_FILTER", "(uid=%s)"),
     ];
     assert_eq!(
-        ask(&logins(&directory, &direct), "1", "password of 1").await.0,
-        Verdict::Refused
+        try_login(&logins(&directory, &direct), "1", "password of 1")
+            .await
+            .0,
+        LdapOutcome::Refused
     );
-    let (verdict, login) = ask(&logins(&directory, &direct[..1]), "2", "password of 2").await;
+    let (verdict, login) = try_login(&logins(&directory, &direct[..1]), "2", "password of 2").await;
     assert_eq!(
         (verdict, roles(&login.expect("a login"))),
-        (Verdict::Proven("2".into()), vec!["ROLE_ADMIN"])
+        (LdapOutcome::Proven("2".into()), vec!["ROLE_ADMIN"])
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fleet_asks_once() {
+async fn identical_logins_query_once() {
     let directory = MockDirectory::with(&[person("shop", "1", &[])]).await;
     let logins = Arc::new(logins(&directory, &[]));
     // The first login without a role also looks up the group search base.
     for (password, expected, queries) in [
-        ("password of 1", Verdict::Proven("1".into()), (3, 2)),
-        ("an old one", Verdict::Refused, (5, 3)),
+        ("password of 1", LdapOutcome::Proven("1".into()), (3, 2)),
+        ("an old one", LdapOutcome::Refused, (5, 3)),
     ] {
         let mut fleet = tokio::task::JoinSet::new();
         for _ in 0..500 {
             let logins = Arc::clone(&logins);
-            fleet.spawn(async move { ask(&logins, "shop", password).await.0 });
+            fleet.spawn(async move { try_login(&logins, "shop", password).await.0 });
         }
         let verdicts = fleet.join_all().await;
         assert!(verdicts.iter().all(|verdict| *verdict == expected));
-        assert_eq!(directory.asked(), queries);
+        assert_eq!(directory.request_counts(), queries);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_whole_company_asks_little_at_a_time() {
+async fn concurrent_queries_are_limited() {
     let people: Vec<_> = (0..100)
         .map(|id| person(&format!("u{id}"), &id.to_string(), &[]))
         .collect();
@@ -214,84 +227,91 @@ async fn a_whole_company_asks_little_at_a_time() {
         let logins = Arc::clone(&logins);
         all.spawn(async move {
             let (user, password) = (format!("u{id}"), format!("password of {id}"));
-            ask(&logins, &user, &password).await.0 == Verdict::Proven(id.to_string().into())
+            try_login(&logins, &user, &password).await.0 == LdapOutcome::Proven(id.to_string().into())
         });
     }
     assert!(all.join_all().await.into_iter().all(|is_right| is_right));
     // A closed connection is noticed a moment later.
-    assert!(directory.under_way_max() <= 32, "{}", directory.under_way_max());
+    assert!(
+        directory.peak_connections() <= 32,
+        "{}",
+        directory.peak_connections()
+    );
 }
 
 #[tokio::test]
-async fn while_the_directory_is_away_those_go_on_whom_it_knew() {
+async fn cached_users_log_in_during_outage() {
     let entries = [person("ann", "1", &["ops"]), person("bob", "2", &[])];
     let directory = MockDirectory::with(&entries).await;
     let logins = logins(&directory, &[]);
-    assert!(ask(&logins, "ann", "password of 1").await.1.is_some());
+    assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
     let address = directory.stop().await;
     assert_eq!(
-        ask(&logins, "bob", "password of 2").await,
-        (Verdict::Silent, None)
+        try_login(&logins, "bob", "password of 2").await,
+        (LdapOutcome::Silent, None)
     );
     assert!(logins.failure().is_some_and(|why| !why.contains("password")));
     tokio::time::pause();
     tokio::time::advance(Duration::from_hours(11)).await;
     assert_eq!(
-        ask(&logins, "ann", "password of 1").await,
-        (Verdict::Proven("1".into()), None)
+        try_login(&logins, "ann", "password of 1").await,
+        (LdapOutcome::Proven("1".into()), None)
     );
-    assert_eq!(ask(&logins, "ann", "another one").await, (Verdict::Silent, None));
+    assert_eq!(
+        try_login(&logins, "ann", "another one").await,
+        (LdapOutcome::Silent, None)
+    );
     tokio::time::advance(Duration::from_hours(1)).await;
     assert_eq!(
-        ask(&logins, "ann", "password of 1").await,
-        (Verdict::Silent, None)
+        try_login(&logins, "ann", "password of 1").await,
+        (LdapOutcome::Silent, None)
     );
     tokio::time::advance(BACKOFF).await;
     tokio::time::resume();
     let _directory = MockDirectory::at(address, &entries).await;
-    assert!(ask(&logins, "bob", "password of 2").await.1.is_some());
+    assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());
     assert_eq!(logins.failure(), None);
 }
 
 /// Time advances whenever all tasks are waiting for the directory.
 #[tokio::test(start_paused = true)]
-async fn a_directory_that_hangs_is_given_up() {
+async fn hanging_directory_times_out() {
     let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
     directory.hang(true);
     let logins = logins(&directory, &[]);
     let begin = clock::now();
     assert_eq!(
-        ask(&logins, "ann", "password of 1").await,
-        (Verdict::Silent, None)
+        try_login(&logins, "ann", "password of 1").await,
+        (LdapOutcome::Silent, None)
     );
-    assert!(clock::now() - begin <= WITHIN + Duration::from_millis(10));
+    assert!(clock::now() - begin <= LOGIN_TIMEOUT + Duration::from_millis(10));
     // Subsequent logins do not wait for the directory.
     let begin = clock::now();
     assert_eq!(
-        ask(&logins, "bob", "password of 2").await,
-        (Verdict::Silent, None)
+        try_login(&logins, "bob", "password of 2").await,
+        (LdapOutcome::Silent, None)
     );
     assert_eq!(clock::now(), begin);
 }
 
 #[tokio::test]
-async fn what_was_not_stored_is_not_remembered() {
+async fn unstored_login_is_not_cached() {
     let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
     let logins = logins(&directory, &[]);
     let refused = logins
         .check("ann", "password of 1", None, async |_| Err("no majority"))
         .await;
     assert_eq!(refused, Err("no majority"));
-    assert!(ask(&logins, "ann", "password of 1").await.1.is_some());
+    assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
 }
 
 #[tokio::test]
-async fn a_wrong_account_of_the_server_is_named_without_its_password() {
+async fn service_account_error_omits_password() {
     let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
     let logins = logins(&directory, &[("RNACOS_LDAP_BIND_PASSWORD", "hunter2-hunter2")]);
     assert_eq!(
-        ask(&logins, "ann", "password of 1").await,
-        (Verdict::Silent, None)
+        try_login(&logins, "ann", "password of 1").await,
+        (LdapOutcome::Silent, None)
     );
     let why = logins.failure().expect("a reason");
     assert!(
@@ -301,7 +321,7 @@ async fn a_wrong_account_of_the_server_is_named_without_its_password() {
 }
 
 #[tokio::test]
-async fn the_variables_of_r_nacos_find_entries_named_by_uid_or_cn() {
+async fn r_nacos_settings_find_entries_by_uid_or_cn() {
     let entry = |attribute: &str, name: &str| {
         let attributes = [("uid", name), ("cn", name), ("entryUUID", name)];
         MockEntry::new(&format!("{attribute}={name},{BASE}"), "right", &attributes)
@@ -315,40 +335,43 @@ async fn the_variables_of_r_nacos_find_entries_named_by_uid_or_cn() {
             ("RNACOS_LDAP_USER_FILTER", filter),
         ];
         let settings = Settings::with(&theirs).expect("settings").access.company.ldap;
-        let logins = LdapLogins::new(&settings.expect("a directory")).expect("a usable one");
+        let logins = LdapAuthenticator::new(&settings.expect("a directory")).expect("a usable one");
         for user in ["ann", "bob"] {
-            assert_eq!(ask(&logins, user, "wrong").await.0, Verdict::Refused);
-            assert_eq!(ask(&logins, user, "right").await.0, Verdict::Proven(user.into()));
+            assert_eq!(try_login(&logins, user, "wrong").await.0, LdapOutcome::Refused);
+            assert_eq!(
+                try_login(&logins, user, "right").await.0,
+                LdapOutcome::Proven(user.into())
+            );
         }
     }
 }
 
 #[tokio::test]
-async fn no_entry_stops_the_logins_of_others() {
+async fn failing_entry_does_not_block_other_logins() {
     let [mut ann, batch, mut no_id, mut broken] =
         ["ann", "batch", "no-id", "broken"].map(|name| person(name, name, &[]));
     ann.attributes
         .push(("mail".to_owned(), "ann@example.com".to_owned()));
     no_id.attributes.retain(|(name, _)| name != "entryUUID");
-    broken.password = BROKEN.to_owned();
+    broken.password = UNAVAILABLE_BACKEND_PASSWORD.to_owned();
     let directory = MockDirectory::with(&[ann, batch, no_id, broken]).await;
     let logins = logins(&directory, &[("RNACOS_LDAP_USER_FILTER", "(|(mail=%s)(uid=%s))")]);
     assert_eq!(
-        ask(&logins, "no-id", "password of no-id").await.0,
-        Verdict::Refused
+        try_login(&logins, "no-id", "password of no-id").await.0,
+        LdapOutcome::Refused
     );
-    assert_eq!(ask(&logins, "broken", "any").await.0, Verdict::Silent);
-    let asked = directory.asked();
-    assert_eq!(ask(&logins, "Broken", "any").await.0, Verdict::Silent);
-    assert_eq!((directory.asked(), logins.failure()), (asked, None));
+    assert_eq!(try_login(&logins, "broken", "any").await.0, LdapOutcome::Silent);
+    let asked = directory.request_counts();
+    assert_eq!(try_login(&logins, "Broken", "any").await.0, LdapOutcome::Silent);
+    assert_eq!((directory.request_counts(), logins.failure()), (asked, None));
     for (typed, name) in [("batch", "batch"), ("ann", "ann@example.com")] {
-        let (_, login) = ask(&logins, typed, &format!("password of {typed}")).await;
+        let (_, login) = try_login(&logins, typed, &format!("password of {typed}")).await;
         assert_eq!(&*login.expect("a login").user, name);
     }
 }
 
 #[tokio::test]
-async fn a_server_that_hangs_is_passed_over_and_not_asked_first_again() {
+async fn hanging_server_is_skipped_and_not_tried_first() {
     let people = [person("ann", "1", &[]), person("bob", "2", &[])];
     let (hung, well) = (
         MockDirectory::with(&people).await,
@@ -357,13 +380,13 @@ async fn a_server_that_hangs_is_passed_over_and_not_asked_first_again() {
     hung.hang(true);
     let urls = format!("ldap://{},ldap://{}", hung.address, well.address);
     let logins = logins(&well, &[("RNACOS_LDAP_URL", &urls)]);
-    assert!(ask(&logins, "ann", "password of 1").await.1.is_some());
-    assert!(ask(&logins, "bob", "password of 2").await.1.is_some());
-    assert_eq!(hung.under_way_max(), 1);
+    assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
+    assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());
+    assert_eq!(hung.peak_connections(), 1);
 }
 
 #[tokio::test]
-async fn named_groups_count_wherever_they_are() {
+async fn configured_groups_are_found_outside_base() {
     let (ann, outside) = (
         format!("uid=1,ou=people,{BASE}"),
         format!("cn=it,ou=other,{BASE}"),
@@ -382,7 +405,7 @@ async fn named_groups_count_wherever_they_are() {
     let named = format!("it={outside};direct=inner{teams}");
     let named = ("RNACOS_LDAP_ROLES", &*named);
     let by_filter = logins(&directory, &[named, ("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
-    let (_, login) = ask(&by_filter, "ann", "password of 1").await;
+    let (_, login) = try_login(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
 
     // Active Directory resolves nested groups itself.
@@ -391,23 +414,26 @@ async fn named_groups_count_wherever_they_are() {
             .attributes
             .push(("objectGUID".to_owned(), "0123456789abcdef".to_owned()))
     });
-    let before = directory.asked().1;
-    let (_, login) = ask(&logins(&directory, &[named]), "ann", "password of 1").await;
+    let before = directory.request_counts().1;
+    let (_, login) = try_login(&logins(&directory, &[named]), "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
     assert!(
-        directory.asked().1 - before <= 28,
+        directory.request_counts().1 - before <= 28,
         "not one search for each group"
     );
 }
 
 #[tokio::test]
-async fn a_base_that_does_not_exist_is_not_a_wrong_password() {
+async fn missing_base_is_not_reported_as_wrong_password() {
     let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
     let logins = logins(
         &directory,
         &[("RNACOS_LDAP_USER_BASE_DN", "ou=users,dc=example,dc=com")],
     );
-    assert_eq!(ask(&logins, "ann", "password of 1").await.0, Verdict::Silent);
+    assert_eq!(
+        try_login(&logins, "ann", "password of 1").await.0,
+        LdapOutcome::Silent
+    );
     let why = logins.failure().expect("a reason");
     assert!(why.contains("RNACOS_LDAP_USER_BASE_DN is ou=users"), "{why}");
 }

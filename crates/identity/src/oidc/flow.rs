@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 pub const COOKIE_S: u64 = 600;
 
 /// Tolerated clock skew between two machines, in seconds.
-pub(super) const CLOCKS_S: u64 = 60;
+pub(super) const CLOCK_SKEW_S: u64 = 60;
 
 /// Maximum length of the page to return to, in bytes.
 const PAGE_BYTES_MAX: usize = 1_000;
@@ -60,7 +60,8 @@ impl Flow {
         let time = number.get(16..)?.try_into().ok()?;
         let page = String::from_utf8(URL_SAFE_NO_PAD.decode(page).ok()?).ok()?;
         let began_s = u64::from_be_bytes(time);
-        let is_current = began_s <= now_s + CLOCKS_S && now_s < began_s.saturating_add(COOKIE_S + CLOCKS_S);
+        let is_current =
+            began_s <= now_s + CLOCK_SKEW_S && now_s < began_s.saturating_add(COOKIE_S + CLOCK_SKEW_S);
         (is_current && is_page(&page)).then(|| Flow {
             cookie: cookie.to_owned(),
             page,
@@ -121,7 +122,7 @@ mod tests {
     const NOW_S: u64 = 1_800_000_000;
 
     #[test]
-    fn another_node_finishes_what_was_begun() {
+    fn another_node_can_complete_login() {
         let flow = Flow::begin("/configs?name=a%20b", NOW_S);
         let back = Flow::resume(flow.cookie(), NOW_S + 300).unwrap();
         assert_eq!(
@@ -146,20 +147,20 @@ mod tests {
     }
 
     #[test]
-    fn clocks_may_differ_and_a_login_does_not_wait_for_ever() {
+    fn flow_tolerates_clock_skew_and_expires() {
         let cookie = Flow::begin("/", NOW_S).cookie().to_owned();
         for (now_s, counts) in [
             (NOW_S - 30, true),
             (NOW_S + COOKIE_S + 30, true),
             (NOW_S - 61, false),
-            (NOW_S + COOKIE_S + CLOCKS_S, false),
+            (NOW_S + COOKIE_S + CLOCK_SKEW_S, false),
         ] {
             assert_eq!(Flow::resume(&cookie, now_s).is_some(), counts, "{now_s}");
         }
     }
 
     #[test]
-    fn the_way_back_leads_to_a_page_of_ours() {
+    fn return_page_stays_within_console() {
         for foreign in [
             "https://evil.example",
             "//evil.example",
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_cookie_is_worth_nothing() {
+    fn tampered_cookie_is_rejected() {
         let flow = Flow::begin("/a", NOW_S);
         let (number, _) = flow.cookie().split_once('.').unwrap();
         let other_page = format!("{number}.{}", URL_SAFE_NO_PAD.encode("/b"));

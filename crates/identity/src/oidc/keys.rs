@@ -119,9 +119,9 @@ impl Keys {
     }
 
     /// True if the token was signed by a key with the ID that the token specifies.
-    pub(super) fn have_signed(&self, token: &Jwt<'_>) -> bool {
+    pub(super) fn verify_signature(&self, token: &Jwt<'_>) -> bool {
         self.with(token.header.kid.as_deref())
-            .any(|key| key.public.has_signed(token))
+            .any(|key| key.public.verify_signature(token))
     }
 
     fn with(&self, id: Option<&str>) -> impl Iterator<Item = &SigningKey> {
@@ -140,8 +140,9 @@ impl SigningKey {
         let public = match (&*published.kty, published.crv.as_deref()) {
             ("RSA", _) if published.alg.as_deref().is_none_or(is_supported) => PublicKey::Rsa {
                 components: RsaPublicKeyComponents {
-                    n: Some(without_zeros(number(published.n)?)).filter(|n| n.len() >= MODULUS_BYTES_MIN)?,
-                    e: without_zeros(number(published.e)?),
+                    n: Some(strip_leading_zeros(number(published.n)?))
+                        .filter(|n| n.len() >= MODULUS_BYTES_MIN)?,
+                    e: strip_leading_zeros(number(published.e)?),
                 },
                 only: published.alg,
             },
@@ -160,7 +161,7 @@ impl SigningKey {
 }
 
 impl PublicKey {
-    fn has_signed(&self, token: &Jwt<'_>) -> bool {
+    fn verify_signature(&self, token: &Jwt<'_>) -> bool {
         let (algorithm, text) = (&token.header.alg, token.signed);
         let result = match (self, Scheme::of(algorithm)) {
             (PublicKey::Rsa { components, only }, Some(Scheme::Rsa(parameters)))
@@ -183,7 +184,7 @@ impl PublicKey {
 }
 
 /// Strips the leading zeros of a number, which `ring` rejects.
-fn without_zeros(number: Vec<u8>) -> Vec<u8> {
+fn strip_leading_zeros(number: Vec<u8>) -> Vec<u8> {
     let begin = number.iter().position(|byte| *byte != 0).unwrap_or(number.len());
     number.get(begin..).unwrap_or_default().to_vec()
 }

@@ -10,8 +10,8 @@ use http::{Request, Uri};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::cache::CachedDocument;
 use super::keys::Keys;
-use super::published::Published;
 use super::transport::Transport;
 use client::http::{Tls, TlsFiles};
 use engine::settings::{self, Oidc, Proxy, StoredSecret};
@@ -25,7 +25,7 @@ const WRONG_CLIENT: [&str; 3] = [
 
 /// Provider metadata (OpenID Connect Discovery 1.0).
 #[derive(Clone, Debug, Default, Deserialize)]
-pub(super) struct Description {
+pub(super) struct ProviderMetadata {
     issuer: String,
     pub(super) authorization_endpoint: String,
     token_endpoint: String,
@@ -42,8 +42,8 @@ pub(super) struct Provider {
     client_id: String,
     client_secret: StoredSecret,
     transport: Transport,
-    description: Published<Description>,
-    keys: Published<Keys>,
+    description: CachedDocument<ProviderMetadata>,
+    keys: CachedDocument<Keys>,
 }
 
 /// The error describes why the provider did not respond.
@@ -64,42 +64,42 @@ impl Provider {
             client_id: settings.client_id.clone(),
             client_secret: settings.client_secret.clone(),
             transport: Transport::new(tls.map_err(|error| error.to_string())?, proxy),
-            description: Published::default(),
-            keys: Published::default(),
+            description: CachedDocument::default(),
+            keys: CachedDocument::default(),
         })
     }
 
     /// The provider's metadata. For plain OAuth 2, it is built from the settings.
-    pub(super) async fn description(&self) -> Outcome<Arc<Description>> {
+    pub(super) async fn description(&self) -> Outcome<Arc<ProviderMetadata>> {
         match &self.settings {
             settings::Provider::Issuer(issuer) => {
                 self.description.get(|_| true, || self.discover(issuer)).await
             }
-            settings => Ok(Arc::new(Description::of_settings(settings))),
+            settings => Ok(Arc::new(ProviderMetadata::from_settings(settings))),
         }
     }
 
     /// Fetches fresh metadata before a user is redirected. Fails if the provider does not respond now.
-    pub(super) async fn present_description(&self) -> Outcome<Arc<Description>> {
+    pub(super) async fn fresh_metadata(&self) -> Outcome<Arc<ProviderMetadata>> {
         match &self.settings {
-            settings::Provider::Issuer(issuer) => self.description.present(|| self.discover(issuer)).await,
-            settings => Ok(Arc::new(Description::of_settings(settings))),
+            settings::Provider::Issuer(issuer) => self.description.get_fresh(|| self.discover(issuer)).await,
+            settings => Ok(Arc::new(ProviderMetadata::from_settings(settings))),
         }
     }
 
-    async fn discover(&self, issuer: &str) -> Outcome<Description> {
+    async fn discover(&self, issuer: &str) -> Outcome<ProviderMetadata> {
         let url = format!(
             "{}/.well-known/openid-configuration",
             issuer.trim_end_matches('/')
         );
         let text = self.get(&url).await?;
-        let description: Description = serde_json::from_slice(&text)
+        let description: ProviderMetadata = serde_json::from_slice(&text)
             .map_err(|error| format!("{url} is not a valid OIDC discovery document: {error}"))?;
         // Another issuer could sign tokens for any user (OpenID Connect Discovery 1.0, section 4.3).
         if description.issuer != issuer {
             return Err(format!(
                 "RNACOS_OIDC_ISSUER is {issuer}, but the provider reports the issuer {}; set exactly that value",
-                plain(&description.issuer)
+                sanitize_for_log(&description.issuer)
             ));
         }
         let scheme = if issuer.starts_with("https://") {
@@ -108,7 +108,7 @@ impl Provider {
             "http"
         };
         if let Some(wrong) = description.addresses().find(|url| !url.starts_with(scheme)) {
-            let wrong = plain(wrong);
+            let wrong = sanitize_for_log(wrong);
             return Err(format!("provider endpoint {wrong} does not start with {scheme}"));
         }
         Ok(description)
@@ -116,15 +116,15 @@ impl Provider {
 
     /// The provider's keys. They are fetched again if none has this ID.
     pub(super) async fn keys_with(&self, id: Option<&str>) -> Outcome<Arc<Keys>> {
-        self.keys.get(|keys| keys.has(id), || self.ask_keys()).await
+        self.keys.get(|keys| keys.has(id), || self.fetch_keys()).await
     }
 
     /// Fetches the keys again for a token that no known key has signed, at most once a minute.
-    pub(super) async fn newer_keys(&self) -> Outcome<Arc<Keys>> {
-        self.keys.get(|_| false, || self.ask_keys()).await
+    pub(super) async fn refresh_keys(&self) -> Outcome<Arc<Keys>> {
+        self.keys.get(|_| false, || self.fetch_keys()).await
     }
 
-    async fn ask_keys(&self) -> Outcome<Keys> {
+    async fn fetch_keys(&self) -> Outcome<Keys> {
         let description = self.description().await?;
         let url = description
             .jwks_uri
@@ -155,7 +155,7 @@ impl Provider {
             ("code_verifier", verifier),
         ];
         let mut request = Request::post(target(url)?);
-        if description.takes_basic() {
+        if description.supports_basic_auth() {
             // Both values are form-encoded first (RFC 6749, section 2.3.1).
             let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let login = format!("{}:{}", encoded(&self.client_id), encoded(secret.expose()));
@@ -177,7 +177,7 @@ impl Provider {
             Some(description) => format!("{error}: {description}"),
             None => error.to_owned(),
         };
-        let why = plain(&why.replace(secret.expose(), "***"));
+        let why = sanitize_for_log(&why.replace(secret.expose(), "***"));
         match status {
             // GitHub returns errors with status 200.
             200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
@@ -229,21 +229,21 @@ impl Provider {
     }
 }
 
-impl Description {
+impl ProviderMetadata {
     /// Builds the metadata of a plain OAuth 2 provider, which has no discovery document.
-    fn of_settings(settings: &settings::Provider) -> Description {
+    fn from_settings(settings: &settings::Provider) -> ProviderMetadata {
         match settings {
-            settings::Provider::Issuer(_) => Description::default(),
+            settings::Provider::Issuer(_) => ProviderMetadata::default(),
             settings::Provider::Plain {
                 authorization,
                 token,
                 user_info,
                 ..
-            } => Description {
+            } => ProviderMetadata {
                 authorization_endpoint: authorization.clone(),
                 token_endpoint: token.clone(),
                 userinfo_endpoint: Some(user_info.clone()),
-                ..Description::default()
+                ..ProviderMetadata::default()
             },
         }
     }
@@ -261,7 +261,7 @@ impl Description {
 
     /// True if the client secret may be sent with HTTP Basic authentication. This is the default unless the metadata
     /// says otherwise.
-    fn takes_basic(&self) -> bool {
+    fn supports_basic_auth(&self) -> bool {
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic"))
     }
@@ -271,13 +271,13 @@ impl Description {
 fn target(url: &str) -> Outcome<String> {
     let uri: Uri = url
         .parse()
-        .map_err(|_| format!("{} is not a valid URL", plain(url)))?;
+        .map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;
     Ok(uri
         .path_and_query()
         .map_or_else(|| "/".to_owned(), ToString::to_string))
 }
 
 /// Sanitises untrusted text for the log: one line of limited length.
-pub(super) fn plain(text: &str) -> String {
+pub(super) fn sanitize_for_log(text: &str) -> String {
     text.chars().filter(|sign| !sign.is_control()).take(200).collect()
 }

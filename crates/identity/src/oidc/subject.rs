@@ -13,7 +13,7 @@
 use serde_json::Value;
 
 /// Claims that occur only in the tokens of human users.
-const OF_PERSONS: [&str; 17] = [
+const USER_ONLY_CLAIMS: [&str; 17] = [
     "amr",
     "auth_time",
     "email",
@@ -35,7 +35,7 @@ const OF_PERSONS: [&str; 17] = [
 
 /// Whether `client` obtained this token for itself. `names_user` is whether the token has a claim that the settings use
 /// as a user name.
-pub(super) fn is_client_itself(claims: &Value, client: &str, names_user: bool) -> bool {
+pub(super) fn is_client_credentials_token(claims: &Value, client: &str, names_user: bool) -> bool {
     let has = |name: &str| !claims[name].is_null();
     // Keycloak called the claim `clientId` before version 21.
     let repeats_client =
@@ -48,7 +48,7 @@ pub(super) fn is_client_itself(claims: &Value, client: &str, names_user: bool) -
     if has("idtyp") {
         return claims["idtyp"] == "app";
     }
-    if names_user || OF_PERSONS.into_iter().any(has) {
+    if names_user || USER_ONLY_CLAIMS.into_iter().any(has) {
         return false;
     }
     let is_keycloak = claims["typ"] == "Bearer";
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_of_the_grant_client_credentials_are_the_clients_own() {
+    fn client_credentials_tokens_belong_to_client() {
         for claims in [
             json!({"typ": "Bearer", "azp": "Shop", "client_id": "Shop", "sub": "a1",
                 "preferred_username": "service-account-shop"}),
@@ -87,12 +87,12 @@ mod tests {
             json!({"client_id": "Shop", "sub": "Shop", "scope": "nacos"}),
             json!({"client_id": "Shop"}),
         ] {
-            assert!(is_client_itself(&claims, "Shop", false), "{claims}");
+            assert!(is_client_credentials_token(&claims, "Shop", false), "{claims}");
         }
     }
 
     #[test]
-    fn all_other_tokens_are_those_of_persons() {
+    fn other_tokens_belong_to_users() {
         for claims in [
             json!({"typ": "Bearer", "azp": "shop", "sub": "b2", "sid": "s", "preferred_username": "bob"}),
             json!({"typ": "Bearer", "azp": "shop", "sid": "s"}),
@@ -115,9 +115,9 @@ mod tests {
             json!({"client_id": "shop", "azp": "shop", "sub": "b2"}),
             json!({"client_id": "shop", "sub": "shop", "auth_time": 1}),
         ] {
-            assert!(!is_client_itself(&claims, "shop", false), "{claims}");
+            assert!(!is_client_credentials_token(&claims, "shop", false), "{claims}");
         }
-        assert!(!is_client_itself(
+        assert!(!is_client_credentials_token(
             &json!({"client_id": "shop", "login": "bob"}),
             "shop",
             true

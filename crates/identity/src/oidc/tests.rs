@@ -6,15 +6,15 @@ use std::collections::HashMap;
 
 use serde_json::json;
 
-use super::flow::CLOCKS_S;
+use super::flow::CLOCK_SKEW_S;
 use super::*;
 use engine::settings::Settings;
-use support::provider::{CALLBACK, CLIENT, MockProvider, Mood, SECRET};
+use support::provider::{CALLBACK, CLIENT, MockProvider, ProviderBehavior, SECRET};
 
 const KEY: FlowKey = [7; 32];
 
 /// Creates an authenticator for the provider, with additional settings.
-fn logins(provider: &MockProvider, more: &[(&str, &str)]) -> OidcLogins {
+fn logins(provider: &MockProvider, more: &[(&str, &str)]) -> OidcAuthenticator {
     let settings = [
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
         ("RNACOS_OIDC_CLIENT_ID", CLIENT),
@@ -25,12 +25,12 @@ fn logins(provider: &MockProvider, more: &[(&str, &str)]) -> OidcLogins {
             "ROLE_ADMIN=ops;shop=/shop/dev;shop=client:shop-ci",
         ),
     ];
-    made(&[&settings[..], more].concat())
+    from_settings(&[&settings[..], more].concat())
 }
 
-fn made(settings: &[(&str, &str)]) -> OidcLogins {
+fn from_settings(settings: &[(&str, &str)]) -> OidcAuthenticator {
     let settings = Settings::with(settings).expect("settings");
-    OidcLogins::new(
+    OidcAuthenticator::new(
         &settings.access.company.oidc.expect("a provider"),
         settings.operation.proxy(),
     )
@@ -38,9 +38,9 @@ fn made(settings: &[(&str, &str)]) -> OidcLogins {
 }
 
 /// Builds the callback parameters.
-fn back<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> Return<'a> {
+fn callback_params<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> CallbackParams<'a> {
     let of = |name: &str| given.get(name).map(String::as_str);
-    Return {
+    CallbackParams {
         cookie: Some(cookie),
         state: of("state"),
         code: of("code"),
@@ -50,14 +50,16 @@ fn back<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> Return<'a> {
 }
 
 /// Performs a login. It may be completed by another node than the one that started it.
-async fn arrive(
+async fn complete_login(
     provider: &MockProvider,
-    begin: &OidcLogins,
-    finish: &OidcLogins,
-) -> Result<Arrival, OidcError> {
+    begin: &OidcAuthenticator,
+    finish: &OidcAuthenticator,
+) -> Result<CompletedLogin, OidcError> {
     let departure = begin.begin(&KEY, "/configs").await?;
     let given = provider.log_in(&departure.url);
-    finish.finish(&KEY, &back(&departure.cookie, &given)).await
+    finish
+        .finish(&KEY, &callback_params(&departure.cookie, &given))
+        .await
 }
 
 /// Advances the time. The clock is resumed afterwards, because a paused clock would run ahead of the sockets.
@@ -74,18 +76,18 @@ fn forge(token: &str) -> String {
     format!("{signed}.{other}{}", &signature[1..])
 }
 
-fn roles(arrival: &Arrival) -> Vec<&str> {
+fn roles(arrival: &CompletedLogin) -> Vec<&str> {
     arrival.login.company.roles.iter().map(AsRef::as_ref).collect()
 }
 
 #[tokio::test]
-async fn any_node_finishes_a_login_and_groups_give_roles() {
+async fn any_node_completes_login_and_maps_groups() {
     let provider = MockProvider::start().await;
-    provider.tell(
+    provider.set_claims(
         json!({"preferred_username": "Ann", "name": "Ann\nExample", "groups": ["/shop/dev", "client:shop-ci"]}),
     );
     let [one, other] = [logins(&provider, &[]), logins(&provider, &[])];
-    let arrival = arrive(&provider, &one, &other).await.unwrap();
+    let arrival = complete_login(&provider, &one, &other).await.unwrap();
     assert_eq!((&*arrival.login.user, &*arrival.page), ("ann", "/configs"));
     let account = &arrival.login.company.account;
     assert_eq!(
@@ -94,40 +96,45 @@ async fn any_node_finishes_a_login_and_groups_give_roles() {
     );
     assert_eq!(roles(&arrival), ["shop"]);
 
-    provider.tell(json!({"preferred_username": "ann", "groups": ["client:shop-ci", "other"]}));
-    let arrival = arrive(&provider, &one, &other).await.unwrap();
+    provider.set_claims(json!({"preferred_username": "ann", "groups": ["client:shop-ci", "other"]}));
+    let arrival = complete_login(&provider, &one, &other).await.unwrap();
     assert!(roles(&arrival).is_empty(), "a group does not pass for a program");
     assert!(!arrival.login.company.lacks_groups);
 }
 
 #[tokio::test]
-async fn groups_may_be_in_the_user_info_or_missing() {
+async fn groups_may_be_in_user_info_or_missing() {
     let provider = MockProvider::start().await;
     let path = [("RNACOS_OIDC_GROUPS_CLAIM", "realm_access.roles")];
     let logins = logins(&provider, &path);
-    let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+    let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
-    provider.tell_in_user_info(json!({"sub": "id-1", "realm_access": {"roles": ["ops"]}}));
-    let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+    provider.set_user_info(json!({"sub": "id-1", "realm_access": {"roles": ["ops"]}}));
+    let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(roles(&arrival), ["ROLE_ADMIN"]);
     // User info about another subject is ignored.
-    provider.tell_in_user_info(json!({"sub": "id-2", "realm_access": {"roles": ["ops"]}}));
-    let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+    provider.set_user_info(json!({"sub": "id-2", "realm_access": {"roles": ["ops"]}}));
+    let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
 }
 
 #[tokio::test]
-async fn only_the_browser_that_has_left_comes_back() {
+async fn callback_requires_originating_browser() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
     let departure = logins.begin(&KEY, "/").await.unwrap();
     let other = logins.begin(&KEY, "/").await.unwrap();
     let given = provider.log_in(&departure.url);
     let late = Err(OidcError::Late);
-    assert_eq!(logins.finish(&KEY, &back(&other.cookie, &given)).await, late);
-    assert_eq!(logins.finish(&KEY, &Return::default()).await, late);
     assert_eq!(
-        logins.finish(&[8; 32], &back(&departure.cookie, &given)).await,
+        logins.finish(&KEY, &callback_params(&other.cookie, &given)).await,
+        late
+    );
+    assert_eq!(logins.finish(&KEY, &CallbackParams::default()).await, late);
+    assert_eq!(
+        logins
+            .finish(&[8; 32], &callback_params(&departure.cookie, &given))
+            .await,
         late
     );
 
@@ -135,25 +142,29 @@ async fn only_the_browser_that_has_left_comes_back() {
     foreign.insert("iss".to_owned(), "https://evil.example".to_owned());
     let invalid = Err(OidcError::Invalid);
     assert_eq!(
-        logins.finish(&KEY, &back(&departure.cookie, &foreign)).await,
+        logins
+            .finish(&KEY, &callback_params(&departure.cookie, &foreign))
+            .await,
         invalid
     );
     assert!(
         logins
-            .finish(&KEY, &back(&departure.cookie, &given))
+            .finish(&KEY, &callback_params(&departure.cookie, &given))
             .await
             .is_ok()
     );
     // A code can be used only once.
     let refused = Err(OidcError::Refused);
     assert_eq!(
-        logins.finish(&KEY, &back(&departure.cookie, &given)).await,
+        logins
+            .finish(&KEY, &callback_params(&departure.cookie, &given))
+            .await,
         refused
     );
 }
 
 #[tokio::test]
-async fn an_id_token_counts_for_this_login_only() {
+async fn id_token_is_bound_to_its_login() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
     for wrong in [
@@ -162,7 +173,7 @@ async fn an_id_token_counts_for_this_login_only() {
         json!({"aud": [CLIENT, "another program"]}),
         json!({"azp": "another program"}),
         json!({"iss": "https://evil.example"}),
-        json!({"exp": support::provider::now_s() - CLOCKS_S}),
+        json!({"exp": support::provider::now_s() - CLOCK_SKEW_S}),
         json!({"sub": ""}),
         json!({"sub": 7}),
     ] {
@@ -171,72 +182,90 @@ async fn an_id_token_counts_for_this_login_only() {
             .as_object_mut()
             .unwrap()
             .extend(wrong.as_object().unwrap().clone());
-        provider.tell(claims);
-        let arrival = arrive(&provider, &logins, &logins).await;
+        provider.set_claims(claims);
+        let arrival = complete_login(&provider, &logins, &logins).await;
         assert_eq!(arrival, Err(OidcError::Invalid), "{wrong}");
     }
-    provider.tell(json!({"iat": support::provider::now_s() + 30, "email": "ann@example.com"}));
-    let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+    provider.set_claims(json!({"iat": support::provider::now_s() + 30, "email": "ann@example.com"}));
+    let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(&*arrival.login.user, "ann@example.com", "clocks may differ");
 }
 
 #[tokio::test]
-async fn a_new_key_counts_at_once_and_is_asked_for_once_a_minute() {
+async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
     // The provider may give the new key another ID, or keep the old one.
     for (second, third) in [("two", "three"), ("one", "one")] {
         let provider = MockProvider::start().await;
         let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
         let claims = json!({"aud": "api", "client_id": "shop-ci"});
         let first = provider.token(claims.clone());
-        assert!(matches!(logins.program(&first).await, Some(Ok(_))));
+        assert!(matches!(
+            logins.authenticate_application(&first).await,
+            Some(Ok(_))
+        ));
         provider.change_key(second);
-        assert!(arrive(&provider, &logins, &logins).await.is_ok(), "{second}");
-        assert_eq!(provider.keys_asked(), 2);
+        assert!(
+            complete_login(&provider, &logins, &logins).await.is_ok(),
+            "{second}"
+        );
+        assert_eq!(provider.key_request_count(), 2);
 
         // A forged token causes at most one key fetch.
         let forged = forge(&first);
-        let refused = Some(Err(ProgramError::Refused));
+        let refused = Some(Err(AccessTokenError::Refused));
         for _ in 0..20 {
-            assert_eq!(logins.program(&forged).await, refused);
+            assert_eq!(logins.authenticate_application(&forged).await, refused);
         }
-        let asked = provider.keys_asked();
+        let asked = provider.key_request_count();
         assert!(asked <= 3, "{asked}");
         provider.change_key(third);
         let token = provider.token(claims);
-        assert_eq!(logins.program(&token).await, refused);
+        assert_eq!(logins.authenticate_application(&token).await, refused);
         pass(61).await;
-        assert!(matches!(logins.program(&token).await, Some(Ok(_))));
-        assert_eq!(provider.keys_asked(), asked + 1);
+        assert!(matches!(
+            logins.authenticate_application(&token).await,
+            Some(Ok(_))
+        ));
+        assert_eq!(provider.key_request_count(), asked + 1);
     }
 }
 
 #[tokio::test]
-async fn forged_tokens_do_not_make_others_wait_for_a_silent_provider() {
+async fn forged_tokens_do_not_block_others_during_outage() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let token = |client: &str| provider.token(json!({"aud": "api", "client_id": client}));
-    assert!(matches!(logins.program(&token("a")).await, Some(Ok(_))));
-    provider.is_in(Mood::Hangs);
+    assert!(matches!(
+        logins.authenticate_application(&token("a")).await,
+        Some(Ok(_))
+    ));
+    provider.set_behavior(ProviderBehavior::Hangs);
     let forged = forge(&token("b"));
     tokio::time::pause();
-    assert_eq!(logins.program(&forged).await, Some(Err(ProgramError::Silent)));
+    assert_eq!(
+        logins.authenticate_application(&forged).await,
+        Some(Err(AccessTokenError::Silent))
+    );
     tokio::time::advance(std::time::Duration::from_secs(6)).await;
     let before = tokio::time::Instant::now();
-    assert!(matches!(logins.program(&token("c")).await, Some(Ok(_))));
+    assert!(matches!(
+        logins.authenticate_application(&token("c")).await,
+        Some(Ok(_))
+    ));
     assert_eq!(before.elapsed().as_secs(), 0);
 }
 
 #[tokio::test]
-async fn a_provider_that_is_slow_or_talks_without_end_is_given_up() {
+async fn slow_or_endless_response_is_aborted() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
-    provider.is_in(Mood::Floods);
+    provider.set_behavior(ProviderBehavior::Floods);
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(why.contains("more than 1048576 bytes"), "{why}");
 
     pass(6).await;
-    provider.is_in(Mood::Hangs);
+    provider.set_behavior(ProviderBehavior::Hangs);
     tokio::time::pause();
     let before = tokio::time::Instant::now();
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
@@ -248,22 +277,22 @@ async fn a_provider_that_is_slow_or_talks_without_end_is_given_up() {
     }
     assert_eq!(before.elapsed().as_secs(), 0);
     tokio::time::resume();
-    provider.is_in(Mood::Well);
+    provider.set_behavior(ProviderBehavior::Well);
     pass(6).await;
     assert!(logins.begin(&KEY, "/").await.is_ok());
 }
 
 #[tokio::test]
-async fn nobody_is_sent_to_a_provider_that_does_not_answer_any_more() {
+async fn no_redirect_to_unresponsive_provider() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
-    assert!(arrive(&provider, &logins, &logins).await.is_ok());
+    assert!(complete_login(&provider, &logins, &logins).await.is_ok());
     provider.stop().await;
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
 }
 
 #[tokio::test]
-async fn whoever_claims_to_be_another_provider_is_not_asked() {
+async fn issuer_mismatch_is_rejected() {
     let provider = MockProvider::start().await;
     let issuer = format!("{}/", provider.issuer());
     let logins = logins(&provider, &[]);
@@ -271,14 +300,14 @@ async fn whoever_claims_to_be_another_provider_is_not_asked() {
         provider: settings::Provider::Issuer(issuer),
         ..logins.settings.clone()
     };
-    let logins = OidcLogins::new(&settings, None).unwrap();
+    let logins = OidcAuthenticator::new(&settings, None).unwrap();
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(why.ends_with("set exactly that value"), "{why}");
 }
 
 #[tokio::test]
-async fn errors_show_no_secret() {
+async fn errors_contain_no_secret() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
     let wrong = Oidc {
@@ -286,8 +315,11 @@ async fn errors_show_no_secret() {
         ..logins.settings.clone()
     };
     assert!(!format!("{logins:?} {wrong:?}").contains(SECRET) && !format!("{wrong:?}").contains("hunter2"));
-    let logins = OidcLogins::new(&wrong, None).unwrap();
-    assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
+    let logins = OidcAuthenticator::new(&wrong, None).unwrap();
+    assert_eq!(
+        complete_login(&provider, &logins, &logins).await,
+        Err(OidcError::Silent)
+    );
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(
         why.contains("rejected this server's client ID") && !why.contains("hunter2"),
@@ -296,11 +328,11 @@ async fn errors_show_no_secret() {
 }
 
 #[tokio::test]
-async fn plain_oauth_2_needs_a_lasting_id() {
+async fn plain_oauth_2_requires_stable_id() {
     let provider = MockProvider::start().await;
     let page = format!("{}/authorize", provider.issuer());
     let [token, info] = ["token", "userinfo"].map(|path| format!("{}/{path}", provider.issuer()));
-    let logins = made(&[
+    let logins = from_settings(&[
         ("RNACOS_OAUTH2_ENABLE", "true"),
         ("RNACOS_OAUTH2_SERVER_URL", provider.issuer()),
         ("RNACOS_OAUTH2_AUTHORIZATION_URL", &page),
@@ -314,10 +346,13 @@ async fn plain_oauth_2_needs_a_lasting_id() {
         ),
         ("RNACOS_OAUTH2_USER_DEFAULT_ROLE", "VISITOR"),
     ]);
-    provider.tell_in_user_info(json!({"username": "Ann"}));
-    assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Invalid));
-    provider.tell_in_user_info(json!({"username": "Ann", "id": 42}));
-    let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+    provider.set_user_info(json!({"username": "Ann"}));
+    assert_eq!(
+        complete_login(&provider, &logins, &logins).await,
+        Err(OidcError::Invalid)
+    );
+    provider.set_user_info(json!({"username": "Ann", "id": 42}));
+    let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(
         (&*arrival.login.user, &*arrival.login.company.account.id),
         ("ann", "42")
@@ -326,30 +361,33 @@ async fn plain_oauth_2_needs_a_lasting_id() {
 }
 
 #[tokio::test]
-async fn a_refused_user_info_leaves_the_id_token_and_a_failed_one_ends_the_login() {
+async fn denied_user_info_falls_back_and_failed_one_aborts() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
-    provider.tell(json!({"email": "ann@example.com", "groups": ["ops"]}));
+    provider.set_claims(json!({"email": "ann@example.com", "groups": ["ops"]}));
     for status in [401, 403] {
-        provider.answer_at(
+        provider.override_response(
             "/userinfo",
             status,
             json!({"sub": "id-1", "preferred_username": "other"}),
         );
-        let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+        let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
         assert_eq!(
             (&*arrival.login.user, roles(&arrival)),
             ("ann@example.com", vec!["ROLE_ADMIN"])
         );
     }
     for status in [429, 503] {
-        provider.answer_at("/userinfo", status, json!({}));
-        assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
+        provider.override_response("/userinfo", status, json!({}));
+        assert_eq!(
+            complete_login(&provider, &logins, &logins).await,
+            Err(OidcError::Silent)
+        );
     }
 }
 
 #[tokio::test]
-async fn a_wrong_secret_is_not_the_fault_of_the_person() {
+async fn wrong_client_secret_is_not_user_error() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[]);
     for (status, error) in [
@@ -359,24 +397,30 @@ async fn a_wrong_secret_is_not_the_fault_of_the_person() {
         (200, "incorrect_client_credentials"),
     ] {
         let description = format!("not {SECRET}");
-        provider.answer_at(
+        provider.override_response(
             "/token",
             status,
             json!({"error": error, "error_description": description}),
         );
-        assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
+        assert_eq!(
+            complete_login(&provider, &logins, &logins).await,
+            Err(OidcError::Silent)
+        );
         let why = logins.failure.lock().unwrap().clone().unwrap();
         assert!(
             why.ends_with(&format!("client secret ({error}: not ***)")),
             "{why}"
         );
     }
-    provider.answer_at("/token", 401, json!({"error": "invalid_grant"}));
-    assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Refused));
+    provider.override_response("/token", 401, json!({"error": "invalid_grant"}));
+    assert_eq!(
+        complete_login(&provider, &logins, &logins).await,
+        Err(OidcError::Refused)
+    );
 }
 
 #[tokio::test]
-async fn the_provider_is_asked_through_the_proxy_unless_that_fails_or_the_list_names_it() {
+async fn proxy_is_used_unless_failing_or_bypassed() {
     let provider = MockProvider::start().await;
     // A second mock provider acts as the proxy, which receives absolute URLs as paths.
     let proxy = MockProvider::start().await;
@@ -390,11 +434,11 @@ async fn the_provider_is_asked_through_the_proxy_unless_that_fails_or_the_list_n
         let departure = logins(&provider, &settings).begin(&KEY, "/").await;
         departure.map(|departure| departure.url.starts_with(&page))
     };
-    proxy.answer_at(&path, 200, description);
+    proxy.override_response(&path, 200, description);
     assert_eq!(is_proxied(None).await, Ok(true));
     assert_eq!(is_proxied(Some("other.example")).await, Ok(true));
     assert_eq!(is_proxied(Some("127.0.0.0/8")).await, Ok(false));
-    proxy.answer_at(&path, 502, json!({}));
+    proxy.override_response(&path, 502, json!({}));
     assert_eq!(is_proxied(None).await, Ok(false));
     assert_eq!(is_proxied(Some("other.example")).await, Err(OidcError::Silent));
 }

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use super::flow::CLOCKS_S;
+use super::flow::CLOCK_SKEW_S;
 use super::keys::{self, Keys};
-use super::provider::plain;
+use super::provider::sanitize_for_log;
 use domain::access::Jwt;
 
 /// A token whose signature has not been verified yet.
 #[derive(Debug)]
-pub(super) struct Unchecked<'t> {
+pub(super) struct UnverifiedToken<'t> {
     token: Jwt<'t>,
     claims: Value,
 }
@@ -20,7 +20,7 @@ pub(super) struct Claims(pub(super) Value);
 
 /// Reason why a token is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Invalid {
+pub(super) enum InvalidProviderToken {
     #[error("unsupported signing algorithm {0}; select RS256 at the identity provider")]
     Algorithm(String),
     #[error(
@@ -46,11 +46,11 @@ pub(super) enum Invalid {
     NoClient,
 }
 
-impl<'t> Unchecked<'t> {
-    pub(super) fn parse(token: &'t str) -> Option<Unchecked<'t>> {
+impl<'t> UnverifiedToken<'t> {
+    pub(super) fn parse(token: &'t str) -> Option<UnverifiedToken<'t>> {
         let token = Jwt::parse(token)?;
         let claims = token.claims().filter(Value::is_object)?;
-        Some(Unchecked { token, claims })
+        Some(UnverifiedToken { token, claims })
     }
 
     /// True if the token claims to be issued by this provider.
@@ -65,31 +65,36 @@ impl<'t> Unchecked<'t> {
 
     /// Checks that the algorithm is supported, which needs no keys. A provider that signs with a shared secret
     /// publishes no keys.
-    pub(super) fn check_algorithm(&self) -> Result<(), Invalid> {
+    pub(super) fn check_algorithm(&self) -> Result<(), InvalidProviderToken> {
         match &self.token.header.alg {
             algorithm if keys::is_supported(algorithm) => Ok(()),
-            algorithm => Err(Invalid::Algorithm(plain(algorithm))),
+            algorithm => Err(InvalidProviderToken::Algorithm(sanitize_for_log(algorithm))),
         }
     }
 
     /// Verifies the signature, the issuer and the validity period.
-    pub(super) fn check(&self, keys: &Keys, issuer: &str, now_s: u64) -> Result<Claims, Invalid> {
+    pub(super) fn check(
+        &self,
+        keys: &Keys,
+        issuer: &str,
+        now_s: u64,
+    ) -> Result<Claims, InvalidProviderToken> {
         if !keys.has(self.key_id()) {
-            return Err(Invalid::NoKey);
+            return Err(InvalidProviderToken::NoKey);
         }
-        if !keys.have_signed(&self.token) {
-            return Err(Invalid::Signature);
+        if !keys.verify_signature(&self.token) {
+            return Err(InvalidProviderToken::Signature);
         }
         if !self.claims_issuer(issuer) {
-            return Err(Invalid::Issuer);
+            return Err(InvalidProviderToken::Issuer);
         }
         let time = |name: &str| self.claims[name].as_f64().map(|seconds| seconds as u64);
-        if time("exp").is_none_or(|ends_s| ends_s.saturating_add(CLOCKS_S) <= now_s) {
-            return Err(Invalid::Expired);
+        if time("exp").is_none_or(|ends_s| ends_s.saturating_add(CLOCK_SKEW_S) <= now_s) {
+            return Err(InvalidProviderToken::Expired);
         }
-        let is_early = |name| time(name).is_some_and(|begins_s| begins_s > now_s + CLOCKS_S);
+        let is_early = |name| time(name).is_some_and(|begins_s| begins_s > now_s + CLOCK_SKEW_S);
         if is_early("nbf") || is_early("iat") {
-            return Err(Invalid::Early);
+            return Err(InvalidProviderToken::Early);
         }
         let is_id_token = self
             .token
@@ -107,7 +112,7 @@ impl<'t> Unchecked<'t> {
 
 impl Claims {
     /// Checks that this is the ID token of a login (OpenID Connect Core 1.0, section 3.1.3.7).
-    pub(super) fn of_login(self, client: &str, nonce: &str) -> Result<Claims, Invalid> {
+    pub(super) fn validate_id_token(self, client: &str, nonce: &str) -> Result<Claims, InvalidProviderToken> {
         let is_alone = self.0["aud"].as_array().is_none_or(|all| all.len() == 1);
         let party = &self.0["azp"];
         let is_other_party = if party.is_null() {
@@ -115,36 +120,37 @@ impl Claims {
         } else {
             party != client
         };
-        if !self.is_for(client) || is_other_party {
-            return Err(Invalid::Audience);
+        if !self.has_audience(client) || is_other_party {
+            return Err(InvalidProviderToken::Audience);
         }
         if self.0["nonce"] != nonce {
-            return Err(Invalid::Nonce);
+            return Err(InvalidProviderToken::Nonce);
         }
         Ok(self)
     }
 
     /// Checks that this is an access token for this server. Returns the name of the client that it was issued to.
-    pub(super) fn of_program(&self, audience: &str) -> Result<&str, Invalid> {
+    pub(super) fn validate_access_token(&self, audience: &str) -> Result<&str, InvalidProviderToken> {
         if !self.0["nonce"].is_null() || !self.0["at_hash"].is_null() || self.0["typ"] == "ID" {
-            return Err(Invalid::IdToken);
+            return Err(InvalidProviderToken::IdToken);
         }
-        if !self.is_for(audience) {
-            return Err(Invalid::Audience);
+        if !self.has_audience(audience) {
+            return Err(InvalidProviderToken::Audience);
         }
         // Okta uses `cid`, and Entra ID v1 tokens use `appid`.
         let name = ["azp", "client_id", "cid", "appid"]
             .iter()
             .find_map(|claim| self.0[*claim].as_str());
-        name.filter(|name| !name.is_empty()).ok_or(Invalid::NoClient)
+        name.filter(|name| !name.is_empty())
+            .ok_or(InvalidProviderToken::NoClient)
     }
 
     /// Expiry of the token, as Unix time in seconds.
-    pub(super) fn ends_s(&self) -> u64 {
+    pub(super) fn expires_s(&self) -> u64 {
         self.0["exp"].as_f64().unwrap_or_default() as u64
     }
 
-    fn is_for(&self, audience: &str) -> bool {
+    fn has_audience(&self, audience: &str) -> bool {
         match &self.0["aud"] {
             Value::Array(all) => all.iter().any(|one| one == audience),
             one => one == audience,
@@ -160,7 +166,7 @@ pub(super) fn claim<'c>(claims: &'c Value, name: &str) -> Option<&'c Value> {
 }
 
 /// The string values of a claim, which may be a string or an array.
-pub(super) fn texts(value: &Value) -> Vec<String> {
+pub(super) fn string_values(value: &Value) -> Vec<String> {
     match value {
         Value::Array(all) => all.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
         Value::String(one) => vec![one.clone()],

@@ -11,17 +11,17 @@ use http::header::{ACCEPT, HOST, USER_AGENT};
 use http::{Request, Uri};
 use tokio::time::timeout;
 
-use super::provider::{Outcome, plain};
+use super::provider::{Outcome, sanitize_for_log};
 use client::http::{HttpClient, Limits, Route, Tls, Url};
 use engine::settings::Proxy;
 
 /// Timeout for a request, including the entire response.
-const WITHIN: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Limits for the parts of a request.
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
-    answer: WITHIN,
+    answer: REQUEST_TIMEOUT,
     body_bytes: 1 << 20,
 };
 
@@ -59,11 +59,11 @@ impl Transport {
         let (mut failures, mut doubtful) = (Vec::new(), None);
         for route in self.routes(url)? {
             let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
-            match ask(route, request.clone()).await {
+            match send_via(route, request.clone()).await {
                 // Without a tunnel, these responses may come from the proxy itself.
                 Ok(answer @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(answer),
                 Ok(answer) => {
-                    self.note_way(is_direct);
+                    self.record_route(is_direct);
                     return Ok(answer);
                 }
                 Err(why) => failures.push(why),
@@ -100,7 +100,7 @@ impl Transport {
         self.proxy.as_ref().is_some_and(|proxy| proxy.direct.is_none())
     }
 
-    fn note_way(&self, is_direct: bool) {
+    fn record_route(&self, is_direct: bool) {
         let was_direct = self.prefers_direct.swap(is_direct, Ordering::Relaxed);
         if self.tries_both() && is_direct && !was_direct {
             tracing::warn!(
@@ -111,17 +111,17 @@ impl Transport {
     }
 }
 
-async fn ask(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
+async fn send_via(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
     let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
-    let answer = timeout(WITHIN, client.ask(request)).await;
-    let answer = answer.map_err(|_| format!("request timed out after {} s", WITHIN.as_secs()))?;
+    let answer = timeout(REQUEST_TIMEOUT, client.ask(request)).await;
+    let answer = answer.map_err(|_| format!("request timed out after {} s", REQUEST_TIMEOUT.as_secs()))?;
     let answer = answer.map_err(|error| error.to_string())?;
     Ok((answer.status().as_u16(), answer.into_body()))
 }
 
 /// The origin of a URL, without the path.
 fn server(url: &str) -> Outcome<Url> {
-    let server = Url::parse(url).map_err(|_| format!("{} is not a valid URL", plain(url)))?;
+    let server = Url::parse(url).map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;
     Ok(Url {
         prefix: String::new(),
         ..server
@@ -133,7 +133,7 @@ fn server(url: &str) -> Outcome<Url> {
 fn host(url: &str) -> Outcome<String> {
     let uri: Uri = url
         .parse()
-        .map_err(|_| format!("{} is not a valid URL", plain(url)))?;
+        .map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;
     let authority = uri.authority().map_or("", |authority| authority.as_str());
     Ok(authority.rsplit('@').next().unwrap_or_default().to_owned())
 }
@@ -141,7 +141,7 @@ fn host(url: &str) -> Outcome<String> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_provider_is_called_as_its_address_is_written() {
+    fn host_header_matches_url_as_written() {
         for host in ["a.test", "a.test:443", "[::1]:8443"] {
             assert_eq!(
                 super::host(&format!("https://{host}/realms/a@b")).as_deref(),

@@ -10,8 +10,8 @@ use mysql_async::Row;
 use mysql_async::prelude::Queryable as _;
 
 use super::rows::{attributes, change, content, text};
-use super::{Reader, broken, name};
-use crate::item::{Config, Found, HISTORY_BYTES_MAX, Item, Left, Name, PastChange};
+use super::{Reader, mysql_error, name};
+use crate::item::{Config, HISTORY_BYTES_MAX, Item, Name, PastChange, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::Result;
 
@@ -19,11 +19,11 @@ use crate::source::Result;
 /// running during the import.
 const CLOCK_SKEW_MS: i64 = 10 * 60_000;
 /// Maximum number of configs that are read at a time.
-const CONFIGS_AT_ONCE: usize = 500;
+const CONFIGS_PER_QUERY: usize = 500;
 /// Total content size at which a read batch is full, in bytes.
-const BYTES_AT_ONCE: usize = 16 << 20;
+const BYTES_PER_QUERY: usize = 16 << 20;
 /// Maximum number of changes in a query.
-const CHANGES_AT_ONCE: usize = 5_000;
+const CHANGES_PER_QUERY: usize = 5_000;
 /// Maximum number of changes of a config that are read.
 const CHANGES_MAX: usize = 1_000;
 
@@ -34,7 +34,7 @@ const CHANGES: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_
 
 /// Row IDs of a config and its changes.
 #[derive(Clone, Debug, Default)]
-struct Place {
+struct ConfigRows {
     id: u64,
     /// Size of the content.
     bytes: usize,
@@ -50,12 +50,12 @@ struct Place {
 impl Reader<'_> {
     pub(super) async fn configs(&mut self) -> Result<()> {
         let tags = self.tags().await?;
-        let mut places: Vec<_> = self.places().await?.into_iter().collect();
+        let mut places: Vec<_> = self.locate_configs().await?.into_iter().collect();
         places.sort_unstable_by_key(|(_, place)| place.id);
         let mut page = BTreeMap::new();
         let mut bytes = 0;
         for (name, place) in places {
-            if page.len() >= CONFIGS_AT_ONCE || bytes + place.bytes > BYTES_AT_ONCE {
+            if page.len() >= CONFIGS_PER_QUERY || bytes + place.bytes > BYTES_PER_QUERY {
                 self.page(std::mem::take(&mut page), &tags).await?;
                 bytes = 0;
             }
@@ -79,23 +79,23 @@ impl Reader<'_> {
     }
 
     /// Locates the rows of each config, without duplicates.
-    async fn places(&mut self) -> Result<BTreeMap<Name, Place>> {
+    async fn locate_configs(&mut self) -> Result<BTreeMap<Name, ConfigRows>> {
         let found = self
             .connection
             .query_fold(CONFIGS, BTreeMap::new(), |mut found, row: Row| {
-                let place = Place {
+                let place = ConfigRows {
                     id: number(&row, "id"),
                     bytes: number(&row, "bytes") as usize,
                     is_public: text(&row, "tenant_id") == "public",
-                    ..Place::default()
+                    ..ConfigRows::default()
                 };
-                let known: &mut Place = found.entry(name(&row)).or_insert_with(|| place.clone());
+                let known: &mut ConfigRows = found.entry(name(&row)).or_insert_with(|| place.clone());
                 if place.is_public {
                     *known = place;
                 }
                 found
             });
-        let found = found.await.map_err(|error| broken(&error))?;
+        let found = found.await.map_err(|error| mysql_error(&error))?;
         let found = self.connection.query_fold(CHANGES, found, |mut found, row: Row| {
             match found.get_mut(&name(&row)) {
                 Some(place) if place.changes.len() < CHANGES_MAX => place.changes.push(number(&row, "nid")),
@@ -105,13 +105,13 @@ impl Reader<'_> {
             }
             found
         });
-        found.await.map_err(|error| broken(&error))
+        found.await.map_err(|error| mysql_error(&error))
     }
 
     /// Reads these configs.
     async fn page(
         &mut self,
-        mut places: BTreeMap<Name, Place>,
+        mut places: BTreeMap<Name, ConfigRows>,
         tags: &BTreeMap<Name, Vec<String>>,
     ) -> Result<()> {
         if places.is_empty() {
@@ -120,7 +120,7 @@ impl Reader<'_> {
         let ids: Vec<u64> = places.values().map(|place| place.id).collect();
         let query = format!(
             "SELECT * FROM config_info WHERE id IN ({}) ORDER BY id",
-            listed(&ids)
+            join_ids(&ids)
         );
         let rows = self.rows(query).await?;
         let sizes = self.sizes(&places).await?;
@@ -130,7 +130,8 @@ impl Reader<'_> {
             let content = match content(&row) {
                 Ok(content) => content,
                 Err(why) => {
-                    self.hand(Left::failed(format!("config {name}"), why)).await?;
+                    self.emit(SkippedItem::failed(format!("config {name}"), why))
+                        .await?;
                     continue;
                 }
             };
@@ -138,10 +139,10 @@ impl Reader<'_> {
             let size = place.keep_newest(&sizes);
             if place.dropped > 0 {
                 let what = format!("oldest versions of {name} ({})", place.dropped);
-                self.hand(Left::because(what, "the config's history is too large"))
+                self.emit(SkippedItem::because(what, "the config's history is too large"))
                     .await?;
             }
-            if bytes > BYTES_AT_ONCE {
+            if bytes > BYTES_PER_QUERY {
                 self.finish(&mut waiting, &mut wanted).await?;
                 bytes = 0;
             }
@@ -160,19 +161,22 @@ impl Reader<'_> {
     }
 
     async fn rows(&mut self, query: String) -> Result<Vec<Row>> {
-        self.connection.query(query).await.map_err(|error| broken(&error))
+        self.connection
+            .query(query)
+            .await
+            .map_err(|error| mysql_error(&error))
     }
 
     /// The content sizes of all changes, by ID.
-    async fn sizes(&mut self, places: &BTreeMap<Name, Place>) -> Result<BTreeMap<u64, usize>> {
+    async fn sizes(&mut self, places: &BTreeMap<Name, ConfigRows>) -> Result<BTreeMap<u64, usize>> {
         let ids: Vec<u64> = places
             .values()
             .flat_map(|place| &place.changes)
             .copied()
             .collect();
         let mut sizes = BTreeMap::new();
-        for part in ids.chunks(CHANGES_AT_ONCE) {
-            let ids = listed(part);
+        for part in ids.chunks(CHANGES_PER_QUERY) {
+            let ids = join_ids(part);
             let query =
                 format!("SELECT nid, LENGTH(content) AS bytes FROM his_config_info WHERE nid IN ({ids})");
             let rows = self.rows(query).await?;
@@ -189,11 +193,11 @@ impl Reader<'_> {
         let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
         // Oldest first.
         wanted.sort_unstable();
-        for part in wanted.chunks(CHANGES_AT_ONCE) {
+        for part in wanted.chunks(CHANGES_PER_QUERY) {
             let query = format!(
                 "SELECT h.*, CAST(UNIX_TIMESTAMP(h.gmt_modified) * 1000 AS SIGNED) AS at_ms FROM his_config_info h \
                  WHERE nid IN ({}) ORDER BY nid",
-                listed(part)
+                join_ids(part)
             );
             for row in self.rows(query).await? {
                 changes.entry(name(&row)).or_default().extend(change(&row));
@@ -213,16 +217,19 @@ impl Reader<'_> {
                 .iter()
                 .any(|change| change.at_ms > self.now_ms + CLOCK_SKEW_MS)
             {
-                self.hand(Found::Notice(Topic::TimeZone, Some(config.name.to_string())))
-                    .await?;
+                self.emit(SourceEvent::Notice(
+                    Topic::TimeZone,
+                    Some(config.name.to_string()),
+                ))
+                .await?;
             }
-            self.hand(Item::Config(Box::new(config))).await?;
+            self.emit(Item::Config(Box::new(config))).await?;
         }
         Ok(())
     }
 }
 
-impl Place {
+impl ConfigRows {
     /// Drops the oldest changes that exceed the limits of a config. Returns the size of the remaining ones.
     fn keep_newest(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
         let mut kept_bytes = 0;
@@ -245,7 +252,7 @@ fn number(row: &Row, column: &str) -> u64 {
     row.get(column).unwrap_or_default()
 }
 
-fn listed(ids: &[u64]) -> String {
+fn join_ids(ids: &[u64]) -> String {
     let ids: Vec<_> = ids.iter().map(u64::to_string).collect();
     ids.join(",")
 }

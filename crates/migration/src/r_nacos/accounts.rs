@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use super::messages::{ALL_ALLOWED, ALL_DENIED, ENABLED, User};
-use crate::item::{self, Found, Item, Left, Permission, Role};
-use crate::source::{Each, Result};
+use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent};
+use crate::source::{ItemCallback, Result};
 
 /// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
@@ -29,7 +29,7 @@ enum Scope {
 }
 
 impl Accounts {
-    pub(super) fn finish(self, each: Each<'_>) -> Result<()> {
+    pub(super) fn finish(self, each: ItemCallback<'_>) -> Result<()> {
         let mut granted = BTreeSet::new();
         for user in &self.users {
             let what = || format!("user {}", user.name);
@@ -42,28 +42,28 @@ impl Accounts {
                     }
                     (true, _) => "the password hash is missing",
                 };
-                each(Left::because(what(), why))?;
+                each(SkippedItem::because(what(), why))?;
                 continue;
             };
-            each(Found::Item(Item::User(item::User {
+            each(SourceEvent::Item(Item::User(item::User {
                 user: user.name.clone(),
                 password: hash.to_owned(),
             })))?;
             let (role, permissions) = match self.role_of(user) {
                 Ok(found) => found,
                 Err(why) => {
-                    each(Left::because(format!("permissions of {}", user.name), why))?;
+                    each(SkippedItem::because(format!("permissions of {}", user.name), why))?;
                     continue;
                 }
             };
-            each(Found::Item(Item::Role(Role {
+            each(SourceEvent::Item(Item::Role(Role {
                 role,
                 user: user.name.clone(),
             })))?;
             for permission in permissions {
                 let name = (permission.role.clone(), permission.resource.clone());
                 if granted.insert(name) {
-                    each(Found::Item(Item::Permission(permission)))?;
+                    each(SourceEvent::Item(Item::Permission(permission)))?;
                 }
             }
         }

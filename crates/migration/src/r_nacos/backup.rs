@@ -3,13 +3,13 @@
 use std::io::{self, Write};
 
 use client::http::Route;
-use client::{ClientError, Login, Transport};
+use client::{ClientError, Credentials, Transport};
 
 /// The route's path, alongside the Nacos routes.
 const BACKUP: &str = "/backup";
 
 /// Number of bytes that are written at a time.
-const WRITTEN_AT_ONCE: usize = 1 << 20;
+const WRITE_CHUNK_BYTES: usize = 1 << 20;
 
 /// Writes a transfer file of at most `bytes_max` bytes to `out`, and returns it.
 ///
@@ -23,7 +23,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
 ) -> Result<Out, ClientError> {
     let mut route = route.clone();
     "/rnacos".clone_into(&mut route.url.prefix);
-    let mut transport = Transport::by(route, Login::None)?;
+    let mut transport = Transport::with_route(route, Credentials::None)?;
     let mut streamed = match transport.stream(BACKUP, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(answer) => {
@@ -42,7 +42,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
             return Err(ClientError::Refused(why));
         }
         waiting.extend_from_slice(&part);
-        if waiting.len() >= WRITTEN_AT_ONCE {
+        if waiting.len() >= WRITE_CHUNK_BYTES {
             out = write(out, std::mem::take(&mut waiting)).await?;
         }
     }

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use super::packed::{self, read_packed};
+use super::tarball::{self, read_tarball};
 use super::transfer::{MAGIC, read_transfer};
-use crate::source::{Each, Result, SourceError};
+use crate::source::{ItemCallback, Result, SourceError};
 
 /// The first bytes of an SQLite file.
 const SQLITE: &[u8] = b"SQLite format 3\0";
@@ -15,7 +15,7 @@ const SQLITE: &[u8] = b"SQLite format 3\0";
 ///
 /// # Errors
 /// The file has another format or is corrupt.
-pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
+pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let mut file = BufReader::new(file);
     let head = file.fill_buf().map_err(SourceError::file(path))?;
@@ -32,8 +32,8 @@ pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
              sqlite`, or import a transfer file",
         );
     }
-    if packed::is_packed(head) {
-        return read_packed(file, each);
+    if tarball::is_tarball(head) {
+        return read_tarball(file, each);
     }
     if head.starts_with(b"PK") {
         return unreadable("this is a zip file; import it with `rnacos import zip`");

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_gets_more_permissions_than_before() {
+    fn no_user_gains_permissions() {
         let of = |permissions: &[(&str, &str)]| {
             let role = "team".to_owned();
             let permissions = permissions.iter().map(|(resource, action)| Permission {

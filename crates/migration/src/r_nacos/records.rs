@@ -4,13 +4,13 @@ use prost::Message;
 
 use super::accounts::Accounts;
 use super::messages::{Config, Instance, Namespace, User, Version};
-use crate::item::{self, Found, Item, Left, Name, Operation, PastChange};
-use crate::source::{Each, Result, SourceError};
+use crate::item::{self, Item, Name, Operation, PastChange, SkippedItem, SourceEvent};
+use crate::source::{ItemCallback, Result, SourceError};
 use client::Attributes;
 use domain::model::address;
 
 /// Tables that are internal to r-nacos: counters, sessions and caches.
-const INTERNAL: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
+const INTERNAL_TABLES: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
 
 /// ID of the marker namespace with which r-nacos records that it has read older data.
 const SYNC_MARK: &str = "__already_sync";
@@ -20,18 +20,18 @@ const SEPARATOR: char = '\u{2}';
 
 /// Converts records into items.
 #[derive(Debug, Default)]
-pub struct Records {
+pub struct RecordConverter {
     accounts: Accounts,
     mcp: usize,
     /// Tables that this version does not know, in the order in which they appear.
     unknown: Vec<String>,
 }
 
-impl Records {
+impl RecordConverter {
     /// Creates a converter for a source that does not store which namespaces a user may access.
     #[cfg(feature = "sqlite")]
-    pub(super) fn without_scopes() -> Records {
-        let mut records = Records::default();
+    pub(super) fn without_scopes() -> RecordConverter {
+        let mut records = RecordConverter::default();
         records.accounts.lacks_scopes = true;
         records
     }
@@ -40,7 +40,7 @@ impl Records {
     ///
     /// # Errors
     /// The record cannot be decoded, or `each` stops the read.
-    pub fn take(&mut self, table: &str, key: &[u8], value: &[u8], each: Each<'_>) -> Result<()> {
+    pub fn take(&mut self, table: &str, key: &[u8], value: &[u8], each: ItemCallback<'_>) -> Result<()> {
         match table {
             "T_CONFIG" => config(key, read(table, value)?, each),
             "T_NAMESPACE" => self.namespace(key, read(table, value)?, each),
@@ -50,7 +50,7 @@ impl Records {
             }
             "T_NAMING_INSTANCE" => {
                 let instance =
-                    Instance::decode_length_delimited(value).map_err(|error| wrong(table, &error))?;
+                    Instance::decode_length_delimited(value).map_err(|error| decode_error(table, &error))?;
                 each(self::instance(instance))
             }
             "T_MCP_SERVER" | "T_MCP_TOOL_SPEC" => {
@@ -58,7 +58,8 @@ impl Records {
                 Ok(())
             }
             other => {
-                let is_new = !INTERNAL.contains(&other) && !self.unknown.iter().any(|known| known == other);
+                let is_new =
+                    !INTERNAL_TABLES.contains(&other) && !self.unknown.iter().any(|known| known == other);
                 if is_new {
                     self.unknown.push(other.to_owned());
                 }
@@ -71,14 +72,17 @@ impl Records {
     ///
     /// # Errors
     /// `each` stops the read.
-    pub fn finish(self, each: Each<'_>) -> Result<()> {
+    pub fn finish(self, each: ItemCallback<'_>) -> Result<()> {
         self.accounts.finish(each)?;
         if self.mcp > 0 {
             let what = format!("MCP servers and tools ({})", self.mcp);
-            each(Left::because(what, "rnacos cannot import them from r-nacos"))?;
+            each(SkippedItem::because(
+                what,
+                "rnacos cannot import them from r-nacos",
+            ))?;
         }
         for table in self.unknown {
-            each(Left::because(
+            each(SkippedItem::because(
                 format!("table {table}"),
                 "not supported by this version of rnacos",
             ))?;
@@ -86,7 +90,7 @@ impl Records {
         Ok(())
     }
 
-    fn namespace(&mut self, key: &[u8], row: Namespace, each: Each<'_>) -> Result<()> {
+    fn namespace(&mut self, key: &[u8], row: Namespace, each: ItemCallback<'_>) -> Result<()> {
         let id = if row.id.is_empty() {
             String::from_utf8_lossy(key).into_owned()
         } else {
@@ -96,7 +100,7 @@ impl Records {
             return Ok(());
         }
         self.accounts.namespaces.push(id.clone());
-        each(Found::Item(Item::Namespace(item::Namespace {
+        each(SourceEvent::Item(Item::Namespace(item::Namespace {
             name: if row.name.trim().is_empty() {
                 id.clone()
             } else {
@@ -110,14 +114,14 @@ impl Records {
 }
 
 fn read<M: Message + Default>(table: &str, value: &[u8]) -> Result<M> {
-    M::decode(value).map_err(|error| wrong(table, &error))
+    M::decode(value).map_err(|error| decode_error(table, &error))
 }
 
-fn wrong(table: &str, error: &prost::DecodeError) -> SourceError {
+fn decode_error(table: &str, error: &prost::DecodeError) -> SourceError {
     SourceError::Unreadable(format!("corrupted record in table {table}: {error}"))
 }
 
-fn config(key: &[u8], row: Config, each: Each<'_>) -> Result<()> {
+fn config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
     let key = String::from_utf8_lossy(key);
     let mut parts = key.split(SEPARATOR);
     let mut next = || parts.next().unwrap_or_default();
@@ -128,7 +132,7 @@ fn config(key: &[u8], row: Config, each: Each<'_>) -> Result<()> {
         description: row.description.unwrap_or_default(),
         ..Attributes::default()
     };
-    each(Found::Item(Item::Config(Box::new(item::Config {
+    each(SourceEvent::Item(Item::Config(Box::new(item::Config {
         name,
         content: row.content,
         history: changes(row.versions, &attributes),
@@ -163,16 +167,16 @@ fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     changes
 }
 
-fn instance(row: Instance) -> Found {
+fn instance(row: Instance) -> SourceEvent {
     let name = Name::new(&row.namespace, &row.group, &row.service);
     let shown = format!("instance {} of {name}", address::join(&row.ip, row.port));
     let Ok(port) = u16::try_from(row.port) else {
-        return Left::because(shown, "invalid port");
+        return SkippedItem::because(shown, "invalid port");
     };
     if row.ephemeral {
-        return Left::because(shown, "ephemeral instances are registered by their applications");
+        return SkippedItem::because(shown, "ephemeral instances are registered by their applications");
     }
-    Found::Item(Item::Instance(item::Instance {
+    SourceEvent::Item(Item::Instance(item::Instance {
         name,
         cluster: row
             .cluster

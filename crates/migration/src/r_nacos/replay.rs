@@ -91,7 +91,8 @@ impl Replay {
         let key = match table {
             // Instance records have no key of their own.
             INSTANCES => {
-                let instance = Instance::decode_length_delimited(&*value).map_err(|error| broken(&error))?;
+                let instance = Instance::decode_length_delimited(&*value)
+                    .map_err(|error| corrupt_entry_error(&error))?;
                 instance_key(&instance)
             }
             _ => key,
@@ -102,7 +103,7 @@ impl Replay {
 
     /// Applies a log entry. Membership and session entries are ignored.
     pub(super) fn apply(&mut self, entry: &[u8]) -> Result<()> {
-        let entry: Value = serde_json::from_slice(entry).map_err(|error| broken(&error))?;
+        let entry: Value = serde_json::from_slice(entry).map_err(|error| corrupt_entry_error(&error))?;
         let Some(Value::Object(request)) = entry.pointer("/Normal/data") else {
             return Ok(());
         };
@@ -137,7 +138,9 @@ impl Replay {
             .get(&place)
             .map(|row| Config::decode(&**row))
             .transpose();
-        let mut config = known.map_err(|error| broken(&error))?.unwrap_or_default();
+        let mut config = known
+            .map_err(|error| corrupt_entry_error(&error))?
+            .unwrap_or_default();
         let is_same = !config.versions.is_empty() && config.content == set.value;
         config.kind = set.config_type.or(config.kind);
         config.description = set.desc.or(config.description);
@@ -188,7 +191,7 @@ impl Replay {
             .get(&place)
             .map(|row| Namespace::decode(&**row))
             .transpose();
-        let known = known.map_err(|error| broken(&error))?;
+        let known = known.map_err(|error| corrupt_entry_error(&error))?;
         let is_ignored = match name {
             "AddOnly" => known.is_some() || !self.is_used(&set.namespace_id),
             "Update" => known.is_none() && !self.is_used(&set.namespace_id),
@@ -279,10 +282,10 @@ fn instance_key(row: &Instance) -> Vec<u8> {
 }
 
 fn read<'de, T: Deserialize<'de>>(data: &'de Value) -> Result<T> {
-    T::deserialize(data).map_err(|error| broken(&error))
+    T::deserialize(data).map_err(|error| corrupt_entry_error(&error))
 }
 
-fn broken(error: &dyn std::fmt::Display) -> SourceError {
+fn corrupt_entry_error(error: &dyn std::fmt::Display) -> SourceError {
     SourceError::Unreadable(format!("failed to parse a log entry: {error}"))
 }
 
@@ -291,7 +294,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_update_only_renames_a_namespace_that_exists() {
+    fn update_renames_only_existing_namespace() {
         let rename = |id: &str| {
             let namespace = serde_json::json!({"namespace_id": id, "namespace_name": "Team", "type": "2"});
             serde_json::json!({"Normal": {"data": {"NamespaceReq": {"Update": namespace}}}}).to_string()

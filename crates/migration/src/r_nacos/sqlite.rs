@@ -9,9 +9,9 @@ use prost::Message;
 use rusqlite::{Connection, OpenFlags, Row, Statement};
 
 use super::messages::{Config, Namespace, User, Version};
-use super::records::Records;
-use crate::item::Left;
-use crate::source::{Each, Result, SourceError};
+use super::records::RecordConverter;
+use crate::item::SkippedItem;
+use crate::source::{ItemCallback, Result, SourceError};
 
 const CONFIGS: &str =
     "SELECT data_id, group_id, tenant_id, content, config_type, config_desc FROM tb_config ORDER BY id";
@@ -24,17 +24,17 @@ const USERS: &str = "SELECT username, nickname, password_hash, enabled, roles FR
 ///
 /// # Errors
 /// The file has a different schema or is corrupt.
-pub(super) fn read_sqlite(path: &Path, each: Each<'_>) -> Result<()> {
+pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let database = Connection::open_with_flags(path, flags).map_err(broken)?;
-    let mut records = Records::without_scopes();
-    let mut versions = database.prepare(VERSIONS).map_err(broken)?;
+    let database = Connection::open_with_flags(path, flags).map_err(sqlite_error)?;
+    let mut records = RecordConverter::without_scopes();
+    let mut versions = database.prepare(VERSIONS).map_err(sqlite_error)?;
     rows(&database, CONFIGS, |row| {
         let config = Config {
             content: text(row, 3)?,
             versions: self::versions(&mut versions, row)?,
-            kind: row.get(4).map_err(broken)?,
-            description: row.get(5).map_err(broken)?,
+            kind: row.get(4).map_err(sqlite_error)?,
+            description: row.get(5).map_err(sqlite_error)?,
         };
         let key = [text(row, 0)?, text(row, 1)?, text(row, 2)?].join("\u{2}");
         records.take("T_CONFIG", key.as_bytes(), &config.encode_to_vec(), each)
@@ -54,14 +54,14 @@ pub(super) fn read_sqlite(path: &Path, each: Each<'_>) -> Result<()> {
         records.take("T_USER", user.name.as_bytes(), &user.encode_to_vec(), each)
     })?;
     if users == 0 {
-        each(Left::failed(
+        each(SkippedItem::failed(
             "users",
             "the file contains no users, so it is incomplete: r-nacos `data-to-sqlite` drops everything after a \
              config that reaches 2 MiB including its history. Configs may also be missing; import the transfer file \
              instead",
         ))?;
     }
-    each(Left::because(
+    each(SkippedItem::because(
         "persistent instances",
         "not included in SQLite files; use a transfer file",
     ))?;
@@ -70,16 +70,21 @@ pub(super) fn read_sqlite(path: &Path, each: Each<'_>) -> Result<()> {
 
 fn versions(statement: &mut Statement<'_>, config: &Row<'_>) -> Result<Vec<Version>> {
     let key = [0, 1, 2].map(|column| config.get::<_, Option<String>>(column));
-    let [data_id, group, namespace] = key.map(|value| value.map_err(broken));
-    let mut rows = statement.query((data_id?, group?, namespace?)).map_err(broken)?;
+    let [data_id, group, namespace] = key.map(|value| value.map_err(sqlite_error));
+    let mut rows = statement
+        .query((data_id?, group?, namespace?))
+        .map_err(sqlite_error)?;
     let mut versions = Vec::new();
-    while let Some(row) = rows.next().map_err(broken)? {
-        let id: i64 = row.get(0).map_err(broken)?;
+    while let Some(row) = rows.next().map_err(sqlite_error)? {
+        let id: i64 = row.get(0).map_err(sqlite_error)?;
         versions.push(Version {
             id: u64::try_from(id).unwrap_or_default(),
             content: text(row, 1)?,
-            at_ms: row.get::<_, Option<i64>>(2).map_err(broken)?.unwrap_or_default(),
-            user: row.get(3).map_err(broken)?,
+            at_ms: row
+                .get::<_, Option<i64>>(2)
+                .map_err(sqlite_error)?
+                .unwrap_or_default(),
+            user: row.get(3).map_err(sqlite_error)?,
         });
     }
     Ok(versions)
@@ -93,7 +98,7 @@ fn user(row: &Row<'_>) -> Result<User> {
     })?;
     Ok(User {
         nickname: text(row, 1)?,
-        password_hash: row.get(2).map_err(broken)?,
+        password_hash: row.get(2).map_err(sqlite_error)?,
         is_enabled: text(row, 3)? == "true",
         roles,
         name,
@@ -103,9 +108,9 @@ fn user(row: &Row<'_>) -> Result<User> {
 
 /// Calls `each` for every row of a query.
 fn rows(database: &Connection, query: &str, mut each: impl FnMut(&Row<'_>) -> Result<()>) -> Result<()> {
-    let mut statement = database.prepare(query).map_err(broken)?;
-    let mut rows = statement.query(()).map_err(broken)?;
-    while let Some(row) = rows.next().map_err(broken)? {
+    let mut statement = database.prepare(query).map_err(sqlite_error)?;
+    let mut rows = statement.query(()).map_err(sqlite_error)?;
+    while let Some(row) = rows.next().map_err(sqlite_error)? {
         each(row)?;
     }
     Ok(())
@@ -113,11 +118,11 @@ fn rows(database: &Connection, query: &str, mut each: impl FnMut(&Row<'_>) -> Re
 
 /// The text in a column; empty for NULL.
 fn text(row: &Row<'_>, column: usize) -> Result<String> {
-    let text: Option<String> = row.get(column).map_err(broken)?;
+    let text: Option<String> = row.get(column).map_err(sqlite_error)?;
     Ok(text.unwrap_or_default())
 }
 
-fn broken(error: rusqlite::Error) -> SourceError {
+fn sqlite_error(error: rusqlite::Error) -> SourceError {
     SourceError::Unreadable(format!(
         "the SQLite file is corrupted or was not created by r-nacos: {error}"
     ))

@@ -6,8 +6,8 @@ use std::io::BufRead;
 use prost::Message;
 
 use super::messages::{TransferHeader, TransferRecord, frames};
-use super::records::Records;
-use crate::source::{Each, Result, SourceError};
+use super::records::RecordConverter;
+use crate::source::{ItemCallback, Result, SourceError};
 
 /// Magic bytes at the start of the file.
 pub const MAGIC: &[u8] = b"naco\0\0\0\0";
@@ -16,7 +16,7 @@ pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 ///
 /// # Errors
 /// The file has a different format or is corrupt.
-pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
+pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<()> {
     let broken = |why: &dyn std::fmt::Display| {
         SourceError::Unreadable(format!("the transfer file is corrupted: {why}"))
     };
@@ -36,7 +36,7 @@ pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
         .into_iter()
         .map(|table| (table.id, table.name))
         .collect();
-    let mut records = Records::default();
+    let mut records = RecordConverter::default();
     for record in messages {
         let record = TransferRecord::decode(&*record?).map_err(|error| broken(&error))?;
         let table = tables.get(&record.table_id).unwrap_or(&record.table);

@@ -10,8 +10,8 @@ use super::messages::{
     Config, Instance, Namespace, TableName, TransferHeader, TransferRecord, User, VERSIONS_MAX, Version,
 };
 use super::transfer::MAGIC;
-use crate::item::{self, Item, Left, Operation, default_as_public};
-use client::{Attributes, NO_PLACE_FOR_KEYS};
+use crate::item::{self, Item, Operation, SkippedItem, default_as_public};
+use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 
 /// The tables of the file. Records refer to them by their 1-based index in this array.
 const TABLES: [&str; 4] = [CONFIGS, NAMESPACES, USERS, INSTANCES];
@@ -21,19 +21,19 @@ const USERS: &str = "T_USER";
 const INSTANCES: &str = "T_NAMING_INSTANCE";
 
 /// Kind of a user-created namespace.
-const MADE: &str = "2";
+const USER_CREATED_KIND: &str = "2";
 
 /// The reason reported when an empty namespace is skipped.
-const NEEDS_CONTENT: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
+const EMPTY_NAMESPACE_REASON: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
      r-nacos";
 
 /// The result of writing an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Written {
+pub enum ItemWriteResult {
     /// The item was written, without these attributes.
     Without(Vec<&'static str>),
     /// The item was skipped because r-nacos cannot store it.
-    Left(Left),
+    Left(SkippedItem),
 }
 
 /// A transfer file that is being written.
@@ -84,15 +84,15 @@ impl<W: Write> TransferWriter<W> {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn take(&mut self, item: Item) -> io::Result<Option<Written>> {
+    pub fn take(&mut self, item: Item) -> io::Result<Option<ItemWriteResult>> {
         let what = item.label();
-        let left = |why: &str| Written::Left(left(what, why));
+        let left = |why: &str| ItemWriteResult::Left(skipped_item(what, why));
         Ok(Some(match item {
             Item::Namespace(it) => {
                 self.namespaces.push(it);
                 return Ok(None);
             }
-            Item::Config(it) if it.attributes.is_encrypted() => left(NO_PLACE_FOR_KEYS),
+            Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED),
             Item::Config(it) => self.config(*it)?,
             Item::Variant(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::NO_RESOURCES),
@@ -124,14 +124,14 @@ impl<W: Write> TransferWriter<W> {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn finish(mut self) -> io::Result<(W, Vec<(String, Written)>)> {
+    pub fn finish(mut self) -> io::Result<(W, Vec<(String, ItemWriteResult)>)> {
         let now_s = u32::try_from(self.now_ms / 1_000).unwrap_or(u32::MAX);
         let mut done = Vec::new();
         for it in std::mem::take(&mut self.namespaces) {
             let shown = format!("namespace {}", it.id);
             let written = match self.used.contains(&it.id) {
                 true => self.namespace(it)?,
-                false => Written::Left(left(shown.clone(), NEEDS_CONTENT)),
+                false => ItemWriteResult::Left(skipped_item(shown.clone(), EMPTY_NAMESPACE_REASON)),
             };
             done.push((shown, written));
         }
@@ -153,9 +153,9 @@ impl<W: Write> TransferWriter<W> {
                     };
                     let lost = self.grants.has_own_roles(&user).then_some("its role names");
                     self.record(USERS, user.into_bytes(), row.encode_to_vec())?;
-                    Written::Without(lost.into_iter().collect())
+                    ItemWriteResult::Without(lost.into_iter().collect())
                 }
-                Err(why) => Written::Left(left(shown.clone(), &why)),
+                Err(why) => ItemWriteResult::Left(skipped_item(shown.clone(), &why)),
             };
             done.push((shown, written));
         }
@@ -165,7 +165,7 @@ impl<W: Write> TransferWriter<W> {
 
     /// Writes a namespace. r-nacos only renames namespaces that it already knows, so this record must come after a
     /// record in that namespace.
-    fn namespace(&mut self, it: item::Namespace) -> io::Result<Written> {
+    fn namespace(&mut self, it: item::Namespace) -> io::Result<ItemWriteResult> {
         let lost = if it.description.is_empty() {
             Vec::new()
         } else {
@@ -174,13 +174,13 @@ impl<W: Write> TransferWriter<W> {
         let row = Namespace {
             id: it.id.clone(),
             name: it.name,
-            kind: MADE.to_owned(),
+            kind: USER_CREATED_KIND.to_owned(),
         };
         self.record(NAMESPACES, it.id.into_bytes(), row.encode_to_vec())?;
-        Ok(Written::Without(lost))
+        Ok(ItemWriteResult::Without(lost))
     }
 
-    fn config(&mut self, it: item::Config) -> io::Result<Written> {
+    fn config(&mut self, it: item::Config) -> io::Result<ItemWriteResult> {
         let kept = Attributes {
             kind: it.attributes.kind.clone(),
             description: it.attributes.description.clone(),
@@ -205,10 +205,10 @@ impl<W: Write> TransferWriter<W> {
             description: given(kept.description),
         };
         self.record(CONFIGS, key.into_bytes(), row.encode_to_vec())?;
-        Ok(Written::Without(lost))
+        Ok(ItemWriteResult::Without(lost))
     }
 
-    fn instance(&mut self, it: item::Instance) -> io::Result<Written> {
+    fn instance(&mut self, it: item::Instance) -> io::Result<ItemWriteResult> {
         self.used.insert(it.name.namespace.clone());
         let row = Instance {
             ip: it.ip,
@@ -224,7 +224,7 @@ impl<W: Write> TransferWriter<W> {
             cluster: Some(it.cluster),
         };
         self.record(INSTANCES, Vec::new(), row.encode_length_delimited_to_vec())?;
-        Ok(Written::Without(Vec::new()))
+        Ok(ItemWriteResult::Without(Vec::new()))
     }
 
     fn record(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
@@ -239,11 +239,11 @@ impl<W: Write> TransferWriter<W> {
     }
 }
 
-fn left(what: String, why: &str) -> Left {
-    Left {
+fn skipped_item(what: String, why: &str) -> SkippedItem {
+    SkippedItem {
         what,
         why: why.to_owned(),
-        is_failure: why == NO_PLACE_FOR_KEYS,
+        is_failure: why == DATA_KEYS_UNSUPPORTED,
     }
 }
 
@@ -284,7 +284,7 @@ mod tests {
     use crate::r_nacos::transfer::read_transfer;
 
     #[test]
-    fn a_namespace_follows_what_is_in_it() {
+    fn namespace_is_written_after_its_contents() {
         let namespace = |id: &str| {
             Item::Namespace(item::Namespace {
                 id: id.to_owned(),
@@ -307,8 +307,8 @@ mod tests {
             writer.take(item).expect("it is taken");
         }
         let (file, done) = writer.finish().expect("a file");
-        assert_eq!(done[0].1, Written::Without(Vec::new()));
-        assert!(matches!(&done[1], (shown, Written::Left(_)) if shown == "namespace b"));
+        assert_eq!(done[0].1, ItemWriteResult::Without(Vec::new()));
+        assert!(matches!(&done[1], (shown, ItemWriteResult::Left(_)) if shown == "namespace b"));
         let mut found = Vec::new();
         let read = read_transfer(&*file, &mut |it| {
             found.push(it);
@@ -318,7 +318,7 @@ mod tests {
         let kinds: Vec<_> = found
             .iter()
             .filter_map(|it| match it {
-                item::Found::Item(item) => Some(item.label()),
+                item::SourceEvent::Item(item) => Some(item.label()),
                 _ => None,
             })
             .collect();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, Persistent, ServiceMetadata,
+    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
 };
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand};
 use raft::Index;
@@ -32,8 +32,8 @@ impl NamesInCommand<'_> {
 }
 
 /// Returns the names in a command.
-pub(super) fn places(command: &Command) -> Vec<NamesInCommand<'_>> {
-    fn place<'a>(service: &'a ServiceKey, endpoint: &'a Endpoint) -> NamesInCommand<'a> {
+pub(super) fn names_in_command(command: &Command) -> Vec<NamesInCommand<'_>> {
+    fn endpoint_names<'a>(service: &'a ServiceKey, endpoint: &'a Endpoint) -> NamesInCommand<'a> {
         NamesInCommand(service, vec![&endpoint.ip, &endpoint.cluster])
     }
     match command {
@@ -41,13 +41,13 @@ pub(super) fn places(command: &Command) -> Vec<NamesInCommand<'_>> {
             service, endpoint, ..
         })
         | Command::Naming(NamingCommand::InstanceRemove { service, endpoint }) => {
-            vec![place(service, endpoint)]
+            vec![endpoint_names(service, endpoint)]
         }
         Command::Naming(NamingCommand::Health(results)) => {
             assert!(results.len() <= NAMING_BATCH_MAX);
             let results = results.iter();
             results
-                .map(|(service, endpoint, _)| place(service, endpoint))
+                .map(|(service, endpoint, _)| endpoint_names(service, endpoint))
                 .collect()
         }
         Command::Naming(NamingCommand::ServiceCreate { service, .. })
@@ -60,7 +60,7 @@ pub(super) fn places(command: &Command) -> Vec<NamesInCommand<'_>> {
             service, endpoints, ..
         }) => {
             assert!(endpoints.len() <= NAMING_BATCH_MAX);
-            let endpoints = endpoints.iter().map(|endpoint| place(service, endpoint));
+            let endpoints = endpoints.iter().map(|endpoint| endpoint_names(service, endpoint));
             endpoints.chain([NamesInCommand(service, vec![])]).collect()
         }
         Command::Naming(NamingCommand::Sweep { services, overrides }) => {
@@ -70,7 +70,7 @@ pub(super) fn places(command: &Command) -> Vec<NamesInCommand<'_>> {
                 .map(|(service, _)| NamesInCommand(service, vec![]));
             let overrides = overrides
                 .iter()
-                .map(|(service, endpoint, _)| place(service, endpoint));
+                .map(|(service, endpoint, _)| endpoint_names(service, endpoint));
             services.chain(overrides).collect()
         }
         _ => Vec::new(),
@@ -78,7 +78,7 @@ pub(super) fn places(command: &Command) -> Vec<NamesInCommand<'_>> {
 }
 
 /// False if a weight or threshold is not a valid number.
-pub(super) fn numbers_are_possible(command: &Command) -> bool {
+pub(super) fn numbers_are_valid(command: &Command) -> bool {
     let weight = |weight: f64| weight.is_finite() && weight >= 0.0;
     match command {
         Command::Naming(NamingCommand::InstancePut { persistent, .. }) => weight(persistent.instance.weight),
@@ -95,7 +95,7 @@ pub(super) fn command(kind: usize, input: &mut Input<'_>) -> Command {
         0 => Command::Naming(NamingCommand::InstancePut {
             service: service(input),
             endpoint: endpoint(input),
-            persistent: Persistent {
+            persistent: StoredInstance {
                 instance: Arc::new(Instance {
                     weight: weight(input),
                     enabled: input.flag(),

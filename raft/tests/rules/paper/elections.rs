@@ -4,9 +4,9 @@ use super::*;
 
 /// Paper §5.1: a leader that sees a higher term steps down.
 #[test]
-fn leader_steps_down_at_a_higher_term() {
-    let mut node = Lone::leading();
-    node.hear(
+fn leader_steps_down_on_higher_term() {
+    let mut node = NodeUnderTest::new_leader();
+    node.receive_message(
         2,
         5,
         Body::AppendReply(AppendReply::Rejected {
@@ -24,11 +24,11 @@ fn leader_steps_down_at_a_higher_term() {
 /// Paper §5.1: requests from an older term are rejected, and the response carries the current term (R7: otherwise a
 /// node with a higher term could never rejoin a leader with a lower one).
 #[test]
-fn an_outdated_leader_is_told_the_term() {
-    let mut node = Lone::new();
-    node.hear(2, 7, append(&[7], 0, 0));
-    node.said();
-    node.hear(3, 6, append(&[6], 0, 0));
+fn stale_leader_receives_current_term() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 7, append(&[7], 0, 0));
+    node.take_sent();
+    node.receive_message(3, 6, append(&[6], 0, 0));
     let replies = std::mem::take(&mut node.cluster.network);
     assert_eq!(replies.len(), 1);
     assert_eq!((replies[0].1, replies[0].2.term), (NodeId(3), Term(7)));
@@ -38,27 +38,27 @@ fn an_outdated_leader_is_told_the_term() {
 /// Paper §5.2, thesis §9.6: a follower without leader contact starts a pre-vote, and increments its term only after a
 /// quorum has granted it.
 #[test]
-fn pre_vote_raises_no_term() {
-    let mut node = Lone::new();
+fn pre_vote_does_not_increment_term() {
+    let mut node = NodeUnderTest::new();
     node.tick(200);
     let status = node.status();
     assert_eq!((status.role, status.term), (RoleKind::PreCandidate, Term(0)));
     assert!(
-        node.said()
+        node.take_sent()
             .iter()
             .all(|(_, body)| matches!(body, Body::PreVote(_)))
     );
-    assert!(node.queue().is_empty() && node.cluster.node(ME).disk.hard_state.term == Term(0));
+    assert!(node.queue().is_empty() && node.cluster.node(OWN_ID).disk.hard_state.term == Term(0));
 }
 
 /// Paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each time.
 #[test]
-fn election_timeouts_are_spread() {
-    let mut node = Lone::new();
+fn election_timeouts_are_randomized() {
+    let mut node = NodeUnderTest::new();
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..60 {
         let mut waited = 0;
-        while node.said().is_empty() {
+        while node.take_sent().is_empty() {
             node.tick(1);
             waited += 1;
         }
@@ -70,14 +70,14 @@ fn election_timeouts_are_spread() {
 
 /// R1: a candidate sends vote requests, and counts its own vote, only after that vote is durable.
 #[test]
-fn vote_requests_wait_for_the_own_vote() {
-    let mut node = Lone::new();
+fn vote_requests_wait_for_durable_self_vote() {
+    let mut node = NodeUnderTest::new();
     node.hold_disk();
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
-    node.said();
-    node.hear(
+    node.take_sent();
+    node.receive_message(
         2,
         0,
         Body::PreVoteReply(VoteReply {
@@ -87,7 +87,7 @@ fn vote_requests_wait_for_the_own_vote() {
     );
     assert_eq!(node.status().role, RoleKind::Candidate);
     assert!(
-        node.said().is_empty(),
+        node.take_sent().is_empty(),
         "a vote request left before the vote was durable"
     );
     let hard = node.queue()[0].hard_state.unwrap();
@@ -95,7 +95,7 @@ fn vote_requests_wait_for_the_own_vote() {
         (hard.term, hard.vote, node.queue()[0].then_send.len()),
         (Term(1), Some(NodeId(1)), 2)
     );
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::VoteReply(VoteReply {
@@ -115,8 +115,8 @@ fn vote_requests_wait_for_the_own_vote() {
 /// Paper §9.3 (broadcast time far below the election timeout): a candidate with a slow disk starts its election timer
 /// only after its own vote is durable. Campaigning in ever higher terms would only prolong the outage.
 #[test]
-fn a_candidate_with_a_slow_disk_does_not_stand_again() {
-    let mut node = Lone::new();
+fn candidate_with_slow_disk_does_not_restart_election() {
+    let mut node = NodeUnderTest::new();
     node.hold_disk();
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
@@ -125,7 +125,7 @@ fn a_candidate_with_a_slow_disk_does_not_stand_again() {
         term: Term(1),
         granted: true,
     };
-    node.hear(2, 0, Body::PreVoteReply(granted));
+    node.receive_message(2, 0, Body::PreVoteReply(granted));
     let term = node.status().term;
     node.tick(500);
     assert_eq!(
@@ -136,42 +136,42 @@ fn a_candidate_with_a_slow_disk_does_not_stand_again() {
 
 /// R1: a vote response is sent only after the write that contains the vote is durable.
 #[test]
-fn a_vote_waits_for_the_disk() {
-    let mut node = Lone::new();
+fn vote_is_sent_only_after_sync() {
+    let mut node = NodeUnderTest::new();
     node.hold_disk();
-    node.hear(2, 1, vote(1, id(0, 0)));
-    assert!(node.said().is_empty());
+    node.receive_message(2, 1, vote(1, id(0, 0)));
+    assert!(node.take_sent().is_empty());
     assert_eq!(node.queue()[0].hard_state.unwrap().vote, Some(NodeId(2)));
     node.release_disk();
-    assert_eq!(granted(&node.said()), [(2, true)]);
+    assert_eq!(granted(&node.take_sent()), [(2, true)]);
 }
 
 /// Paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
 #[test]
 fn one_vote_per_term() {
-    let mut node = Lone::new();
-    node.hear(2, 1, vote(1, id(0, 0)));
-    node.hear(3, 1, vote(1, id(0, 0)));
-    node.hear(2, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.said()), [(2, true), (3, false), (2, true)]);
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, vote(1, id(0, 0)));
+    node.receive_message(3, 1, vote(1, id(0, 0)));
+    node.receive_message(2, 1, vote(1, id(0, 0)));
+    assert_eq!(granted(&node.take_sent()), [(2, true), (3, false), (2, true)]);
 }
 
 /// Paper §5.2: the vote survives a restart.
 #[test]
-fn a_vote_survives_a_crash() {
-    let mut node = Lone::new();
-    node.hear(2, 1, vote(1, id(0, 0)));
-    node.said();
-    node.cluster.crash(ME);
-    node.cluster.restart(ME, |_, _| {});
-    node.hear(3, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.said()), [(3, false)]);
+fn vote_survives_crash() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, vote(1, id(0, 0)));
+    node.take_sent();
+    node.cluster.crash(OWN_ID);
+    node.cluster.restart(OWN_ID, |_, _| {});
+    node.receive_message(3, 1, vote(1, id(0, 0)));
+    assert_eq!(granted(&node.take_sent()), [(3, false)]);
 }
 
 /// Paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same last
 /// term and fewer entries.
 #[test]
-fn voters_refuse_logs_behind_their_own() {
+fn voter_rejects_candidate_with_stale_log() {
     let cases = [
         (id(1, 9), false),
         (id(2, 1), false),
@@ -180,25 +180,25 @@ fn voters_refuse_logs_behind_their_own() {
         (id(3, 1), true),
     ];
     for (last, expected) in cases {
-        let mut node = Lone::new();
-        node.hear(3, 2, append(&[1, 2], 0, 0));
+        let mut node = NodeUnderTest::new();
+        node.receive_message(3, 2, append(&[1, 2], 0, 0));
         node.tick(30);
-        node.said();
-        node.hear(2, 5, vote(5, last));
-        assert_eq!(granted(&node.said()), [(2, expected)], "{last:?}");
+        node.take_sent();
+        node.receive_message(2, 5, vote(5, last));
+        assert_eq!(granted(&node.take_sent()), [(2, expected)], "{last:?}");
     }
 }
 
 /// Paper §5.2: a candidate that discovers a leader of its own term becomes a follower.
 #[test]
-fn a_candidate_yields_to_the_leader_of_its_term() {
-    let mut node = Lone::new();
-    node.hear(2, 3, vote(2, id(0, 0)));
+fn candidate_follows_leader_of_same_term() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 3, vote(2, id(0, 0)));
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
     let term = node.status().term.0;
-    node.hear(
+    node.receive_message(
         3,
         term,
         Body::PreVoteReply(VoteReply {
@@ -207,7 +207,7 @@ fn a_candidate_yields_to_the_leader_of_its_term() {
         }),
     );
     assert_eq!(node.status().role, RoleKind::Candidate);
-    node.hear(2, term + 1, append(&[term + 1], 0, 0));
+    node.receive_message(2, term + 1, append(&[term + 1], 0, 0));
     assert_eq!(
         (node.status().role, node.status().leader),
         (RoleKind::Follower, Some(NodeId(2)))
@@ -216,22 +216,22 @@ fn a_candidate_yields_to_the_leader_of_its_term() {
 
 /// Thesis §4.2.3: a node with recent leader contact neither votes for a candidate nor adopts its term.
 #[test]
-fn a_live_leader_is_not_voted_against() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1], 0, 0));
+fn vote_is_rejected_while_leader_is_active() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1], 0, 0));
     node.tick(9);
-    node.said();
-    node.hear(3, 8, vote(8, id(7, 7)));
-    assert!(node.said().is_empty());
+    node.take_sent();
+    node.receive_message(3, 8, vote(8, id(7, 7)));
+    assert!(node.take_sent().is_empty());
     assert_eq!(node.status().term, Term(1));
     let question = VoteRequest {
         term: Term(9),
         last: id(7, 7),
         transfer: false,
     };
-    node.hear(3, 8, Body::PreVote(question));
+    node.receive_message(3, 8, Body::PreVote(question));
     assert_eq!(
-        node.said(),
+        node.take_sent(),
         [(
             3,
             Body::PreVoteReply(VoteReply {
@@ -245,11 +245,11 @@ fn a_live_leader_is_not_voted_against() {
 
 /// Thesis §3.10: a vote is granted despite recent leader contact if the leader requested the election.
 #[test]
-fn a_transfer_passes_a_live_leader() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1], 0, 0));
-    node.said();
-    node.hear(
+fn transfer_vote_is_granted_while_leader_is_active() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.take_sent();
+    node.receive_message(
         3,
         2,
         Body::Vote(VoteRequest {
@@ -258,13 +258,13 @@ fn a_transfer_passes_a_live_leader() {
             transfer: true,
         }),
     );
-    assert_eq!(granted(&node.said()), [(3, true)]);
+    assert_eq!(granted(&node.take_sent()), [(3, true)]);
 }
 
 /// Thesis §6.2: a leader steps down if no quorum responds within an election timeout.
 #[test]
-fn a_leader_without_a_quorum_steps_down() {
-    let mut node = Lone::leading();
+fn leader_without_quorum_steps_down() {
+    let mut node = NodeUnderTest::new_leader();
     node.tick(10);
     assert_eq!(node.status().role, RoleKind::Leader);
     node.tick(1);
@@ -277,7 +277,7 @@ fn a_leader_without_a_quorum_steps_down() {
 
 /// R47: a node without a membership neither campaigns nor votes.
 #[test]
-fn an_empty_node_neither_campaigns_nor_votes() {
+fn empty_node_neither_campaigns_nor_votes() {
     let mut cluster = Cluster::new(&[1], small_config());
     cluster.start(4, cluster::Disk::default(), Boot(1));
     cluster.tick(4, 100);
@@ -299,7 +299,7 @@ fn an_empty_node_neither_campaigns_nor_votes() {
 
 /// A single voter does not wait for an election timeout.
 #[test]
-fn a_lone_voter_leads_at_the_first_tick() {
+fn single_voter_becomes_leader_on_first_tick() {
     let mut cluster = Cluster::new(&[1], small_config());
     cluster.tick(1, 1);
     let status = cluster.node(1).raft.status();
@@ -309,22 +309,22 @@ fn a_lone_voter_leads_at_the_first_tick() {
 /// Thesis §3.10: the target of a transfer campaigns immediately, without a pre-vote, and flags its requests as a
 /// transfer.
 #[test]
-fn timeout_now_starts_an_election_at_once() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1], 0, 0));
-    node.said();
-    node.hear(3, 1, Body::TimeoutNow);
+fn timeout_now_starts_election_immediately() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.take_sent();
+    node.receive_message(3, 1, Body::TimeoutNow);
     assert_eq!(
         node.status().role,
         RoleKind::Follower,
         "only the leader may ask for it"
     );
-    node.hear(2, 1, Body::TimeoutNow);
+    node.receive_message(2, 1, Body::TimeoutNow);
     assert_eq!(
         (node.status().role, node.status().term),
         (RoleKind::Candidate, Term(2))
     );
-    let asked = node.said();
+    let asked = node.take_sent();
     assert!(
         asked
             .iter()

@@ -3,7 +3,7 @@
 use super::*;
 use raft::{Cleared, Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal};
 
-fn echo(round: u64) -> Body {
+fn heartbeat_reply(round: u64) -> Body {
     Body::HeartbeatReply(HeartbeatReply {
         round,
         durable: Index(0),
@@ -13,31 +13,31 @@ fn echo(round: u64) -> Body {
 /// R13: a write completion for an entry that has since been overwritten is ignored, even if the log contains an entry
 /// with the same index and term again.
 #[test]
-fn a_late_completion_does_not_prove_what_was_overwritten() {
-    let mut node = Lone::new();
+fn late_completion_does_not_confirm_overwritten_entry() {
+    let mut node = NodeUnderTest::new();
     node.hold_disk();
-    node.hear(2, 1, append(&[1, 1], 0, 0));
-    node.hear(3, 2, append(&[2], 0, 0));
-    node.hear(2, 3, append(&[1, 1, 3], 0, 0));
+    node.receive_message(2, 1, append(&[1, 1], 0, 0));
+    node.receive_message(3, 2, append(&[2], 0, 0));
+    node.receive_message(2, 3, append(&[1, 1, 3], 0, 0));
     let tokens: Vec<_> = node.queue().iter().map(|persist| persist.token).collect();
-    node.cluster.step(ME, Input::Persisted(tokens[0]));
+    node.cluster.step(OWN_ID, Input::Persisted(tokens[0]));
     assert_eq!(node.status().durable, Index(0));
-    node.cluster.step(ME, Input::Persisted(tokens[2]));
+    node.cluster.step(OWN_ID, Input::Persisted(tokens[2]));
     assert_eq!(node.status().durable, Index(3));
 }
 
 /// R30: a wiped node returns with the same ID. None of its messages count as messages from the member.
 #[test]
-fn another_incarnation_is_another_node() {
-    let mut node = Lone::leading();
-    node.cluster.propose(ME, &["a"]);
+fn other_incarnation_does_not_count_as_member() {
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.propose(OWN_ID, &["a"]);
     let wiped = Sender {
         incarnation: Incarnation(77),
         boot: Boot(9),
         ..sender(2)
     };
-    node.hear_from(wiped, 1, accepted(2));
-    node.hear_from(
+    node.receive_message_from(wiped, 1, accepted(2));
+    node.receive_message_from(
         wiped,
         9,
         Body::VoteReply(VoteReply {
@@ -46,7 +46,7 @@ fn another_incarnation_is_another_node() {
         }),
     );
     assert_eq!((node.status().committed, node.status().term), (Index(1), Term(1)));
-    node.hear(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted(2));
     assert_eq!(
         node.status().committed,
         Index(2),
@@ -58,11 +58,11 @@ fn another_incarnation_is_another_node() {
 /// It must still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
 /// elected: one would be rejected as unknown, the other for its shorter log.
 #[test]
-fn a_candidate_of_another_incarnation_is_judged_by_its_log() {
-    let mut node = Lone::new();
-    node.hear(3, 1, append(&[1], 0, 1));
+fn candidate_of_other_incarnation_is_judged_by_log() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(3, 1, append(&[1], 0, 1));
     node.tick(40);
-    node.said();
+    node.take_sent();
     let anew = Sender {
         incarnation: Incarnation(77),
         ..sender(2)
@@ -72,30 +72,30 @@ fn a_candidate_of_another_incarnation_is_judged_by_its_log() {
         last,
         transfer: false,
     };
-    node.hear_from(anew, 8, Body::PreVote(ask(id(1, 5))));
+    node.receive_message_from(anew, 8, Body::PreVote(ask(id(1, 5))));
     let grant = VoteReply {
         term: Term(9),
         granted: true,
     };
-    assert_eq!(node.said(), [(2, Body::PreVoteReply(grant))]);
-    node.hear_from(anew, 9, Body::Vote(ask(EntryId::default())));
-    node.hear_from(anew, 9, Body::Vote(ask(id(1, 5))));
-    assert_eq!(granted(&node.said()), [(2, false), (2, true)]);
+    assert_eq!(node.take_sent(), [(2, Body::PreVoteReply(grant))]);
+    node.receive_message_from(anew, 9, Body::Vote(ask(EntryId::default())));
+    node.receive_message_from(anew, 9, Body::Vote(ask(id(1, 5))));
+    assert_eq!(granted(&node.take_sent()), [(2, false), (2, true)]);
 }
 
 /// R23: the leader queries the snapshot progress of a member with a full disk after a delay, not after each rejection.
 /// Otherwise the two would exchange messages in a tight loop.
 #[test]
-fn a_full_member_is_not_flooded_with_questions() {
-    let mut node = Lone::leading();
-    node.cluster.propose(ME, &["a", "b"]);
-    node.hear(2, 1, accepted(3));
-    node.cluster.step(ME, Input::KeepMax(0));
-    node.cluster.step(ME, Input::Compact(Index(3)));
+fn member_with_full_disk_is_not_flooded_with_queries() {
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.propose(OWN_ID, &["a", "b"]);
+    node.receive_message(2, 1, accepted(3));
+    node.cluster.step(OWN_ID, Input::KeepMax(0));
+    node.cluster.step(OWN_ID, Input::Compact(Index(3)));
     assert_eq!(node.status().base, Index(3));
-    node.cluster.step(ME, Input::Unreachable(NodeId(3)));
-    let questions = |node: &mut Lone| {
-        let said = node.said();
+    node.cluster.step(OWN_ID, Input::Unreachable(NodeId(3)));
+    let questions = |node: &mut NodeUnderTest| {
+        let said = node.take_sent();
         said.iter()
             .filter(|(to, body)| *to == 3 && matches!(body, Body::Snapshot(_)))
             .count()
@@ -107,8 +107,8 @@ fn a_full_member_is_not_flooded_with_questions() {
     };
     let election_ticks = cluster::small_config().election_ticks;
     for _ in 0..election_ticks - 1 {
-        node.hear_from(full, 1, Body::AppendReply(AppendReply::NoSpace));
-        node.hear(2, 1, echo(0));
+        node.receive_message_from(full, 1, Body::AppendReply(AppendReply::NoSpace));
+        node.receive_message(2, 1, heartbeat_reply(0));
         node.tick(1);
     }
     assert_eq!(questions(&mut node), 0);
@@ -118,8 +118,8 @@ fn a_full_member_is_not_flooded_with_questions() {
 
 /// R40: a correct leader never sends terms that decrease along the log, in any part of a message.
 #[test]
-fn terms_that_descend_have_no_effect() {
-    let mut node = Lone::new();
+fn decreasing_terms_are_ignored() {
+    let mut node = NodeUnderTest::new();
     let before = Entry::seal(id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
     let data = Bytes::from_static(b"snapshot ");
     let piece = |term: u64| {
@@ -136,12 +136,12 @@ fn terms_that_descend_have_no_effect() {
             checksum: crc32fast::hash(&data),
         })
     };
-    node.hear(2, 5, piece(6));
+    node.receive_message(2, 5, piece(6));
     assert_eq!(node.status().base, Index(0), "committed in a term to come");
-    node.hear(2, 5, piece(5));
+    node.receive_message(2, 5, piece(5));
     assert_eq!(node.status().base, Index(9));
     let after = Entry::seal(id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
-    node.hear(
+    node.receive_message(
         2,
         5,
         Body::Append(raft::Append {
@@ -155,7 +155,7 @@ fn terms_that_descend_have_no_effect() {
 
 /// R40: an inconsistent membership could be neither stored nor forwarded.
 #[test]
-fn a_snapshot_with_an_impossible_membership_has_no_effect() {
+fn snapshot_with_invalid_membership_is_ignored() {
     let mut unknown_voter = cluster::voters(&[1, 2, 3]);
     unknown_voter.voters.insert(NodeId(9));
     let mut crowded = cluster::voters(&[1, 2, 3]);
@@ -174,7 +174,7 @@ fn a_snapshot_with_an_impossible_membership_has_no_effect() {
     let mut misfiled = cluster::voters(&[1, 2, 3]);
     misfiled.members.insert(NodeId(5), member(6));
     for configuration in [unknown_voter, crowded, endless, misfiled] {
-        let mut node = Lone::new();
+        let mut node = NodeUnderTest::new();
         let data = Bytes::from_static(b"snapshot ");
         let meta = raft::SnapshotMeta {
             last: id(3, 9),
@@ -190,16 +190,16 @@ fn a_snapshot_with_an_impossible_membership_has_no_effect() {
             data,
             checksum,
         };
-        node.hear(2, 5, Body::Snapshot(chunk));
+        node.receive_message(2, 5, Body::Snapshot(chunk));
         assert_eq!(node.status().base, Index(0));
-        assert_eq!(node.said(), []);
+        assert_eq!(node.take_sent(), []);
     }
 }
 
 /// R40: an entry that is already in the log is not validated again, unless it follows a conflicting entry.
 #[test]
-fn what_stands_behind_a_conflict_is_looked_at() {
-    let mut node = Lone::new();
+fn entries_after_conflict_are_validated() {
+    let mut node = NodeUnderTest::new();
     let append = |entries: [Entry; 2]| {
         Body::Append(raft::Append {
             previous: id(0, 0),
@@ -211,36 +211,36 @@ fn what_stands_behind_a_conflict_is_looked_at() {
         |term, index, previous| Entry::seal(id(term, index), EntryKind::Command, Bytes::new(), previous);
     let first = command(2, 1, Checksum(0));
     let second = command(3, 2, first.checksum);
-    node.hear(2, 5, append([first, second]));
+    node.receive_message(2, 5, append([first, second]));
     assert_eq!(node.status().last, Index(2));
-    node.said();
+    node.take_sent();
     let other = command(3, 1, Checksum(0));
     let text = Bytes::from_static(b"not a membership");
     let garbage = Entry::seal(id(3, 2), EntryKind::Configuration, text, other.checksum);
     let mut rotten = command(3, 2, other.checksum);
     rotten.payload = Bytes::from_static(b"not what was sealed");
     for second in [garbage, rotten] {
-        node.hear(2, 5, append([other.clone(), second]));
-        assert_eq!(node.said(), [], "it is taken for a leader's");
+        node.receive_message(2, 5, append([other.clone(), second]));
+        assert_eq!(node.take_sent(), [], "it is taken for a leader's");
     }
 }
 
 /// Replies from an earlier boot describe a disk that may have lost data since.
 #[test]
 fn replies_of_earlier_boots_are_ignored() {
-    let mut node = Lone::leading();
-    node.cluster.propose(ME, &["a"]);
-    node.hear_from(
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.propose(OWN_ID, &["a"]);
+    node.receive_message_from(
         Sender {
             boot: Boot(2),
             ..sender(2)
         },
         1,
-        echo(0),
+        heartbeat_reply(0),
     );
-    node.hear(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted(2));
     assert_eq!(node.status().committed, Index(1));
-    node.hear_from(
+    node.receive_message_from(
         Sender {
             boot: Boot(2),
             ..sender(2)
@@ -254,27 +254,27 @@ fn replies_of_earlier_boots_are_ignored() {
 /// Log rule 5: a suspect member does not count towards a quorum, and its match index is reset. It is cleared only when
 /// it has the entry that was the leader's last when the leader learned of the suspicion (R43).
 #[test]
-fn a_suspect_counts_again_only_after_it_is_refilled() {
-    let mut node = Lone::leading();
-    node.cluster.propose(ME, &["a", "b"]);
-    node.hear(2, 1, accepted(2));
+fn suspect_counts_again_only_after_refill() {
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.propose(OWN_ID, &["a", "b"]);
+    node.receive_message(2, 1, accepted(2));
     assert_eq!(node.status().committed, Index(2));
     let suspect = Sender {
         boot: Boot(2),
         suspicion: Some(Boot(2)),
         ..sender(2)
     };
-    node.hear_from(suspect, 1, echo(0));
+    node.receive_message_from(suspect, 1, heartbeat_reply(0));
     assert_eq!(node.status().peers[0].matched, Index(0));
     assert!(node.status().peers[0].suspect);
-    node.said();
-    node.hear_from(suspect, 1, accepted(2));
+    node.take_sent();
+    node.receive_message_from(suspect, 1, accepted(2));
     let is_clearing = |said: &[(u64, Body)]| said.iter().any(|(_, body)| matches!(body, Body::Cleared(_)));
     assert!(
-        !is_clearing(&node.said()),
+        !is_clearing(&node.take_sent()),
         "cleared before it held all of the log"
     );
-    node.hear_from(suspect, 1, accepted(3));
+    node.receive_message_from(suspect, 1, accepted(3));
     assert_eq!(
         node.status().committed,
         Index(2),
@@ -284,14 +284,14 @@ fn a_suspect_counts_again_only_after_it_is_refilled() {
         suspicion: Boot(2),
         boot: Boot(2),
     };
-    assert!(node.said().contains(&(2, Body::Cleared(cleared))));
-    node.hear_from(
+    assert!(node.take_sent().contains(&(2, Body::Cleared(cleared))));
+    node.receive_message_from(
         Sender {
             boot: Boot(2),
             ..sender(2)
         },
         1,
-        echo(0),
+        heartbeat_reply(0),
     );
     assert_eq!(
         node.status().committed,
@@ -302,28 +302,30 @@ fn a_suspect_counts_again_only_after_it_is_refilled() {
 
 /// A suspect member neither votes nor campaigns, even after a restart (R51).
 #[test]
-fn a_suspect_neither_votes_nor_campaigns() {
-    let mut node = Lone::new();
-    node.cluster.crash(ME);
-    node.cluster.restart(ME, |disk, boot| disk.suspicion = Some(boot));
-    node.cluster.crash(ME);
-    node.cluster.restart(ME, |_, _| {});
+fn suspect_neither_votes_nor_campaigns() {
+    let mut node = NodeUnderTest::new();
+    node.cluster.crash(OWN_ID);
+    node.cluster
+        .restart(OWN_ID, |disk, boot| disk.suspicion = Some(boot));
+    node.cluster.crash(OWN_ID);
+    node.cluster.restart(OWN_ID, |_, _| {});
     assert_eq!(node.status().suspicion, Some(Boot(2)));
     node.tick(100);
     assert_eq!(node.status().role, RoleKind::Follower);
-    node.hear(2, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.said()), [(2, false)]);
+    node.receive_message(2, 1, vote(1, id(0, 0)));
+    assert_eq!(granted(&node.take_sent()), [(2, false)]);
 }
 
 /// A suspicion is cleared only by a message with the matching suspicion number and boot, and only once the change is
 /// durable.
 #[test]
-fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
-    let mut node = Lone::new();
-    node.cluster.crash(ME);
-    node.cluster.restart(ME, |disk, boot| disk.suspicion = Some(boot));
-    node.hear(2, 1, append(&[1], 0, 0));
-    node.hear(
+fn suspicion_is_cleared_only_on_match_and_after_sync() {
+    let mut node = NodeUnderTest::new();
+    node.cluster.crash(OWN_ID);
+    node.cluster
+        .restart(OWN_ID, |disk, boot| disk.suspicion = Some(boot));
+    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(
         2,
         1,
         Body::Cleared(Cleared {
@@ -331,7 +333,7 @@ fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
             boot: Boot(2),
         }),
     );
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::Cleared(Cleared {
@@ -339,7 +341,7 @@ fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
             boot: Boot(1),
         }),
     );
-    node.hear(
+    node.receive_message(
         3,
         1,
         Body::Cleared(Cleared {
@@ -348,7 +350,7 @@ fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
         }),
     );
     node.hold_disk();
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::Cleared(Cleared {
@@ -359,14 +361,14 @@ fn a_suspicion_is_lifted_by_name_and_after_the_sync() {
     assert_eq!(node.status().suspicion, Some(Boot(2)));
     node.release_disk();
     assert_eq!(
-        (node.status().suspicion, node.cluster.node(ME).disk.suspicion),
+        (node.status().suspicion, node.cluster.node(OWN_ID).disk.suspicion),
         (None, None)
     );
 }
 
 /// R16: after a restart, applying resumes at the state machine's applied index.
 #[test]
-fn applying_goes_on_where_the_state_machine_stands() {
+fn applying_resumes_at_applied_index() {
     let mut cluster = Cluster::new(&[1], small_config());
     cluster.tick(1, 1);
     cluster.propose(1, &["a", "b"]);
@@ -389,20 +391,20 @@ fn applying_goes_on_where_the_state_machine_stands() {
 /// R39, R19: proposals over a size or count limit are rejected immediately and definitely. An empty pipeline accepts an
 /// entry of the maximum size.
 #[test]
-fn limits_refuse_at_once() {
-    let mut node = Lone::leading();
-    node.happened();
-    let propose = |node: &mut Lone, bytes: usize| {
+fn proposals_over_limits_are_rejected_immediately() {
+    let mut node = NodeUnderTest::new_leader();
+    node.take_transcript();
+    let propose = |node: &mut NodeUnderTest, bytes: usize| {
         let payload = Bytes::from(vec![b'x'; bytes]);
         node.cluster.step(
-            ME,
+            OWN_ID,
             Input::Propose(vec![Proposal {
                 id: ProposalId(1),
                 payload,
                 essential: false,
             }]),
         );
-        node.happened()
+        node.take_transcript()
             .into_iter()
             .find(|line| line.contains("proposal"))
             .unwrap()
@@ -412,38 +414,41 @@ fn limits_refuse_at_once() {
         assert!(propose(&mut node, 512).contains("is "));
     }
     assert!(propose(&mut node, 512).contains(&Refusal::Overloaded.to_string()));
-    node.hear(2, 1, accepted(4));
+    node.receive_message(2, 1, accepted(4));
     assert!(propose(&mut node, 512).contains("is "));
 }
 
 /// R18: a proposal forwarded to a non-leader is definitely rejected, and the rejection is reported on the proposing
 /// node.
 #[test]
-fn a_forward_to_a_node_that_does_not_lead_is_refused() {
-    let mut node = Lone::new();
+fn proposal_forwarded_to_non_leader_is_rejected() {
+    let mut node = NodeUnderTest::new();
     let proposal = Proposal {
         id: ProposalId(5),
         payload: Bytes::from_static(b"x"),
         essential: false,
     };
-    node.hear(2, 0, Body::Forward(vec![proposal]));
+    node.receive_message(2, 0, Body::Forward(vec![proposal]));
     let outcome = ProposalOutcome {
         id: ProposalId(5),
         result: Err(Refusal::NoLeader),
     };
-    assert_eq!(node.said(), [(2, Body::ForwardReply(vec![outcome]))]);
-    node.happened();
-    node.hear(2, 0, Body::ForwardReply(vec![outcome]));
-    assert_eq!(node.happened(), ["1 proposal 5 refused: no leader is known"]);
+    assert_eq!(node.take_sent(), [(2, Body::ForwardReply(vec![outcome]))]);
+    node.take_transcript();
+    node.receive_message(2, 0, Body::ForwardReply(vec![outcome]));
+    assert_eq!(
+        node.take_transcript(),
+        ["1 proposal 5 refused: no leader is known"]
+    );
 }
 
 /// R40: implausible terms are ignored.
 #[test]
-fn absurd_terms_have_no_effect() {
-    let mut node = Lone::leading();
-    node.hear(2, u64::MAX, append(&[1], 0, 0));
-    node.hear(2, u64::MAX, vote(u64::MAX, id(u64::MAX, u64::MAX)));
-    node.hear(2, u64::MAX - 1, accepted(1));
+fn implausible_terms_are_ignored() {
+    let mut node = NodeUnderTest::new_leader();
+    node.receive_message(2, u64::MAX, append(&[1], 0, 0));
+    node.receive_message(2, u64::MAX, vote(u64::MAX, id(u64::MAX, u64::MAX)));
+    node.receive_message(2, u64::MAX - 1, accepted(1));
     assert_eq!(
         (node.status().term, node.status().role),
         (Term(1), RoleKind::Leader)
@@ -453,30 +458,30 @@ fn absurd_terms_have_no_effect() {
 /// R23: unless a quorum has free space, only essential entries are appended. A follower with critically low space
 /// accepts no entries.
 #[test]
-fn a_quorum_without_room_refuses_at_once() {
-    let mut node = Lone::leading();
-    node.hear_from(
+fn proposals_are_rejected_when_quorum_is_low_on_space() {
+    let mut node = NodeUnderTest::new_leader();
+    node.receive_message_from(
         Sender {
             space: Space::Low,
             ..sender(2)
         },
         1,
-        echo(0),
+        heartbeat_reply(0),
     );
-    node.cluster.propose(ME, &["a"]);
+    node.cluster.propose(OWN_ID, &["a"]);
     assert_eq!(node.status().last, Index(2), "two of three still have room");
-    node.hear_from(
+    node.receive_message_from(
         Sender {
             space: Space::Low,
             ..sender(3)
         },
         1,
-        echo(0),
+        heartbeat_reply(0),
     );
-    node.happened();
-    node.cluster.propose(ME, &["b", "!c"]);
+    node.take_transcript();
+    node.cluster.propose(OWN_ID, &["b", "!c"]);
     let told: Vec<String> = node
-        .happened()
+        .take_transcript()
         .into_iter()
         .filter(|line| line.contains("proposal"))
         .collect();
@@ -488,22 +493,22 @@ fn a_quorum_without_room_refuses_at_once() {
         ]
     );
 
-    let mut node = Lone::new();
-    node.cluster.step(ME, Input::Space(Space::Critical));
-    node.hear(2, 1, append(&[1], 0, 0));
-    assert_eq!(node.said(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
-    node.hear(3, 2, vote(2, id(1, 9)));
+    let mut node = NodeUnderTest::new();
+    node.cluster.step(OWN_ID, Input::Space(Space::Critical));
+    node.receive_message(2, 1, append(&[1], 0, 0));
+    assert_eq!(node.take_sent(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
+    node.receive_message(3, 2, vote(2, id(1, 9)));
     node.tick(40);
-    node.hear(3, 2, vote(2, id(1, 9)));
+    node.receive_message(3, 2, vote(2, id(1, 9)));
     assert!(
-        granted(&node.said()).contains(&(3, true)),
+        granted(&node.take_sent()).contains(&(3, true)),
         "term and vote are always written"
     );
 }
 
 /// Settings whose windows are too small for an entry of the maximum size are rejected.
 #[test]
-fn windows_hold_two_of_the_largest_entry() {
+fn windows_must_fit_two_largest_entries() {
     let mut config = Config {
         entry_bytes_max: 1 << 20,
         inflight_bytes_max: 1 << 20,
@@ -522,21 +527,24 @@ fn windows_hold_two_of_the_largest_entry() {
 /// If a quorum responds to heartbeats but its disks accept no writes, the leader stays in office but never commits its
 /// no-op, so it cannot return a read index (R4). Reads must then fail in time instead of filling up the queue.
 #[test]
-fn readers_are_told_when_the_no_op_cannot_be_committed() {
-    let mut node = Lone::new();
-    node.win();
-    node.happened();
-    node.cluster.step(ME, Input::ReadIndex(vec![ReadId(7)]));
+fn reads_fail_when_no_op_cannot_commit() {
+    let mut node = NodeUnderTest::new();
+    node.win_election();
+    node.take_transcript();
+    node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
     let asker = Body::ReadIndex(vec![ReadId(8)]);
-    node.hear(3, 1, asker);
+    node.receive_message(3, 1, asker);
     let mut told = (Vec::new(), Vec::new());
     for _ in 0..100 {
         node.tick(1);
-        node.hear(2, 1, echo(0));
-        told.0
-            .extend(node.happened().into_iter().filter(|line| line.contains("read 7")));
+        node.receive_message(2, 1, heartbeat_reply(0));
+        told.0.extend(
+            node.take_transcript()
+                .into_iter()
+                .filter(|line| line.contains("read 7")),
+        );
         told.1
-            .extend(node.said().into_iter().filter_map(|(to, body)| match body {
+            .extend(node.take_sent().into_iter().filter_map(|(to, body)| match body {
                 Body::ReadIndexReply(reply) => Some((to, reply.ids, reply.result)),
                 _ => None,
             }));
@@ -551,8 +559,8 @@ fn readers_are_told_when_the_no_op_cannot_be_committed() {
 /// R15: a snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not reset to
 /// it, and the response to the leader's next chunk reports no progress, so that the transfer restarts.
 #[test]
-fn a_snapshot_that_arrived_damaged_is_fetched_again() {
-    let mut node = Lone::new();
+fn corrupt_snapshot_is_transferred_again() {
+    let mut node = NodeUnderTest::new();
     let meta = raft::SnapshotMeta {
         last: id(1, 9),
         checksum: Checksum(99),
@@ -560,7 +568,7 @@ fn a_snapshot_that_arrived_damaged_is_fetched_again() {
         size_bytes: 9,
         file_checksum: crc32fast::hash(b"snapshot "),
     };
-    node.hear(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append(&[1], 0, 0));
     node.hold_disk();
     let piece = |offset: u64, data: &'static [u8]| {
         Body::Snapshot(raft::SnapshotChunk {
@@ -570,20 +578,20 @@ fn a_snapshot_that_arrived_damaged_is_fetched_again() {
             checksum: crc32fast::hash(data),
         })
     };
-    node.hear(2, 1, piece(0, b"snapshot "));
-    node.cluster.step(ME, Input::SnapshotRefused(meta.clone()));
+    node.receive_message(2, 1, piece(0, b"snapshot "));
+    node.cluster.step(OWN_ID, Input::SnapshotRefused(meta.clone()));
     node.release_disk();
     let status = node.status();
     assert_eq!((status.base, status.last), (Index(0), Index(1)), "the log stays");
-    node.said();
-    node.hear(2, 1, piece(5, b"hot "));
+    node.take_sent();
+    node.receive_message(2, 1, piece(5, b"hot "));
     let nothing = Body::SnapshotReply(raft::SnapshotReply {
         last: meta.last,
         next_offset: 0,
         asked: Some(5),
         installed: None,
     });
-    assert_eq!(node.said(), [(2, nothing)]);
-    node.hear(2, 1, piece(0, b"snapshot "));
+    assert_eq!(node.take_sent(), [(2, nothing)]);
+    node.receive_message(2, 1, piece(0, b"snapshot "));
     assert_eq!(node.status().base, Index(9), "the second time it is whole");
 }

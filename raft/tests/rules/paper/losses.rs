@@ -2,13 +2,13 @@
 //! conflicts.
 
 use super::*;
-use raft::{Conflict, Heartbeat, Held, ReadId};
+use raft::{AcknowledgedEntry, Conflict, Heartbeat, ReadId};
 
 /// A node that has committed "a" and "b" in term 1, and is contacted by a leader of term 5.
-fn with_two_committed() -> Lone {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1], 0, 2));
-    node.said();
+fn with_two_committed() -> NodeUnderTest {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1], 0, 2));
+    node.take_sent();
     assert_eq!(node.status().committed, Index(2));
     node
 }
@@ -16,7 +16,7 @@ fn with_two_committed() -> Lone {
 /// A conflict with a committed entry can only arise if the disk of one of the two nodes was rolled back. The node must
 /// neither discard nor acknowledge entries, and must report the conflict.
 #[test]
-fn a_conflict_with_what_is_committed_is_told() {
+fn conflict_with_committed_entry_is_reported() {
     let found = |index, leader_term| {
         Some(Conflict {
             index: Index(index),
@@ -27,33 +27,33 @@ fn a_conflict_with_what_is_committed_is_told() {
     };
     // The leader's first new entry has the index of a different committed entry.
     let mut node = with_two_committed();
-    node.hear(3, 5, append(&[1, 5], 1, 0));
+    node.receive_message(3, 5, append(&[1, 5], 1, 0));
     assert_eq!(node.status().conflict, found(2, 5));
-    assert!(node.said().is_empty());
+    assert!(node.take_sent().is_empty());
     // The leader probes whether the logs match at that index.
     let mut node = with_two_committed();
-    node.hear(3, 5, append(&[1, 3, 5], 2, 0));
+    node.receive_message(3, 5, append(&[1, 3, 5], 2, 0));
     assert_eq!(node.status().conflict, found(2, 3));
-    assert!(node.said().is_empty());
+    assert!(node.take_sent().is_empty());
     assert_eq!(
         (node.status().last, node.status().committed),
         (Index(2), Index(2))
     );
     // Below the log base, only the order of terms reveals a conflict.
     let mut node = with_two_committed();
-    node.cluster.step(ME, Input::Compact(Index(2)));
+    node.cluster.step(OWN_ID, Input::Compact(Index(2)));
     assert_eq!(node.status().base, Index(2));
-    node.hear(3, 5, append(&[5], 0, 0));
+    node.receive_message(3, 5, append(&[5], 0, 0));
     assert_eq!(node.status().conflict, found(2, 5));
-    assert!(node.said().is_empty());
+    assert!(node.take_sent().is_empty());
 }
 
 /// During a conflict, the node neither serves reads at that leader's indices nor lets a snapshot replace what may be
 /// the only copy of an acknowledged write. A leader with a matching log resolves the conflict.
 #[test]
-fn a_conflict_stands_until_the_logs_are_the_same() {
+fn conflict_persists_until_logs_match() {
     let mut node = with_two_committed();
-    node.hear(3, 5, append(&[1, 5], 1, 0));
+    node.receive_message(3, 5, append(&[1, 5], 1, 0));
     let meta = raft::SnapshotMeta {
         last: id(5, 9),
         checksum: Checksum(9),
@@ -63,7 +63,7 @@ fn a_conflict_stands_until_the_logs_are_the_same() {
     };
     let data = Bytes::from_static(b"s");
     let checksum = crc32fast::hash(&data);
-    node.hear(
+    node.receive_message(
         3,
         5,
         Body::Snapshot(raft::SnapshotChunk {
@@ -73,17 +73,17 @@ fn a_conflict_stands_until_the_logs_are_the_same() {
             checksum,
         }),
     );
-    assert!(node.said().is_empty());
+    assert!(node.take_sent().is_empty());
     assert_eq!(node.status().base, Index(0));
-    node.cluster.step(ME, Input::ReadIndex(vec![ReadId(7)]));
-    assert!(node.said().is_empty(), "the leader is not asked");
-    node.hear(2, 6, append(&[1, 1, 6], 0, 0));
+    node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
+    assert!(node.take_sent().is_empty(), "the leader is not asked");
+    node.receive_message(2, 6, append(&[1, 1, 6], 0, 0));
     assert_eq!(node.status().conflict, None);
     assert_eq!(node.status().last, Index(3));
 }
 
 /// Truncates a log so that the storage cannot detect it: the mark is rolled back too.
-fn restart_shorter(cluster: &mut Cluster, id: u64, last: usize) {
+fn restart_with_truncated_log(cluster: &mut Cluster, id: u64, last: usize) {
     cluster.crash(id);
     cluster.restart(id, |disk, _| {
         disk.entries.truncate(last);
@@ -97,7 +97,7 @@ fn three_with_four_entries() -> Cluster {
     cluster.elect(1);
     cluster.propose(1, &["a", "b", "c"]);
     cluster.settle();
-    cluster.pass(4);
+    cluster.tick_all(4);
     assert_eq!(cluster.node(3).raft.status().last, Index(4));
     cluster
 }
@@ -105,9 +105,9 @@ fn three_with_four_entries() -> Cluster {
 /// R53: the leader has not changed, but must not rely on the follower's earlier acknowledgements. The follower declares
 /// itself suspect, is refilled, and counts again.
 #[test]
-fn a_log_that_came_back_shorter_is_refilled() {
+fn log_truncated_during_restart_is_refilled() {
     let mut cluster = three_with_four_entries();
-    restart_shorter(&mut cluster, 3, 3);
+    restart_with_truncated_log(&mut cluster, 3, 3);
     let mut was_suspect = false;
     for _ in 0..40 {
         cluster.tick(1, 1);
@@ -123,23 +123,23 @@ fn a_log_that_came_back_shorter_is_refilled() {
     // So two of three nodes form a quorum again.
     cluster.crash(2);
     cluster.propose(1, &["x"]);
-    cluster.pass(40);
+    cluster.tick_all(40);
     let leader = cluster.node(1).raft.status();
     assert_eq!((leader.last, leader.committed), (Index(5), Index(5)));
 }
 
 /// R53: an entry acknowledged before a restart does not count until it is acknowledged again.
 #[test]
-fn a_match_is_proved_anew_in_each_boot() {
-    let mut node = Lone::leading();
+fn match_index_is_reconfirmed_after_each_boot() {
+    let mut node = NodeUnderTest::new_leader();
     node.hold_disk();
-    node.cluster.propose(ME, &["a"]);
-    node.hear(2, 1, accepted(2));
+    node.cluster.propose(OWN_ID, &["a"]);
+    node.receive_message(2, 1, accepted(2));
     let anew = Sender {
         boot: Boot(2),
         ..sender(2)
     };
-    node.hear_from(
+    node.receive_message_from(
         anew,
         1,
         Body::HeartbeatReply(raft::HeartbeatReply {
@@ -153,29 +153,29 @@ fn a_match_is_proved_anew_in_each_boot() {
         Index(1),
         "only this node is known to have it"
     );
-    node.said();
+    node.take_sent();
     node.tick(cluster::small_config().heartbeat_ticks);
-    let held = Held {
+    let held = AcknowledgedEntry {
         incarnation: Incarnation(20),
         entry: id(1, 2),
     };
-    let told = node.said().into_iter().find_map(|(to, body)| match body {
+    let told = node.take_sent().into_iter().find_map(|(to, body)| match body {
         Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.held),
         _ => None,
     });
     assert_eq!(told, Some(Some(held)));
-    node.hear_from(anew, 1, accepted(2));
+    node.receive_message_from(anew, 1, accepted(2));
     assert_eq!(node.status().committed, Index(2));
 }
 
 /// R53: a follower detects that it has lost acknowledged entries, regardless of message order.
 #[test]
-fn a_follower_that_lacks_what_it_acknowledged_is_suspect() {
+fn follower_missing_acknowledged_entry_becomes_suspect() {
     let heartbeat = |incarnation: u64, entry: EntryId| {
         Body::Heartbeat(Heartbeat {
             commit: Index(0),
             round: 1,
-            held: Some(Held {
+            held: Some(AcknowledgedEntry {
                 incarnation: Incarnation(incarnation),
                 entry,
             }),
@@ -192,25 +192,25 @@ fn a_follower_that_lacks_what_it_acknowledged_is_suspect() {
         // Acknowledged by another incarnation of this node ID.
         (11, id(2, 3), false),
     ] {
-        let mut node = Lone::new();
-        node.hear(2, 2, append(&[1, 2], 0, 0));
-        node.hear(2, 2, heartbeat(incarnation, entry));
+        let mut node = NodeUnderTest::new();
+        node.receive_message(2, 2, append(&[1, 2], 0, 0));
+        node.receive_message(2, 2, heartbeat(incarnation, entry));
         let expected = is_lost.then_some(Boot(1));
         assert_eq!(node.status().suspicion, expected, "{incarnation} {entry:?}");
-        assert_eq!(node.cluster.node(ME).disk.suspicion, expected);
+        assert_eq!(node.cluster.node(OWN_ID).disk.suspicion, expected);
     }
 }
 
 /// R30: boot numbers restart in each incarnation. This node learns from a snapshot that a member was replaced, and
 /// accepts messages from the new member although the old one had a higher boot number.
 #[test]
-fn boots_of_a_replaced_member_are_forgotten() {
-    let mut node = Lone::new();
+fn boot_number_of_replaced_member_is_reset() {
+    let mut node = NodeUnderTest::new();
     let old = Sender {
         boot: Boot(50),
         ..sender(3)
     };
-    node.hear_from(old, 1, append(&[1], 0, 0));
+    node.receive_message_from(old, 1, append(&[1], 0, 0));
     let mut configuration = cluster::voters(&[1, 2, 3]);
     let member = configuration.members.get_mut(&NodeId(3)).expect("a voter");
     member.incarnation = Incarnation(99);
@@ -229,7 +229,7 @@ fn boots_of_a_replaced_member_are_forgotten() {
         data,
         checksum,
     };
-    node.hear(2, 2, Body::Snapshot(piece));
+    node.receive_message(2, 2, Body::Snapshot(piece));
     assert_eq!(node.status().base, Index(9));
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
@@ -242,27 +242,28 @@ fn boots_of_a_replaced_member_are_forgotten() {
         term: Term(3),
         granted: true,
     };
-    node.hear_from(anew, 2, Body::PreVoteReply(granted));
-    node.hear_from(anew, 3, Body::VoteReply(granted));
+    node.receive_message_from(anew, 2, Body::PreVoteReply(granted));
+    node.receive_message_from(anew, 3, Body::VoteReply(granted));
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
 /// R32: a data directory that was replaced by an older copy may end with an entry that was never committed. So the node
 /// cannot rely on the leader's view of its log.
 #[test]
-fn a_suspect_takes_no_commit_index_from_heartbeats() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1], 0, 1));
-    node.cluster.crash(ME);
-    node.cluster.restart(ME, |disk, boot| disk.suspicion = Some(boot));
+fn suspect_ignores_commit_index_in_heartbeats() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1], 0, 1));
+    node.cluster.crash(OWN_ID);
+    node.cluster
+        .restart(OWN_ID, |disk, boot| disk.suspicion = Some(boot));
     let heartbeat = Heartbeat {
         commit: Index(2),
         round: 1,
         held: None,
         everywhere: Index(0),
     };
-    node.hear(3, 2, Body::Heartbeat(heartbeat));
+    node.receive_message(3, 2, Body::Heartbeat(heartbeat));
     assert_eq!(node.status().committed, Index(1));
-    node.hear(3, 2, append(&[1, 2], 1, 2));
+    node.receive_message(3, 2, append(&[1, 2], 1, 2));
     assert_eq!(node.status().committed, Index(2));
 }

@@ -5,9 +5,9 @@ use super::*;
 use crate::cluster::{describe_configuration, member, voters};
 use raft::{Change, Configuration, ProposalId, Refusal};
 
-fn change(node: &mut Lone, change: Change) {
+fn change(node: &mut NodeUnderTest, change: Change) {
     node.cluster.step(
-        ME,
+        OWN_ID,
         Input::Change {
             id: ProposalId(900),
             change,
@@ -15,18 +15,18 @@ fn change(node: &mut Lone, change: Change) {
     );
 }
 
-fn refusal(node: &mut Lone) -> Option<String> {
-    node.happened()
+fn refusal(node: &mut NodeUnderTest) -> Option<String> {
+    node.take_transcript()
         .into_iter()
         .find_map(|line| line.split_once("refused: ").map(|parts| parts.1.to_owned()))
 }
 
 /// R4: no change before the no-op of the term is committed.
 #[test]
-fn no_change_before_the_no_op_is_committed() {
-    let mut node = Lone::new();
-    node.win();
-    node.happened();
+fn change_is_rejected_before_no_op_commits() {
+    let mut node = NodeUnderTest::new();
+    node.win_election();
+    node.take_transcript();
     change(&mut node, Change::Remove(NodeId(3)));
     assert_eq!(refusal(&mut node), Some(Refusal::TermNotCommitted.to_string()));
 }
@@ -34,20 +34,20 @@ fn no_change_before_the_no_op_is_committed() {
 /// R5: one change at a time. A change is complete when its last configuration is committed.
 #[test]
 fn changes_do_not_overlap() {
-    let mut node = Lone::leading();
-    node.happened();
+    let mut node = NodeUnderTest::new_leader();
+    node.take_transcript();
     change(&mut node, Change::Remove(NodeId(3)));
     assert_eq!(refusal(&mut node), None);
     change(&mut node, Change::Add(member(4)));
     assert_eq!(refusal(&mut node), Some(Refusal::ChangeInProgress.to_string()));
-    node.hear(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted(2));
     assert!(
         !node.status().configuration.is_joint(),
         "the leader leaves the joint membership by itself"
     );
     change(&mut node, Change::Add(member(4)));
     assert_eq!(refusal(&mut node), Some(Refusal::ChangeInProgress.to_string()));
-    node.hear(2, 1, accepted(3));
+    node.receive_message(2, 1, accepted(3));
     change(&mut node, Change::Add(member(4)));
     assert_eq!(refusal(&mut node), None);
 }
@@ -55,8 +55,8 @@ fn changes_do_not_overlap() {
 /// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its entry
 /// is truncated (R5).
 #[test]
-fn a_membership_is_rolled_back_with_its_entry() {
-    let mut node = Lone::new();
+fn membership_is_rolled_back_on_truncation() {
+    let mut node = NodeUnderTest::new();
     let mut wider = voters(&[1, 2, 3]);
     wider.members.insert(NodeId(4), member(4));
     let entry = Entry::seal(id(1, 1), EntryKind::Configuration, wider.encode(), Checksum(0));
@@ -65,51 +65,51 @@ fn a_membership_is_rolled_back_with_its_entry() {
         entries: vec![entry],
         commit: Index(0),
     };
-    node.hear(2, 1, Body::Append(append));
+    node.receive_message(2, 1, Body::Append(append));
     assert_eq!(node.status().configuration, wider);
-    node.hear(3, 2, super::append(&[2], 0, 0));
+    node.receive_message(3, 2, super::append(&[2], 0, 0));
     assert_eq!(node.status().configuration, voters(&[1, 2, 3]));
 }
 
 /// Thesis §4.3: a joint configuration requires majorities of both voter sets.
 #[test]
-fn a_joint_membership_needs_both_majorities() {
-    let mut node = Lone::leading();
+fn joint_membership_requires_both_majorities() {
+    let mut node = NodeUnderTest::new_leader();
     change(&mut node, Change::Remove(NodeId(1)));
     assert_eq!(
         describe_configuration(&node.status().configuration),
         "voters 2,3 and 1,2,3"
     );
-    node.hear(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted(2));
     assert_eq!(
         node.status().committed,
         Index(1),
         "1 and 2 are a majority of the old set, not of the new"
     );
-    node.hear(3, 1, accepted(2));
+    node.receive_message(3, 1, accepted(2));
     assert_eq!(node.status().committed, Index(2));
 }
 
 /// Thesis §4.2.2: a leader that is not in the new membership remains the leader until that membership is committed.
 #[test]
-fn a_removed_leader_steps_down_after_the_commit() {
-    let mut node = Lone::leading();
+fn removed_leader_steps_down_after_commit() {
+    let mut node = NodeUnderTest::new_leader();
     change(&mut node, Change::Remove(NodeId(1)));
-    node.hear(2, 1, accepted(2));
-    node.hear(3, 1, accepted(2));
-    node.hear(2, 1, accepted(3));
+    node.receive_message(2, 1, accepted(2));
+    node.receive_message(3, 1, accepted(2));
+    node.receive_message(2, 1, accepted(3));
     assert_eq!(
         node.status().role,
         RoleKind::Leader,
         "its own copy does not count any more"
     );
-    node.hear(3, 1, accepted(3));
+    node.receive_message(3, 1, accepted(3));
     assert_eq!(
         (node.status().role, node.status().committed),
         (RoleKind::Learner, Index(3))
     );
     assert!(
-        node.said().iter().any(|(_, body)| *body == Body::TimeoutNow),
+        node.take_sent().iter().any(|(_, body)| *body == Body::TimeoutNow),
         "hands over"
     );
     node.tick(200);
@@ -123,12 +123,12 @@ fn a_removed_leader_steps_down_after_the_commit() {
 /// Thesis §4.2.1: a learner does not count towards a quorum. Once it has caught up within one round, the leader
 /// promotes it with a membership change.
 #[test]
-fn a_learner_is_promoted_once_it_has_caught_up() {
-    let mut node = Lone::leading();
+fn learner_is_promoted_after_catching_up() {
+    let mut node = NodeUnderTest::new_leader();
     change(&mut node, Change::Add(member(4)));
-    node.hear(4, 1, accepted(2));
+    node.receive_message(4, 1, accepted(2));
     assert_eq!(node.status().committed, Index(1), "a learner's copy was counted");
-    node.hear(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted(2));
     assert_eq!(
         describe_configuration(&node.status().configuration),
         "voters 1,2,3,4 and 1,2,3"
@@ -137,17 +137,17 @@ fn a_learner_is_promoted_once_it_has_caught_up() {
 
 /// A learner whose catch-up round takes longer than an election timeout starts another round.
 #[test]
-fn a_slow_learner_is_not_promoted() {
-    let mut node = Lone::leading();
+fn slow_learner_is_not_promoted() {
+    let mut node = NodeUnderTest::new_leader();
     change(&mut node, Change::Add(member(4)));
-    node.hear(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted(2));
     for _ in 0..11 {
         node.tick(1);
-        node.hear(2, 1, accepted(2));
+        node.receive_message(2, 1, accepted(2));
     }
-    node.hear(4, 1, accepted(2));
+    node.receive_message(4, 1, accepted(2));
     assert!(node.status().configuration.is_learner(NodeId(4)));
-    node.hear(4, 1, accepted(2));
+    node.receive_message(4, 1, accepted(2));
     assert!(
         node.status().configuration.is_voter(NodeId(4)),
         "the next round was short"
@@ -157,20 +157,20 @@ fn a_slow_learner_is_not_promoted() {
 /// R6: a learner must be able to vote for a candidate that counts it as a voter, because the learner's log may not
 /// contain its promotion yet.
 #[test]
-fn a_learner_votes_for_a_candidate_that_counts_it() {
+fn learner_votes_when_candidate_counts_it_as_voter() {
     let mut cluster = Cluster::new(&[2, 3], small_config());
     let mut disk = cluster.node(2).disk.clone();
     disk.base_configuration.members.insert(NodeId(1), member(1));
-    cluster.start(ME, disk, Boot(1));
-    let mut node = Lone { cluster };
+    cluster.start(OWN_ID, disk, Boot(1));
+    let mut node = NodeUnderTest { cluster };
     assert_eq!(node.status().role, RoleKind::Learner);
-    node.hear(2, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.said()), [(2, true)]);
+    node.receive_message(2, 1, vote(1, id(0, 0)));
+    assert_eq!(granted(&node.take_sent()), [(2, true)]);
 }
 
 /// Changes that contradict the current membership are rejected with a reason. No-op changes succeed.
 #[test]
-fn contradictory_changes_are_refused() {
+fn contradictory_changes_are_rejected() {
     let mut other = member(2);
     other.incarnation = Incarnation(99);
     let mut moved = member(4);

@@ -43,18 +43,18 @@ fn three_nodes_elect_replicate_and_apply() {
 /// Paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip entire
 /// terms.
 #[test]
-fn a_gap_or_another_term_before_is_refused() {
-    let mut node = Lone::new();
-    node.hear(2, 5, append(&[1, 1, 4, 4], 0, 0));
-    node.said();
+fn append_after_gap_or_term_mismatch_is_rejected() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 5, append(&[1, 1, 4, 4], 0, 0));
+    node.take_sent();
     let at = |asked| Append {
         previous: asked,
         entries: Vec::new(),
         commit: Index(9),
     };
-    node.hear(2, 5, Body::Append(at(id(5, 9))));
-    node.hear(2, 5, Body::Append(at(id(3, 4))));
-    node.hear(2, 5, Body::Append(at(id(0, 3))));
+    node.receive_message(2, 5, Body::Append(at(id(5, 9))));
+    node.receive_message(2, 5, Body::Append(at(id(3, 4))));
+    node.receive_message(2, 5, Body::Append(at(id(0, 3))));
     let rejected = |asked, hint| {
         (
             2,
@@ -65,7 +65,7 @@ fn a_gap_or_another_term_before_is_refused() {
         )
     };
     assert_eq!(
-        node.said(),
+        node.take_sent(),
         [
             rejected(9, id(4, 4)),
             rejected(4, id(1, 2)),
@@ -77,63 +77,63 @@ fn a_gap_or_another_term_before_is_refused() {
 
 /// Paper §5.3: a conflicting entry and all that follow it are deleted, and the new entries are appended.
 #[test]
-fn conflicting_entries_give_way() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1, 1, 1], 0, 1));
-    node.hear(3, 2, append(&[1, 1, 2], 1, 2));
-    let disk = &node.cluster.node(ME).disk;
+fn conflicting_entries_are_replaced() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 1));
+    node.receive_message(3, 2, append(&[1, 1, 2], 1, 2));
+    let disk = &node.cluster.node(OWN_ID).disk;
     let terms: Vec<u64> = disk.entries.iter().map(|entry| entry.term().0).collect();
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
 }
 
 /// R12: a delayed or duplicated append removes no entries.
 #[test]
-fn an_old_append_truncates_nothing() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1, 1, 1], 0, 0));
-    node.said();
-    node.hear(2, 1, append(&[1, 1], 0, 0));
-    node.hear(2, 1, append(&[1, 1, 1], 1, 0));
+fn stale_append_does_not_truncate() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 0));
+    node.take_sent();
+    node.receive_message(2, 1, append(&[1, 1], 0, 0));
+    node.receive_message(2, 1, append(&[1, 1, 1], 1, 0));
     assert_eq!(node.status().last, Index(4));
-    assert_eq!(node.said(), [(2, accepted(2)), (2, accepted(3))]);
+    assert_eq!(node.take_sent(), [(2, accepted(2)), (2, accepted(3))]);
 }
 
 /// R12: an append from before a compaction has no effect, and triggers no request for compacted entries.
 #[test]
-fn an_append_from_before_the_base_is_harmless() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1, 1, 1], 0, 4));
-    node.cluster.step(ME, Input::Compact(Index(3)));
+fn append_before_log_base_is_harmless() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 4));
+    node.cluster.step(OWN_ID, Input::Compact(Index(3)));
     assert_eq!(node.status().base, Index(3));
-    node.said();
-    node.hear(2, 1, append(&[1, 1], 0, 0));
-    node.hear(2, 1, append(&[1, 1, 1, 1, 1], 1, 0));
-    assert_eq!(node.said(), [(2, accepted(3)), (2, accepted(5))]);
+    node.take_sent();
+    node.receive_message(2, 1, append(&[1, 1], 0, 0));
+    node.receive_message(2, 1, append(&[1, 1, 1, 1, 1], 1, 0));
+    assert_eq!(node.take_sent(), [(2, accepted(3)), (2, accepted(5))]);
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
 /// R2: an append is acknowledged only after the write that contains it is synced.
 #[test]
 fn follower_acks_only_after_sync() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1], 0, 0));
-    node.said();
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.take_sent();
     node.hold_disk();
-    node.hear(2, 1, append(&[1, 1, 1], 1, 3));
-    assert!(node.said().is_empty());
+    node.receive_message(2, 1, append(&[1, 1, 1], 1, 3));
+    assert!(node.take_sent().is_empty());
     assert_eq!(node.status().committed, Index(3));
     assert_eq!(
         node.status().applied,
         Index(1),
         "applied what is not durable here"
     );
-    node.hear(2, 1, append(&[1, 1, 1], 3, 3));
+    node.receive_message(2, 1, append(&[1, 1, 1], 3, 3));
     assert!(
-        node.said().is_empty(),
+        node.take_sent().is_empty(),
         "an empty append must not acknowledge what is not durable either"
     );
     node.release_disk();
-    assert_eq!(node.said(), [(2, accepted(3)), (2, accepted(3))]);
+    assert_eq!(node.take_sent(), [(2, accepted(3)), (2, accepted(3))]);
     assert_eq!(node.status().applied, Index(3));
 }
 
@@ -141,11 +141,11 @@ fn follower_acks_only_after_sync() {
 /// sync.
 #[test]
 fn leader_counts_itself_only_after_sync() {
-    let mut node = Lone::leading();
+    let mut node = NodeUnderTest::new_leader();
     node.hold_disk();
-    node.cluster.propose(ME, &["a"]);
-    assert_eq!(appends(&node.said(), 2), [(1, vec![2], 1)]);
-    node.hear(2, 1, accepted(2));
+    node.cluster.propose(OWN_ID, &["a"]);
+    assert_eq!(appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    node.receive_message(2, 1, accepted(2));
     assert_eq!(
         node.status().committed,
         Index(1),
@@ -160,12 +160,12 @@ fn leader_counts_itself_only_after_sync() {
 
 /// Thesis §10.2.1: two followers are a majority without the leader's disk; the leader applies later.
 #[test]
-fn followers_commit_without_the_leaders_disk() {
-    let mut node = Lone::leading();
+fn followers_commit_without_leader_sync() {
+    let mut node = NodeUnderTest::new_leader();
     node.hold_disk();
-    node.cluster.propose(ME, &["a"]);
-    node.hear(2, 1, accepted(2));
-    node.hear(3, 1, accepted(2));
+    node.cluster.propose(OWN_ID, &["a"]);
+    node.receive_message(2, 1, accepted(2));
+    node.receive_message(3, 1, accepted(2));
     assert_eq!(
         (node.status().committed, node.status().applied),
         (Index(2), Index(1))
@@ -177,32 +177,32 @@ fn followers_commit_without_the_leaders_disk() {
 /// Paper §5.4.2, figure 8, R3: an entry of an older term is not committed by counting replicas, but only by committing
 /// a later entry of the current term.
 #[test]
-fn older_terms_commit_only_beneath_the_own() {
-    let mut node = Lone::new();
-    node.hear(3, 2, append(&[1, 2], 0, 0));
+fn older_terms_commit_only_with_current_term_entry() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(3, 2, append(&[1, 2], 0, 0));
     node.tick(30);
-    node.said();
-    node.win();
+    node.take_sent();
+    node.win_election();
     let leader = node.status();
     assert_eq!((leader.term, leader.last), (Term(3), Index(3)));
-    node.hear(2, 3, accepted(2));
+    node.receive_message(2, 3, accepted(2));
     assert_eq!(
         node.status().committed,
         Index(0),
         "a majority holds entry 2, but it is of term 2"
     );
-    node.hear(2, 3, accepted(3));
+    node.receive_message(2, 3, accepted(3));
     assert_eq!(node.status().committed, Index(3));
 }
 
 /// Thesis §10.2.2: appends are pipelined up to the window size (R14: the window reopens).
 #[test]
-fn appends_are_pipelined_within_the_window() {
-    let mut node = Lone::leading();
+fn appends_are_pipelined_within_window() {
+    let mut node = NodeUnderTest::new_leader();
     for payload in ["a", "b", "c", "d", "e", "f"] {
-        node.cluster.propose(ME, &[payload]);
+        node.cluster.propose(OWN_ID, &[payload]);
     }
-    let sent: Vec<_> = appends(&node.said(), 2)
+    let sent: Vec<_> = appends(&node.take_sent(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -211,8 +211,8 @@ fn appends_are_pipelined_within_the_window() {
         [vec![2], vec![3], vec![4], vec![5]],
         "four appends are the window"
     );
-    node.hear(2, 1, accepted(3));
-    let sent: Vec<_> = appends(&node.said(), 2)
+    node.receive_message(2, 1, accepted(3));
+    let sent: Vec<_> = appends(&node.take_sent(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -225,12 +225,12 @@ fn appends_are_pipelined_within_the_window() {
 
 /// R14: the last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss.
 #[test]
-fn a_lost_append_is_found_by_the_next_heartbeat() {
-    let mut node = Lone::leading();
-    node.cluster.propose(ME, &["a"]);
-    node.said();
+fn lost_append_is_detected_by_next_heartbeat() {
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.propose(OWN_ID, &["a"]);
+    node.take_sent();
     node.tick(2);
-    let round = node.said().iter().find_map(|(_, body)| match body {
+    let round = node.take_sent().iter().find_map(|(_, body)| match body {
         Body::Heartbeat(Heartbeat { round, .. }) => Some(*round),
         _ => None,
     });
@@ -238,13 +238,13 @@ fn a_lost_append_is_found_by_the_next_heartbeat() {
         round: round.unwrap(),
         durable: Index(1),
     };
-    node.hear(2, 1, Body::HeartbeatReply(reply));
+    node.receive_message(2, 1, Body::HeartbeatReply(reply));
     assert_eq!(
-        appends(&node.said(), 2),
+        appends(&node.take_sent(), 2),
         [(2, vec![], 1)],
         "asks before it sends anything twice"
     );
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::AppendReply(AppendReply::Rejected {
@@ -252,17 +252,17 @@ fn a_lost_append_is_found_by_the_next_heartbeat() {
             hint: id(1, 1),
         }),
     );
-    assert_eq!(appends(&node.said(), 2), [(1, vec![2], 1)]);
+    assert_eq!(appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
 }
 
 /// Design: the leader announces a new commit index immediately, in a separate message if there is nothing else to send.
 #[test]
-fn the_commit_index_is_told_at_once() {
-    let mut node = Lone::leading();
-    node.cluster.propose(ME, &["a"]);
-    node.said();
-    node.hear(2, 1, accepted(2));
-    let said = node.said();
+fn commit_index_is_announced_immediately() {
+    let mut node = NodeUnderTest::new_leader();
+    node.cluster.propose(OWN_ID, &["a"]);
+    node.take_sent();
+    node.receive_message(2, 1, accepted(2));
+    let said = node.take_sent();
     assert_eq!(
         (appends(&said, 2), appends(&said, 3)),
         (vec![(2, vec![], 2)], vec![(2, vec![], 2)])
@@ -272,25 +272,25 @@ fn the_commit_index_is_told_at_once() {
 /// Design: a follower does not respond to a commit announcement. It does respond to a retransmitted append, because the
 /// leader is then missing the acknowledgement.
 #[test]
-fn the_commit_index_is_not_acknowledged() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1], 0, 0));
-    assert_eq!(node.said(), [(2, accepted(2))]);
-    node.hear(2, 1, append(&[1, 1], 2, 2));
-    assert_eq!((node.said(), node.status().committed), (vec![], Index(2)));
-    node.hear(2, 1, append(&[1, 1], 2, 2));
-    assert_eq!(node.said(), [(2, accepted(2))]);
+fn commit_announcement_is_not_acknowledged() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1], 0, 0));
+    assert_eq!(node.take_sent(), [(2, accepted(2))]);
+    node.receive_message(2, 1, append(&[1, 1], 2, 2));
+    assert_eq!((node.take_sent(), node.status().committed), (vec![], Index(2)));
+    node.receive_message(2, 1, append(&[1, 1], 2, 2));
+    assert_eq!(node.take_sent(), [(2, accepted(2))]);
 }
 
 /// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a heartbeat round that started after the read
 /// arrived.
 #[test]
-fn a_read_waits_for_the_no_op_and_a_later_round() {
-    let mut node = Lone::new();
-    node.win();
-    node.cluster.read(ME);
+fn read_waits_for_no_op_and_later_heartbeat_round() {
+    let mut node = NodeUnderTest::new();
+    node.win_election();
+    node.cluster.read(OWN_ID);
     node.tick(2);
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::HeartbeatReply(HeartbeatReply {
@@ -300,12 +300,12 @@ fn a_read_waits_for_the_no_op_and_a_later_round() {
     );
     let is_read = |line: &String| line.contains("read ");
     assert!(
-        !node.happened().iter().any(is_read),
+        !node.take_transcript().iter().any(is_read),
         "served before the no-op was committed"
     );
-    node.hear(2, 1, accepted(1));
-    assert!(!node.happened().iter().any(is_read));
-    node.hear(
+    node.receive_message(2, 1, accepted(1));
+    assert!(!node.take_transcript().iter().any(is_read));
+    node.receive_message(
         2,
         1,
         Body::HeartbeatReply(HeartbeatReply {
@@ -314,10 +314,10 @@ fn a_read_waits_for_the_no_op_and_a_later_round() {
         }),
     );
     assert!(
-        !node.happened().iter().any(is_read),
+        !node.take_transcript().iter().any(is_read),
         "an echo of an earlier round proves nothing"
     );
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::HeartbeatReply(HeartbeatReply {
@@ -326,17 +326,20 @@ fn a_read_waits_for_the_no_op_and_a_later_round() {
         }),
     );
     assert_eq!(
-        node.happened().into_iter().filter(is_read).collect::<Vec<_>>(),
+        node.take_transcript()
+            .into_iter()
+            .filter(is_read)
+            .collect::<Vec<_>>(),
         ["1 read 1 at 1"]
     );
 }
 
 /// Paper §7: a snapshot whose last entry is already in the log leaves the log unchanged, including its tail.
 #[test]
-fn a_snapshot_never_removes_a_matching_tail() {
-    let mut node = Lone::new();
-    node.hear(2, 1, append(&[1, 1, 1, 1], 0, 1));
-    node.said();
+fn snapshot_keeps_matching_log_tail() {
+    let mut node = NodeUnderTest::new();
+    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 1));
+    node.take_sent();
     let all = entries(&[1, 1, 1, 1]);
     let meta = SnapshotMeta {
         last: all[2].id,
@@ -351,14 +354,14 @@ fn a_snapshot_never_removes_a_matching_tail() {
         data: Bytes::new(),
         checksum: crc32fast::hash(b""),
     };
-    node.hear(2, 1, Body::Snapshot(chunk));
+    node.receive_message(2, 1, Body::Snapshot(chunk));
     let reply = SnapshotReply {
         last: id(1, 3),
         next_offset: 4,
         asked: None,
         installed: Some(Index(3)),
     };
-    assert_eq!(node.said(), [(2, Body::SnapshotReply(reply))]);
+    assert_eq!(node.take_sent(), [(2, Body::SnapshotReply(reply))]);
     assert_eq!(
         (node.status().last, node.status().committed),
         (Index(4), Index(3))

@@ -5,7 +5,7 @@ use raft::{Config, SnapshotChunk, SnapshotMeta, SnapshotReply};
 use std::collections::VecDeque;
 
 /// Compacts the log of node 1, even if a member still needs the entries.
-fn cut(cluster: &mut Cluster, index: u64) {
+fn force_compaction(cluster: &mut Cluster, index: u64) {
     cluster.step(1, Input::KeepMax(0));
     cluster.step(1, Input::Compact(Index(index)));
     cluster.step(1, Input::KeepMax(u64::MAX));
@@ -15,13 +15,13 @@ fn cut(cluster: &mut Cluster, index: u64) {
 /// R15: writes and compactions continue while a snapshot is being created. The log must not be compacted beyond the
 /// snapshot. Otherwise this snapshot, and every later one, would be outdated on completion.
 #[test]
-fn the_log_waits_for_a_snapshot_that_is_being_made() {
+fn compaction_waits_for_pending_snapshot() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
     cluster.settle();
-    cut(&mut cluster, 4);
+    force_compaction(&mut cluster, 4);
     cluster.restart(3, |_, _| {});
     cluster.hold_snapshots(1, true);
     cluster.tick(1, 2);
@@ -44,8 +44,8 @@ fn the_log_waits_for_a_snapshot_that_is_being_made() {
 /// R15: the log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
 /// finally the leader is notified.
 #[test]
-fn a_snapshot_is_installed_in_order() {
-    let mut node = Lone::new();
+fn snapshot_install_steps_are_ordered() {
+    let mut node = NodeUnderTest::new();
     let meta = SnapshotMeta {
         last: id(1, 9),
         checksum: Checksum(99),
@@ -53,12 +53,12 @@ fn a_snapshot_is_installed_in_order() {
         size_bytes: 9,
         file_checksum: crc32fast::hash(b"snapshot "),
     };
-    node.hear(2, 1, append(&[1], 0, 0));
-    node.said();
+    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.take_sent();
     node.hold_disk();
     let data = Bytes::from_static(b"snapshot ");
     let checksum = crc32fast::hash(&data);
-    node.hear(
+    node.receive_message(
         2,
         1,
         Body::Snapshot(SnapshotChunk {
@@ -84,7 +84,7 @@ fn a_snapshot_is_installed_in_order() {
         (Index(9), Index(9), Index(9))
     );
     let story: Vec<String> = node
-        .happened()
+        .take_transcript()
         .into_iter()
         .filter(|line| line.starts_with('1'))
         .collect();
@@ -99,7 +99,7 @@ fn a_snapshot_is_installed_in_order() {
         asked: None,
         installed: Some(Index(9)),
     };
-    assert_eq!(node.said().pop(), Some((2, Body::SnapshotReply(installed))));
+    assert_eq!(node.take_sent().pop(), Some((2, Body::SnapshotReply(installed))));
 }
 
 /// Writes entries, and allows the log to be compacted up to the applied index.
@@ -113,19 +113,19 @@ fn write_and_compact(cluster: &mut Cluster, texts: &[&str]) {
 /// Writes continue while a member takes sixty election timeouts to install a snapshot. The leader retains its log, so
 /// one installation is enough. The log is compacted when the member has caught up.
 #[test]
-fn a_long_install_is_done_once() {
+fn slow_install_is_not_repeated() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
     cluster.settle();
-    cut(&mut cluster, 4);
+    force_compaction(&mut cluster, 4);
     cluster.restart(3, |_, _| {});
     let mut installs = 0;
     for _ in 0..3 {
         cluster.hold_snapshots(3, true);
         for step in 0..60 * small_config().election_ticks {
-            cluster.pass(1);
+            cluster.tick_all(1);
             if step % 10 == 0 {
                 write_and_compact(&mut cluster, &["x"]);
             }
@@ -137,23 +137,23 @@ fn a_long_install_is_done_once() {
     let (leader, member) = (cluster.node(1).raft.status(), cluster.node(3).raft.status());
     assert_eq!(member.last, leader.last);
     write_and_compact(&mut cluster, &["x"]);
-    cluster.pass(2 * small_config().election_ticks);
+    cluster.tick_all(2 * small_config().election_ticks);
     let leader = cluster.node(1).raft.status();
     assert_eq!(leader.base, leader.last, "nobody needs the log any more");
 }
 
 /// Free disk space limits how much log is retained for a member.
 #[test]
-fn a_log_that_grows_too_long_waits_for_nobody() {
+fn oversized_log_is_compacted_despite_lagging_member() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
     cluster.settle();
-    cut(&mut cluster, 4);
+    force_compaction(&mut cluster, 4);
     cluster.restart(3, |_, _| {});
     cluster.hold_snapshots(3, true);
-    cluster.pass(20);
+    cluster.tick_all(20);
     for _ in 0..20 {
         write_and_compact(&mut cluster, &["x"]);
     }
@@ -164,7 +164,7 @@ fn a_log_that_grows_too_long_waits_for_nobody() {
     assert!(status.last.0 - status.base.0 <= 1 + 500 / Entry::OVERHEAD_BYTES as u64);
     cluster.step(1, Input::KeepMax(u64::MAX));
     cluster.hold_snapshots(3, false);
-    cluster.pass(100);
+    cluster.tick_all(100);
     assert_eq!(
         cluster.node(3).raft.status().last,
         cluster.node(1).raft.status().last
@@ -214,7 +214,7 @@ impl SlowLink {
 
 /// Transfers a snapshot over a slow link. Returns the number of chunks in the snapshot and the number of chunks
 /// transmitted.
-fn carry_snapshot(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
+fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.crash(3);
@@ -223,7 +223,7 @@ fn carry_snapshot(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
         cluster.settle();
     }
     let applied = cluster.node(1).raft.status().applied;
-    cut(&mut cluster, applied.0);
+    force_compaction(&mut cluster, applied.0);
     cluster.restart(3, |_, _| {});
     let mut link = SlowLink {
         ticks_per_piece,
@@ -248,7 +248,7 @@ fn carry_snapshot(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
 
 /// On a slow link, a chunk takes longer than an election timeout. It must not be retransmitted for that reason.
 #[test]
-fn a_slow_link_carries_each_piece_once() {
+fn slow_link_transfers_each_chunk_once() {
     let Config { election_ticks, .. } = small_config();
     for ticks_per_piece in [
         1,
@@ -258,7 +258,7 @@ fn a_slow_link_carries_each_piece_once() {
         50 * election_ticks,
     ] {
         for is_receiver_old in [false, true] {
-            let (needed, carried) = carry_snapshot(ticks_per_piece, is_receiver_old);
+            let (needed, carried) = transfer_over_slow_link(ticks_per_piece, is_receiver_old);
             assert!(needed > 50);
             let setting = format!("{ticks_per_piece} ticks for a piece, old receiver: {is_receiver_old}");
             assert_eq!(carried, needed, "{setting}");
@@ -269,21 +269,23 @@ fn a_slow_link_carries_each_piece_once() {
 /// A delayed response rewinds the leader to chunks that the member already has. The next response reports the member's
 /// actual progress, and the leader continues from there.
 #[test]
-fn a_late_answer_does_not_end_a_snapshot() {
-    let mut leader = Lone::leading();
+fn late_response_does_not_abort_snapshot_transfer() {
+    let mut leader = NodeUnderTest::new_leader();
     for n in 0..40_u64 {
         leader
             .cluster
-            .propose(ME, &[&format!("some text of a config {n}")]);
-        leader.hear(2, 1, accepted(2 + n));
+            .propose(OWN_ID, &[&format!("some text of a config {n}")]);
+        leader.receive_message(2, 1, accepted(2 + n));
     }
-    cut(&mut leader.cluster, 41);
+    force_compaction(&mut leader.cluster, 41);
     let rejected = AppendReply::Rejected {
         asked: Index(1),
         hint: EntryId::default(),
     };
-    leader.hear_from(restarted(3), 1, Body::AppendReply(rejected));
-    let (last, first) = pieces(&mut leader).pop().expect("the member needs a snapshot");
+    leader.receive_message_from(restarted(3), 1, Body::AppendReply(rejected));
+    let (last, first) = take_sent_chunks(&mut leader)
+        .pop()
+        .expect("the member needs a snapshot");
     let answer = |next_offset, asked| {
         Body::SnapshotReply(SnapshotReply {
             last,
@@ -293,20 +295,22 @@ fn a_late_answer_does_not_end_a_snapshot() {
         })
     };
     assert_eq!(first, 0);
-    leader.hear_from(restarted(3), 1, answer(0, 0));
+    leader.receive_message_from(restarted(3), 1, answer(0, 0));
     let mut reached = 0;
     while reached < 10 * small_config().chunk_bytes_max as u64 {
-        let (_, offset) = pieces(&mut leader).pop().expect("a next piece");
+        let (_, offset) = take_sent_chunks(&mut leader).pop().expect("a next piece");
         reached = offset + small_config().chunk_bytes_max as u64;
-        leader.hear_from(restarted(3), 1, answer(reached, offset));
+        leader.receive_message_from(restarted(3), 1, answer(reached, offset));
     }
-    pieces(&mut leader);
+    take_sent_chunks(&mut leader);
     let early = small_config().chunk_bytes_max as u64;
-    leader.hear_from(restarted(3), 1, answer(early, reached));
-    let (_, repeated) = pieces(&mut leader).pop().expect("what seems to be lost");
+    leader.receive_message_from(restarted(3), 1, answer(early, reached));
+    let (_, repeated) = take_sent_chunks(&mut leader)
+        .pop()
+        .expect("what seems to be lost");
     assert!(repeated < reached);
-    leader.hear_from(restarted(3), 1, answer(reached, early));
-    let next: Vec<u64> = pieces(&mut leader)
+    leader.receive_message_from(restarted(3), 1, answer(reached, early));
+    let next: Vec<u64> = take_sent_chunks(&mut leader)
         .into_iter()
         .map(|(_, offset)| offset)
         .collect();
@@ -321,8 +325,8 @@ fn restarted(id: u64) -> Sender {
 }
 
 /// The snapshot chunks sent since the last call, each as the snapshot's last entry and the chunk's offset.
-fn pieces(leader: &mut Lone) -> Vec<(EntryId, u64)> {
-    let said = leader.said().into_iter();
+fn take_sent_chunks(leader: &mut NodeUnderTest) -> Vec<(EntryId, u64)> {
+    let said = leader.take_sent().into_iter();
     said.filter_map(|(_, body)| match body {
         Body::Snapshot(chunk) => Some((chunk.meta.last, chunk.offset)),
         _ => None,

@@ -5,11 +5,11 @@ use raft::Index;
 
 use super::super::machine::Machine;
 use super::state_machine_safety::History;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// Compares a member's final state with the history. [`super::exactly_once`] ensures that the history contains every
 /// acknowledged write, and [`super::state_machine_safety`] that the state matches its applied index.
-pub(crate) fn check(history: &History, told: Index, member: raft::NodeId, machine: &Machine) -> Checked {
+pub(crate) fn check(history: &History, told: Index, member: raft::NodeId, machine: &Machine) -> CheckResult {
     let applied = machine.applied.id.index;
     if applied < told || applied != history.last() {
         let text = format!(
@@ -18,5 +18,5 @@ pub(crate) fn check(history: &History, told: Index, member: raft::NodeId, machin
         );
         return Err(Violation::new("acknowledged_writes", text));
     }
-    history.holds(machine)
+    history.check_loaded_state(machine)
 }

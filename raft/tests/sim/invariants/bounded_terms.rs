@@ -4,17 +4,17 @@
 use raft::{Configuration, Term};
 
 use super::suspects_do_not_count::Grants;
-use super::{Checked, Roll, Uid, Violation};
+use super::{CheckResult, MemberRegistry, Uid, Violation};
 
 /// Checks a campaign in `term`. `asked` is the term that results from a leader's `TimeoutNow`.
-pub(crate) fn campaigns(
-    roll: &Roll,
+pub(crate) fn check_campaign(
+    roll: &MemberRegistry,
     configuration: &Configuration,
     uid: Uid,
     term: Term,
     pre_grants: Grants,
     asked: Option<Term>,
-) -> Checked {
+) -> CheckResult {
     if asked == Some(term) || roll.is_quorum(configuration, pre_grants.of(term) | uid.bit()) {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use raft::{Configuration, Entry, Index, Persist, SnapshotMeta, Term};
 
 use super::super::machine::decode_configuration;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// The memberships in a node's log since its base, including submitted writes. The last one is in effect.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ impl Memberships {
     }
 
     /// The membership in effect; `None` if no membership is known.
-    pub(crate) fn in_force(&self) -> Option<&Arc<Configuration>> {
+    pub(crate) fn effective(&self) -> Option<&Arc<Configuration>> {
         self.entries.last().map(|(_, configuration)| configuration)
     }
 
@@ -70,8 +70,8 @@ impl Memberships {
     pub(crate) fn append(&mut self, entry: &Entry) -> Result<Index, Violation> {
         let next = decode_configuration(&entry.payload);
         let before = self.index();
-        if let Some(previous) = self.in_force() {
-            follows(previous, &next)?;
+        if let Some(previous) = self.effective() {
+            check_transition(previous, &next)?;
         }
         if self.entries.len() > 8 {
             self.entries.remove(0);
@@ -81,26 +81,26 @@ impl Memberships {
     }
 
     /// Checks that the membership reported by the core matches its log.
-    pub(crate) fn reported(&self, configuration: &Configuration) -> Checked {
+    pub(crate) fn check_reported(&self, configuration: &Configuration) -> CheckResult {
         if self
-            .in_force()
+            .effective()
             .is_some_and(|in_force| **in_force == *configuration)
         {
             return Ok(());
         }
-        let text = format!("reported {configuration:?}, the log says {:?}", self.in_force());
+        let text = format!("reported {configuration:?}, the log says {:?}", self.effective());
         Err(Violation::new("configuration_safety", text))
     }
 }
 
 /// Checks a membership that a leader has appended: both the previous membership and an entry of the leader's term must
 /// be committed.
-pub(crate) fn appended_by_leader(
+pub(crate) fn check_leader_append(
     term: Term,
     before: Index,
     commit: Index,
     commit_term: Option<Term>,
-) -> Checked {
+) -> CheckResult {
     if before > commit {
         let text = format!("a change is appended while the one at {before} is not committed ({commit})");
         return Err(Violation::new("configuration_safety", text));
@@ -113,7 +113,7 @@ pub(crate) fn appended_by_leader(
 }
 
 /// Checks that `next` is a valid successor of `previous`.
-fn follows(previous: &Configuration, next: &Configuration) -> Checked {
+fn check_transition(previous: &Configuration, next: &Configuration) -> CheckResult {
     let legal = match (previous.outgoing.is_empty(), next.outgoing.is_empty()) {
         (true, true) => previous.voters.symmetric_difference(&next.voters).count() <= 1,
         (true, false) => next.outgoing == previous.voters,

@@ -5,17 +5,17 @@
 use raft::{AppendReply, Body, EntryId, Index, Message, NodeId};
 
 use super::super::disk::Disk;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// Checks a message to `to` against the disk of its sender.
-pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) -> Checked {
+pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) -> CheckResult {
     let kept = match &message.body {
         Body::Vote(request) => {
             let vote = disk.durable_vote();
             let voted = vote.term > request.term || (vote.term == request.term && vote.vote == Some(from));
             // A candidate that has an entry of the requested term has already lost the election to that term's leader.
             let is_over = vote.term > request.term || disk.durable_log().last().id.term >= request.term;
-            voted && (is_over || holds(disk, request.last))
+            voted && (is_over || has_durable_entry(disk, request.last))
         }
         Body::VoteReply(reply) if reply.granted => {
             let vote = disk.durable_vote();
@@ -24,9 +24,9 @@ pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) ->
         Body::AppendReply(AppendReply::Accepted { matched }) => {
             // A later term may have truncated entries that were acknowledged in an earlier one.
             let term = disk.durable_vote().term;
-            term > message.term || (term == message.term && reaches(disk, *matched))
+            term > message.term || (term == message.term && is_durable_up_to(disk, *matched))
         }
-        Body::SnapshotReply(reply) => reply.installed.is_none_or(|index| reaches(disk, index)),
+        Body::SnapshotReply(reply) => reply.installed.is_none_or(|index| is_durable_up_to(disk, index)),
         _ => true,
     };
     if kept {
@@ -40,11 +40,11 @@ pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) ->
     Err(Violation::new("durable_promises", text))
 }
 
-fn reaches(disk: &Disk, index: Index) -> bool {
+fn is_durable_up_to(disk: &Disk, index: Index) -> bool {
     disk.durable_log().last().id.index >= index
 }
 
-fn holds(disk: &Disk, id: EntryId) -> bool {
+fn has_durable_entry(disk: &Disk, id: EntryId) -> bool {
     let log = disk.durable_log();
     id.index < log.base.id.index || log.at(id.index).is_some_and(|at| at.id == id)
 }

@@ -2,7 +2,7 @@
 
 use raft::Term;
 
-use super::{Checked, Uid, Violation, WordMap};
+use super::{CheckResult, Uid, Violation, WordMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ElectionSafety {
@@ -11,7 +11,7 @@ pub(crate) struct ElectionSafety {
 
 impl ElectionSafety {
     /// Records that a node is the leader of a term, or sends messages as its leader.
-    pub(crate) fn leads(&mut self, uid: Uid, term: Term) -> Checked {
+    pub(crate) fn leads(&mut self, uid: Uid, term: Term) -> CheckResult {
         let leader = *self.leaders.entry(term.0).or_insert(uid);
         if leader != uid {
             let text = format!(

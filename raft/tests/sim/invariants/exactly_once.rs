@@ -4,7 +4,7 @@
 use raft::Index;
 
 use super::super::machine::Outcome;
-use super::{Checked, Violation, WordMap};
+use super::{CheckResult, Violation, WordMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
@@ -15,7 +15,7 @@ pub(crate) struct ExactlyOnce {
 impl ExactlyOnce {
     /// Records the outcome of the first application of an index. [`super::state_machine_safety`] ensures that later
     /// ones are identical.
-    pub(crate) fn applied(&mut self, index: Index, outcome: Outcome) -> Checked {
+    pub(crate) fn applied(&mut self, index: Index, outcome: Outcome) -> CheckResult {
         let Outcome::Written { op, stamp, .. } = outcome else {
             return Ok(());
         };
@@ -29,7 +29,7 @@ impl ExactlyOnce {
     }
 
     /// Checks an operation that is being acknowledged to its client.
-    pub(crate) fn answered(&self, stamp: u64) -> Checked {
+    pub(crate) fn check_acknowledged(&self, stamp: u64) -> CheckResult {
         if self.effects.contains_key(&stamp) {
             return Ok(());
         }

@@ -4,11 +4,11 @@
 use raft::NodeId;
 
 use super::super::disk::Disk;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// Checks a node after it was opened or contacted by its leader. `newly_suspect` is true if that raised a suspicion.
-pub(crate) fn check(id: NodeId, disk: &Disk, newly_suspect: bool) -> Checked {
-    if newly_suspect && !disk.is_harmed() {
+pub(crate) fn check(id: NodeId, disk: &Disk, newly_suspect: bool) -> CheckResult {
+    if newly_suspect && !disk.has_lost_data() {
         let text = format!(
             "node {id} is suspect and its disk was never harmed: {:?}",
             disk.mark

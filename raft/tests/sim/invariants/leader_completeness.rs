@@ -4,7 +4,7 @@
 use raft::{Index, LogBase, Term};
 
 use super::state_machine_safety::History;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// Checks a node that has become the leader of `term`. `held(index)` looks up its log, including the base. Entries up
 /// to `base` exist only in its state machine.
@@ -13,7 +13,7 @@ pub(crate) fn check(
     term: Term,
     base: Index,
     held: impl FnOnce(Index) -> Option<LogBase>,
-) -> Checked {
+) -> CheckResult {
     // Find the newest entry known to be committed before this term. The terms in which entries were first applied are
     // nearly ordered by index (except for entries in flight), so a short backward scan is enough.
     let mut index = history.last();
@@ -38,7 +38,7 @@ pub(crate) fn check(
 }
 
 /// Checks the first commit of a leader. `entry_term` is the term of the newest committed entry.
-pub(crate) fn first_commit(term: Term, entry_term: Term) -> Checked {
+pub(crate) fn first_commit(term: Term, entry_term: Term) -> CheckResult {
     if entry_term == term {
         return Ok(());
     }

@@ -5,32 +5,32 @@
 use raft::Index;
 
 use super::super::machine::KEYS_MAX;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// The newest state that any client has observed so far.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct ClientObservations {
     /// Highest index of an acknowledged write or a served read.
     pub(crate) index: Index,
     /// Highest version of each key in any response.
     pub(crate) versions: [u64; KEYS_MAX],
 }
 
-impl Told {
+impl ClientObservations {
     /// Records a key version that was returned to a client.
-    pub(crate) fn tell(&mut self, key: u8, version: u64) {
+    pub(crate) fn observe_version(&mut self, key: u8, version: u64) {
         let known = &mut self.versions[usize::from(key)];
         *known = (*known).max(version);
     }
 
     /// Records an index that was exposed by a response.
-    pub(crate) fn tell_index(&mut self, index: Index) {
+    pub(crate) fn observe_index(&mut self, index: Index) {
         self.index = self.index.max(index);
     }
 }
 
 /// Checks a read index returned by the core. `before` is the state that clients had observed when the read started.
-pub(crate) fn index(before: &Told, index: Index) -> Checked {
+pub(crate) fn index(before: &ClientObservations, index: Index) -> CheckResult {
     if index >= before.index {
         return Ok(());
     }
@@ -42,7 +42,7 @@ pub(crate) fn index(before: &Told, index: Index) -> Checked {
 }
 
 /// Checks the key version that a read returns.
-pub(crate) fn served(before: &Told, key: u8, version: u64) -> Checked {
+pub(crate) fn check_served_read(before: &ClientObservations, key: u8, version: u64) -> CheckResult {
     let known = before.versions[usize::from(key)];
     if version >= known {
         return Ok(());

@@ -8,7 +8,7 @@ use raft::{Entry, EntryId};
 use super::{Uid, Violation, WordMap};
 
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct SeenEntry {
     checksum: u32,
     /// Members that stored the entry durably while they were not suspect.
     holders: u64,
@@ -16,17 +16,17 @@ struct Seen {
 
 #[derive(Debug, Default)]
 pub(crate) struct LogMatching {
-    entries: WordMap<(u64, u64), Seen>,
+    entries: WordMap<(u64, u64), SeenEntry>,
 }
 
 impl LogMatching {
     /// Records that a node has appended this entry. Returns whether it is the first node to do so.
-    pub(crate) fn taken(&mut self, entry: &Entry) -> Result<bool, Violation> {
+    pub(crate) fn record_append(&mut self, entry: &Entry) -> Result<bool, Violation> {
         let checksum = entry.checksum.0;
         let mut fresh = false;
         let seen = self.entries.entry(key(entry.id)).or_insert_with(|| {
             fresh = true;
-            Seen { checksum, holders: 0 }
+            SeenEntry { checksum, holders: 0 }
         });
         if seen.checksum != checksum {
             let text = format!(
@@ -40,7 +40,7 @@ impl LogMatching {
     }
 
     /// Records that a non-suspect member has this entry on stable storage.
-    pub(crate) fn is_durable(&mut self, entry: &Entry, uid: Uid) {
+    pub(crate) fn record_durable(&mut self, entry: &Entry, uid: Uid) {
         if let Some(seen) = self.entries.get_mut(&key(entry.id)) {
             seen.holders |= uid.bit();
         }

@@ -4,7 +4,8 @@
 pub(crate) mod acknowledged_writes;
 pub(crate) mod bounded_terms;
 pub(crate) mod configuration_safety;
-pub(crate) mod definite_refusals;
+pub(crate) mod deferrable_ticks;
+pub(crate) mod definite_rejections;
 pub(crate) mod durable_promises;
 pub(crate) mod election_safety;
 pub(crate) mod exactly_once;
@@ -14,7 +15,6 @@ pub(crate) mod linearizable_reads;
 pub(crate) mod log_matching;
 pub(crate) mod monotone_progress;
 pub(crate) mod quorum_durability;
-pub(crate) mod spare_ticks;
 pub(crate) mod state_machine_safety;
 pub(crate) mod suspects_do_not_count;
 
@@ -39,7 +39,7 @@ impl Violation {
 }
 
 /// Result of a check: success, or the first violation.
-pub(crate) type Checked = Result<(), Violation>;
+pub(crate) type CheckResult = Result<(), Violation>;
 
 /// Number of one incarnation of a member, so that a set of members fits into a `u64` bit set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,9 +53,9 @@ impl Uid {
 
 /// All members seen so far. The limit is 64; a simulation creates fewer.
 #[derive(Debug, Default)]
-pub(crate) struct Roll(Vec<(NodeId, Incarnation)>);
+pub(crate) struct MemberRegistry(Vec<(NodeId, Incarnation)>);
 
-impl Roll {
+impl MemberRegistry {
     /// Returns the number of a member, which is assigned on the first call.
     pub(crate) fn uid(&mut self, id: NodeId, incarnation: Incarnation) -> Uid {
         let known = self.0.iter().position(|entry| *entry == (id, incarnation));

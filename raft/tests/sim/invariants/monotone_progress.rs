@@ -4,7 +4,7 @@
 use raft::{Entry, Index, Term, Token};
 
 use super::super::disk::Disk;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// Cursors of one run of a process.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,28 +24,28 @@ impl Cursors {
     }
 
     /// Checks the term that the core reports.
-    pub(crate) fn term(&mut self, term: Term) -> Checked {
-        rises("term", self.term.0, term.0)?;
+    pub(crate) fn term(&mut self, term: Term) -> CheckResult {
+        check_monotonic("term", self.term.0, term.0)?;
         self.term = term;
         Ok(())
     }
 
     /// Checks the token of a submitted write.
-    pub(crate) fn token(&mut self, token: Token) -> Checked {
-        rises("token", self.token.0 + 1, token.0)?;
+    pub(crate) fn token(&mut self, token: Token) -> CheckResult {
+        check_monotonic("token", self.token.0 + 1, token.0)?;
         self.token = token;
         Ok(())
     }
 
     /// Checks the commit index in the hard state.
-    pub(crate) fn commit(&mut self, commit: Index) -> Checked {
-        rises("commit", self.commit.0, commit.0)?;
+    pub(crate) fn commit(&mut self, commit: Index) -> CheckResult {
+        check_monotonic("commit", self.commit.0, commit.0)?;
         self.commit = commit;
         Ok(())
     }
 }
 
-fn rises(what: &str, from: u64, to: u64) -> Checked {
+fn check_monotonic(what: &str, from: u64, to: u64) -> CheckResult {
     if to >= from {
         return Ok(());
     }
@@ -56,7 +56,7 @@ fn rises(what: &str, from: u64, to: u64) -> Checked {
 }
 
 /// Checks an entry that the core emits to be applied after `previous`.
-pub(crate) fn applies(disk: &Disk, previous: Index, entry: &Entry) -> Checked {
+pub(crate) fn check_apply(disk: &Disk, previous: Index, entry: &Entry) -> CheckResult {
     if entry.index() != previous.next() {
         let text = format!("index {} is to be applied after {previous}", entry.index());
         return Err(Violation::new("monotone_progress", text));

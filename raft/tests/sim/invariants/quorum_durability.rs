@@ -4,16 +4,16 @@
 use raft::{Configuration, EntryId};
 
 use super::log_matching::LogMatching;
-use super::{Checked, Roll, Violation};
+use super::{CheckResult, MemberRegistry, Violation};
 
 /// Checks an entry that a leader is the first to emit for applying. `configurations` are its current and previous
 /// memberships, one of which was in effect at the time of the commit.
 pub(crate) fn check<'a>(
-    roll: &Roll,
+    roll: &MemberRegistry,
     logs: &LogMatching,
     id: EntryId,
     configurations: impl Iterator<Item = &'a Configuration>,
-) -> Checked {
+) -> CheckResult {
     let holders = logs.holders(id);
     let mut known = false;
     for configuration in configurations {

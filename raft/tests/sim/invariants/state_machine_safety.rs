@@ -4,7 +4,7 @@
 use raft::{Entry, EntryId, Index, LogBase, Term};
 
 use super::super::machine::Machine;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Committed {
@@ -62,7 +62,7 @@ impl History {
     }
 
     /// Checks a state that a node has loaded from a snapshot or recovered from disk.
-    pub(crate) fn holds(&self, machine: &Machine) -> Checked {
+    pub(crate) fn check_loaded_state(&self, machine: &Machine) -> CheckResult {
         if machine.applied.id == EntryId::default() {
             return Ok(());
         }
@@ -79,7 +79,7 @@ impl History {
     }
 }
 
-fn check(first: Committed, at: LogBase, fingerprint: u64) -> Checked {
+fn check(first: Committed, at: LogBase, fingerprint: u64) -> CheckResult {
     if first.at != at {
         let text = format!(
             "index {}: {:?} was applied, now {:?}",

@@ -5,10 +5,10 @@ use raft::{Body, Configuration, Index, Message, NodeId, Term};
 
 use super::super::disk::Disk;
 use super::state_machine_safety::History;
-use super::{Checked, Roll, Uid, Violation};
+use super::{CheckResult, MemberRegistry, Uid, Violation};
 
 /// Checks an outgoing message against the disk of its sender.
-pub(crate) fn message(message: &Message, disk: &Disk) -> Checked {
+pub(crate) fn message(message: &Message, disk: &Disk) -> CheckResult {
     let says = message.sender.suspicion;
     if disk.mark.suspicion.is_some() && says.is_none() && !disk.is_raising {
         let text = format!("a suspect hides it: {message:?}");
@@ -28,7 +28,7 @@ pub(crate) fn message(message: &Message, disk: &Disk) -> Checked {
 
 /// Checks a node whose suspicion was cleared: its disk must again contain all entries that were committed when the
 /// corruption was detected (R43, R44).
-pub(crate) fn cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &History) -> Checked {
+pub(crate) fn check_cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &History) -> CheckResult {
     let log = disk.durable_log();
     let committed = history.get(lost_at).map(|committed| committed.at);
     if lost_at < log.base.id.index || committed.is_none() || log.at(lost_at) == committed {
@@ -72,14 +72,14 @@ impl Grants {
 }
 
 /// Checks the votes of a node that has become the leader of `term`.
-pub(crate) fn elected(
-    roll: &Roll,
+pub(crate) fn check_elected_by_quorum(
+    roll: &MemberRegistry,
     configuration: &Configuration,
     uid: Uid,
     term: Term,
     grants: Grants,
     suspect: bool,
-) -> Checked {
+) -> CheckResult {
     if suspect || !roll.is_quorum(configuration, grants.of(term) | uid.bit()) {
         let text = format!(
             "member #{} leads term {term} with the votes {:#b}",

@@ -14,26 +14,26 @@ use tokio::sync::oneshot;
 
 use super::{TAG_HEADER, client_tag, name};
 use crate::grpc::connection::Client;
-use crate::grpc::dispatch::{Call, EncodedAnswer, Failure, Row, bad_body};
+use crate::grpc::dispatch::{Call, EncodedResponse, Failure, Row, bad_body};
 use crate::grpc::gateway::Gateway;
 use crate::grpc::guard::{self, Check};
-use crate::grpc::rights::Rights;
+use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
-use crate::service::access::Needs;
-use crate::service::access::review::Reviewed;
+use crate::service::access::AccessRequirement;
+use crate::service::access::review::PermissionReview;
 use crate::service::clients::Clients;
-use crate::service::config::Reading;
-use crate::service::config::listen::Listened;
-use crate::service::config::watch::{ConfigWatch, Notice, Pusher, Who};
+use crate::service::config::ServedVersion;
+use crate::service::config::listen::ListenedConfig;
+use crate::service::config::watch::{ConfigNotification, ConfigWatch, ListenerInfo, Pusher};
 use domain::access::{Action, Resource};
-use domain::config::HeldVersion;
+use domain::config::ClientConfigVersion;
 use domain::model::ConfigKey;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// Timeout for the acknowledgement of a notification. When it expires, the notification counts as lost
 /// (nacos-protocol.md, "Pushes").
-const ACK_WITHIN: Duration = Duration::from_secs(3);
+const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The response borrows from the changed configs, which live only as long as the handler.
 pub(super) const ROWS: &[Row] = &[Row {
@@ -41,7 +41,7 @@ pub(super) const ROWS: &[Row] = &[Row {
     run: listen,
 }];
 
-fn listen(call: Call) -> BoxFuture<'static, EncodedAnswer> {
+fn listen(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         let request: ConfigBatchListenRequest<'_> = match call.payload.read() {
             Ok(request) => request,
@@ -50,18 +50,21 @@ fn listen(call: Call) -> BoxFuture<'static, EncodedAnswer> {
         let id = request.request_id.clone();
         let changed = changed(&call, &request).await;
         let answer = changed.as_deref().map(render).map_err(Clone::clone);
-        EncodedAnswer::of(answer, id)
+        EncodedResponse::of(answer, id)
     })
 }
 
-async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<Vec<Listened>, Failure> {
-    call.may_start()?;
+async fn changed(
+    call: &Call,
+    request: &ConfigBatchListenRequest<'_>,
+) -> Result<Vec<ListenedConfig>, Failure> {
+    call.check_admitted()?;
     let admitted = guard::admit(call, request).await;
     let entries = request.config_listen_contexts.iter().map(entry);
     let entries = entries.collect::<Result<Vec<_>, Failure>>();
     if !request.listen {
         admitted?;
-        if let Some(listening) = call.client.find_extension::<Listening>() {
+        if let Some(listening) = call.client.find_extension::<ConfigListenerState>() {
             listening.watch.unlisten(entries?.iter().map(|entry| &entry.key));
         }
         return Ok(Vec::new());
@@ -69,21 +72,21 @@ async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<
     // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
     call.check_not_evacuated()?;
     let rights = call.rights();
-    if !rights.are_known() {
+    if !rights.is_authenticated() {
         admitted.clone()?;
     }
-    let may_read = |entry: &Listened| rights.permit(&read(&entry.key));
+    let may_read = |entry: &ListenedConfig| rights.permit(&read(&entry.key));
     let (allowed, withheld): (Vec<_>, Vec<_>) = entries?.into_iter().partition(may_read);
-    let listening =
-        Listening::of(&call.client, &call.gateway, client_tag(call)).ok_or(Failure::unregistered())?;
+    let listening = ConfigListenerState::of(&call.client, &call.gateway, client_tag(call))
+        .ok_or(Failure::unregistered())?;
     if !withheld.is_empty() {
         let watch = &listening.watch;
         watch
             .withhold(withheld)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
-        call.connections().withholds_from(&call.client);
+        call.connections().mark_withheld(&call.client);
         if admitted.is_ok() {
-            guard::note_left_out(call);
+            guard::record_omitted(call);
         }
     }
     admitted?;
@@ -95,18 +98,21 @@ async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<
 }
 
 /// The permission required to be notified of a config.
-fn read(key: &ConfigKey) -> Needs<'_> {
-    Needs::Resource(Resource::config(key), Action::Read)
+fn read(key: &ConfigKey) -> AccessRequirement<'_> {
+    AccessRequirement::Resource(Resource::config(key), Action::Read)
 }
 
-fn entry(context: &ListenContext<'_>) -> Result<Listened, Failure> {
+fn entry(context: &ListenContext<'_>) -> Result<ListenedConfig, Failure> {
     let name = name(&context.tenant, &context.group, &context.data_id);
-    Ok(Listened::new(&name, HeldVersion::parse(&context.md5))?)
+    Ok(ListenedConfig::new(
+        &name,
+        ClientConfigVersion::parse(&context.md5),
+    )?)
 }
 
 /// The tenant must be present and spelled as in the request: SDKs use it as a cache key, and the Rust SDK cannot parse
 /// a response without it.
-fn render(changed: &[Listened]) -> ConfigChangeBatchListenResponse<'_> {
+fn render(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
     let changed = changed.iter().map(|entry| ChangedKey {
         group: entry.key.group().into(),
         data_id: entry.key.data_id().into(),
@@ -118,36 +124,36 @@ fn render(changed: &[Listened]) -> ConfigChangeBatchListenResponse<'_> {
     }
 }
 
-/// Records that the client reads a config over its connection. Returns whether [`has_received`] must be called.
-pub(super) fn has_read(call: &Call, key: &ConfigKey) -> bool {
-    let listening = call.client.find_extension::<Listening>();
-    listening.is_some_and(|listening| listening.watch.has_read(key))
+/// Records that the client reads a config over its connection. Returns whether [`record_received`] must be called.
+pub(super) fn record_read(call: &Call, key: &ConfigKey) -> bool {
+    let listening = call.client.find_extension::<ConfigListenerState>();
+    listening.is_some_and(|listening| listening.watch.record_read(key))
 }
 
 /// Records which version of a config the client has received over its connection.
-pub(super) fn has_received(call: &Call, key: &ConfigKey, reading: &Reading) {
-    if let Some(listening) = call.client.find_extension::<Listening>() {
-        listening.watch.has_received(key, reading.md5());
+pub(super) fn record_received(call: &Call, key: &ConfigKey, reading: &ServedVersion) {
+    if let Some(listening) = call.client.find_extension::<ConfigListenerState>() {
+        listening.watch.record_received(key, reading.md5());
     }
 }
 
 /// Called when a client has registered. Some SDKs send their listen requests only after a delay; until then, such a
 /// client is notified of all changes.
-pub(in crate::grpc) fn expect(client: &Arc<Client>, gateway: &Gateway) {
-    if who(client, None).comes_silently() {
+pub(in crate::grpc) fn expect_listeners(client: &Arc<Client>, gateway: &Gateway) {
+    if who(client, None).reports_configs_late() {
         let tag = client.setup.label(TAG_HEADER).filter(|tag| !tag.is_empty());
         // `None` if the client has already disconnected.
-        drop(Listening::of(client, gateway, tag));
+        drop(ConfigListenerState::of(client, gateway, tag));
     }
 }
 
 /// Called immediately before the client's stream ends. Some SDKs would take seconds to notice that. They are sent a
 /// config notification, so that they send a request and thereby connect to another node immediately.
-pub(in crate::grpc) fn part(client: &Client) {
-    let Some(listening) = client.find_extension::<Listening>() else {
+pub(in crate::grpc) fn prompt_reconnect(client: &Client) {
+    let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return;
     };
-    let Some(key) = listening.watch.parting_key() else {
+    let Some(key) = listening.watch.reconnect_trigger_key() else {
         return;
     };
     // A client that is not currently reading will notice later.
@@ -161,9 +167,13 @@ pub(in crate::grpc) fn part(client: &Client) {
 }
 
 /// Withholds configs that the client may not read, and resumes notifications for those that it may.
-pub(in crate::grpc) fn end_forbidden(client: &Client, gateway: &Gateway, rights: &Rights<'_>) -> Reviewed {
-    let Some(listening) = client.find_extension::<Listening>() else {
-        return Reviewed::default();
+pub(in crate::grpc) fn review_listeners(
+    client: &Client,
+    gateway: &Gateway,
+    rights: &ClientPermissions<'_>,
+) -> PermissionReview {
+    let Some(listening) = client.find_extension::<ConfigListenerState>() else {
+        return PermissionReview::default();
     };
     let mut may_read = |key: &ConfigKey| rights.permit(&read(key));
     gateway
@@ -175,13 +185,13 @@ pub(in crate::grpc) fn end_forbidden(client: &Client, gateway: &Gateway, rights:
 /// Returns whether the client listens to a config that it may not read.
 pub(in crate::grpc) fn has_forbidden(client: &Client, check: &mut Check<'_>) -> bool {
     let keys = client
-        .find_extension::<Listening>()
+        .find_extension::<ConfigListenerState>()
         .map(|listening| listening.watch.keys());
     keys.into_iter().flatten().any(|key| check(read(&key)).is_err())
 }
 
-fn who<'a>(client: &'a Client, tag: Option<&'a str>) -> Who<'a> {
-    Who {
+fn who<'a>(client: &'a Client, tag: Option<&'a str>) -> ListenerInfo<'a> {
+    ListenerInfo {
         id: &client.id,
         ip: &client.setup.client_ip,
         tag,
@@ -193,7 +203,7 @@ fn who<'a>(client: &'a Client, tag: Option<&'a str>) -> Who<'a> {
 }
 
 /// The configs to which a connection listens. Dropped together with the connection.
-struct Listening {
+struct ConfigListenerState {
     watch: Arc<ConfigWatch>,
     clients: Arc<Clients>,
     /// The address that the client reports.
@@ -202,23 +212,23 @@ struct Listening {
     _alive: oneshot::Sender<Infallible>,
 }
 
-impl Drop for Listening {
+impl Drop for ConfigListenerState {
     fn drop(&mut self) {
         self.clients
             .departures
-            .note(&self.ip, Vec::new(), self.watch.keys());
+            .record(&self.ip, Vec::new(), self.watch.keys());
     }
 }
 
-impl Listening {
+impl ConfigListenerState {
     /// The client's listener state. On its first listen request, creates the state and starts the notification task.
     /// `None` if the client is unregistered.
-    fn of(client: &Arc<Client>, gateway: &Gateway, tag: Option<&str>) -> Option<Arc<Listening>> {
+    fn of(client: &Arc<Client>, gateway: &Gateway, tag: Option<&str>) -> Option<Arc<ConfigListenerState>> {
         client.extension(|| {
             let services = Arc::clone(gateway.services());
             let watch = Arc::new(services.configs.open_watch(&who(client, tag)));
             let (alive, gone) = oneshot::channel::<Infallible>();
-            let pusher = ToClient {
+            let pusher = ConfigStreamPusher {
                 client: Arc::clone(client),
                 services: Arc::clone(&services),
             };
@@ -233,7 +243,7 @@ impl Listening {
                     }
                 }
             });
-            Listening {
+            ConfigListenerState {
                 watch,
                 clients: Arc::clone(&gateway.services().clients),
                 ip: client.setup.client_ip.clone(),
@@ -244,25 +254,25 @@ impl Listening {
 }
 
 /// Sends notifications over the client's stream.
-struct ToClient {
+struct ConfigStreamPusher {
     client: Arc<Client>,
     services: Arc<Services>,
 }
 
-impl Pusher for ToClient {
+impl Pusher for ConfigStreamPusher {
     /// NOTE: the client may not have presented its credentials yet. This SDK sends its first authenticated request up
     /// to a minute after a reconnect, and is notified of changes until then. A notification contains only the name of a
     /// config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
-        let rights = Rights::of(Some(&self.services.access), &self.client);
-        !rights.are_known() || rights.permit(&read(key))
+        let rights = ClientPermissions::of(Some(&self.services.access), &self.client);
+        !rights.is_authenticated() || rights.permit(&read(key))
     }
 
-    fn carry(&self, notice: Notice<'_>) -> impl Future<Output = bool> + Send + use<> {
+    fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.client);
         let (key, namespace) = (notice.key.clone(), Box::<str>::from(notice.namespace));
         async move {
-            let pushed = client.push(ACK_WITHIN, |id| ConfigChangeNotifyRequest {
+            let pushed = client.push(ACK_TIMEOUT, |id| ConfigChangeNotifyRequest {
                 request_id: Some(id),
                 data_id: key.data_id().into(),
                 group: key.group().into(),

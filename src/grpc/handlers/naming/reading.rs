@@ -6,11 +6,11 @@ use proto::nacos::naming::{
 };
 use proto::nacos::{self, Message, Response, Text};
 
-use super::connected::Connected;
+use super::client_state::NamingClientState;
 use super::{SERVICE_INFO, ready_for, service};
-use crate::grpc::dispatch::{Call, EncodedAnswer, Failure, Row, bad_body};
+use crate::grpc::dispatch::{Call, EncodedResponse, Failure, Row, bad_body};
 use crate::grpc::guard;
-use crate::service::naming::client::Form;
+use crate::service::naming::client::ResponseFormat;
 use crate::service::naming::filter;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
@@ -19,7 +19,7 @@ use engine::shared_json::SharedJson;
 
 /// Timestamp of the service in an error response. It is lower than all real timestamps, so that no SDK replaces its
 /// data. SDKs ignore 0.
-const NO_NEWS: i64 = 1;
+const STALE_TIMESTAMP: i64 = 1;
 
 /// Error responses contain a service without hosts: SDKs cannot parse these response types without a service, and treat
 /// an `ErrorResponse` as a broken connection.
@@ -34,7 +34,7 @@ pub(super) const ROWS: &[Row] = &[
     },
 ];
 
-fn query(call: Call) -> BoxFuture<'static, EncodedAnswer> {
+fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         match call.payload.read::<ServiceQueryRequest<'_>>() {
             Ok(request) => answer(&call, &request).await,
@@ -43,7 +43,7 @@ fn query(call: Call) -> BoxFuture<'static, EncodedAnswer> {
     })
 }
 
-fn subscribe(call: Call) -> BoxFuture<'static, EncodedAnswer> {
+fn subscribe(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         match call.payload.read::<SubscribeServiceRequest<'_>>() {
             Ok(request) => answer(&call, &request).await,
@@ -58,32 +58,32 @@ trait ServiceRequest {
 
     fn id(&self) -> Option<Text<'_>>;
 
-    fn asked(&self) -> RequestedService<'_>;
+    fn requested_service(&self) -> RequestedService<'_>;
 
     /// JSON of the service as the client may see it.
     fn find(&self, call: &Call) -> impl Future<Output = Result<SharedJson, Failure>> + Send;
 }
 
 /// Builds the response with the service inserted.
-async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedAnswer {
+async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedResponse {
     let id = request.id();
     let failure = match request.find(call).await {
         Ok(json) => {
-            let answer = <R::Response<'_>>::ok().answering(id);
-            return call.answer_with(&answer, SERVICE_INFO, &json);
+            let answer = <R::Response<'_>>::ok().with_request_id(id);
+            return call.response_with_field(&answer, SERVICE_INFO, &json);
         }
         Err(failure) => failure,
     };
     let is_temporary = failure.is_temporary();
     let frame = match failure.into_response::<R::Response<'_>>() {
         Ok(answer) => nacos::frame_with(
-            &answer.answering(id),
+            &answer.with_request_id(id),
             SERVICE_INFO,
-            &request.asked().without_hosts(form(call)),
+            &request.requested_service().without_hosts(form(call)),
         ),
-        Err(error) => nacos::frame(&error.answering(id)),
+        Err(error) => nacos::frame(&error.with_request_id(id)),
     };
-    EncodedAnswer::failed(frame, is_temporary)
+    EncodedResponse::failed(frame, is_temporary)
 }
 
 impl ServiceRequest for ServiceQueryRequest<'_> {
@@ -93,7 +93,7 @@ impl ServiceRequest for ServiceQueryRequest<'_> {
         self.request_id.clone()
     }
 
-    fn asked(&self) -> RequestedService<'_> {
+    fn requested_service(&self) -> RequestedService<'_> {
         RequestedService {
             name: &self.service_name,
             group: &self.group_name,
@@ -117,7 +117,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         self.request_id.clone()
     }
 
-    fn asked(&self) -> RequestedService<'_> {
+    fn requested_service(&self) -> RequestedService<'_> {
         RequestedService {
             name: &self.service_name,
             group: &self.group_name,
@@ -126,24 +126,24 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
     }
 
     async fn find(&self, call: &Call) -> Result<SharedJson, Failure> {
-        call.may_start()?;
+        call.check_admitted()?;
         let admitted = guard::admit(call, self).await;
         let key = service(&self.namespace, &self.group_name, &self.service_name);
         let filter = filter(&self.clusters, false);
         if let (Err(refused), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
             return withhold(call, self, key, filter)
-                .then(|| Bytes::from(self.asked().without_hosts(form(call))).into())
+                .then(|| Bytes::from(self.requested_service().without_hosts(form(call))).into())
                 .ok_or_else(|| refused.clone());
         }
         admitted?;
         let (key, filter) = (key?, filter?);
         let ready = ready_for(call, &key).await;
         if self.subscribe {
-            let connected = Connected::of(call)?;
+            let connected = NamingClientState::of(call)?;
             if ready.is_err() {
                 // The service is pushed to the client as soon as it is known. SDKs continue immediately after the
                 // error, so they can register their own instances in the meantime.
-                connected.client.subscribe_to_come(&key, &filter)?;
+                connected.client.subscribe_deferred(&key, &filter)?;
             }
             ready?;
             let json = connected.client.subscribe(&key, filter.clone())?;
@@ -153,18 +153,18 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
             // IMPORTANT: a newer list may have been pushed in the meantime, and SDKs keep the last one that they
             // receive, so the response is rebuilt. If the service has changed, it is sent uncompressed instead of
             // waiting again.
-            return Ok(connected.client.answer(&key, &filter));
+            return Ok(connected.client.subscribe_response(&key, &filter));
         }
         ready?;
-        if let Some(connected) = call.client.find_extension::<Connected>() {
+        if let Some(connected) = call.client.find_extension::<NamingClientState>() {
             connected.client.unsubscribe(&key);
         }
         list(call, &key, &filter).await
     }
 }
 
-fn form(call: &Call) -> Form {
-    Form::of_grpc_client(&call.client.setup.version)
+fn form(call: &Call) -> ResponseFormat {
+    ResponseFormat::for_grpc_client(&call.client.setup.version)
 }
 
 /// The current instance list of a service.
@@ -179,19 +179,19 @@ async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJs
 /// permission.
 fn withhold(call: &Call, request: &SubscribeServiceRequest<'_>, key: &ServiceKey, filter: &Filter) -> bool {
     if !request.subscribe {
-        let connected = call.client.find_extension::<Connected>();
+        let connected = call.client.find_extension::<NamingClientState>();
         return connected.is_some_and(|connected| {
             connected.client.unsubscribe(key);
             true
         });
     }
     // A client without credentials cannot gain the permission later.
-    if guard::brings_login(call)
-        && let Ok(connected) = Connected::of(call)
+    if guard::has_credentials(call)
+        && let Ok(connected) = NamingClientState::of(call)
     {
-        let is_known = call.rights().are_known();
+        let is_known = call.rights().is_authenticated();
         connected.client.withhold(key, filter.clone(), is_known);
-        call.connections().withholds_from(&call.client);
+        call.connections().mark_withheld(&call.client);
     }
     false
 }
@@ -205,12 +205,12 @@ struct RequestedService<'r> {
 
 impl RequestedService<'_> {
     /// JSON of the service without hosts.
-    fn without_hosts(&self, form: Form) -> Vec<u8> {
+    fn without_hosts(&self, form: ResponseFormat) -> Vec<u8> {
         let info = ServiceInfo {
             name: self.name.into(),
             group_name: self.group.into(),
             clusters: self.clusters.into(),
-            last_ref_time: NO_NEWS,
+            last_ref_time: STALE_TIMESTAMP,
             ..form.empty_service()
         };
         // Cannot fail: all keys are strings.

@@ -13,7 +13,7 @@ use super::*;
 const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
 
 fn limited(requests: u32, writes: u32) -> Admission {
-    let admission = Admission::new(Arc::new(Busiest::new(clock::now())), Arc::default());
+    let admission = Admission::new(Arc::new(ClientRequestStats::new(clock::now())), Arc::default());
     let limit = Limit {
         address: ADDRESS.to_string(),
         requests: Some(requests),
@@ -24,12 +24,12 @@ fn limited(requests: u32, writes: u32) -> Admission {
     admission
 }
 
-fn arrival(is_write: bool, lifeline: Option<Lifeline>) -> Arrival<'static> {
+fn pending_request(is_write: bool, lifeline: Option<ExemptRequest>) -> PendingRequest<'static> {
     let client = Client {
         address: ADDRESS,
         connection: None,
     };
-    Arrival {
+    PendingRequest {
         request: Request {
             client,
             user: "",
@@ -38,7 +38,7 @@ fn arrival(is_write: bool, lifeline: Option<Lifeline>) -> Arrival<'static> {
         },
         lifeline,
         bytes: 0,
-        tally: Tally::default(),
+        tally: ClientCounterKey::default(),
     }
 }
 
@@ -46,25 +46,25 @@ fn arrival(is_write: bool, lifeline: Option<Lifeline>) -> Arrival<'static> {
 /// point. Each request starts or is rejected within the maximum wait. Requests start in order, except that an exempt
 /// request may overtake reads. Nothing starts while a delayed write is in progress, and no exempt request is rejected.
 #[tokio::test(start_paused = true)]
-async fn order_is_kept_and_nobody_waits_for_ever() {
+async fn order_is_preserved_and_waits_are_bounded() {
     let (mut delayed, mut refused) = (0, 0);
     for seed in 0..30 {
         let mut dice = StdRng::seed_from_u64(seed);
         let admission = limited(dice.random_range(1..20), dice.random_range(0..5));
-        let (seat, started) = (admission.seat(ADDRESS), RefCell::new(Vec::new()));
+        let (seat, started) = (admission.connection_slot(ADDRESS), RefCell::new(Vec::new()));
         let (admission, seat, started, writing) = (&admission, &seat, &started, &AtomicBool::new(false));
         let mut at_ms = 0;
         let requests = (0..300).map(|number| {
             at_ms += dice.random_range(1..20);
             let (at_ms, kind) = (at_ms, dice.random_range(0..10));
-            let arrival = arrival(kind < 4, (kind == 0).then_some(Lifeline::Upkeep));
+            let arrival = pending_request(kind < 4, (kind == 0).then_some(ExemptRequest::Upkeep));
             async move {
                 sleep(Duration::from_millis(at_ms)).await;
                 if number == 150 + seed * 10 {
                     admission.set_limits(Vec::new());
                 }
                 let arrived = clock::now();
-                let turn = admission.enter(seat, &arrival).await;
+                let turn = admission.admit(seat, &arrival).await;
                 assert!(clock::now() <= arrived + WAIT_MAX + LATE_MAX, "seed {seed}");
                 let Ok(turn) = turn else {
                     assert!(arrival.lifeline.is_none(), "seed {seed}");
@@ -97,33 +97,41 @@ async fn order_is_kept_and_nobody_waits_for_ever() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_so_many_wait_on_a_connection_and_probes_pass_them() {
+async fn connection_queue_is_bounded_and_probes_bypass_it() {
     let admission = limited(0, 0);
-    let (seat, began) = (admission.seat(ADDRESS), clock::now());
+    let (seat, began) = (admission.connection_slot(ADDRESS), clock::now());
     let enter = async |lifeline| {
-        let has_started = admission.enter(&seat, &arrival(false, lifeline)).await.is_ok();
+        let has_started = admission
+            .admit(&seat, &pending_request(false, lifeline))
+            .await
+            .is_ok();
         (has_started, clock::now() - began)
     };
-    let lifelines = [None; WAITING_MAX + 1].into_iter().chain([Some(Lifeline::Probe)]);
+    let lifelines = [None; QUEUED_PER_CONNECTION_MAX + 1]
+        .into_iter()
+        .chain([Some(ExemptRequest::Probe)]);
     let ends = join_all(lifelines.map(enter)).await;
-    assert_eq!(ends[..WAITING_MAX], [(false, WAIT_MAX); WAITING_MAX]);
     assert_eq!(
-        ends[WAITING_MAX..],
+        ends[..QUEUED_PER_CONNECTION_MAX],
+        [(false, WAIT_MAX); QUEUED_PER_CONNECTION_MAX]
+    );
+    assert_eq!(
+        ends[QUEUED_PER_CONNECTION_MAX..],
         [(false, Duration::ZERO), (true, Duration::ZERO)]
     );
-    let probes = (0..50).filter(|_| admission.takes_lifeline(&seat, Lifeline::Probe));
+    let probes = (0..50).filter(|_| admission.try_exempt(&seat, ExemptRequest::Probe));
     assert_eq!(probes.count(), 10);
 }
 
 /// The client has timed out by then, and may have sent a newer write to another node.
 #[tokio::test(start_paused = true)]
-async fn a_write_that_waited_while_the_process_stood_still_is_refused() {
+async fn write_queued_during_process_pause_is_rejected() {
     let admission = limited(1, 1);
-    let (seat, write) = (admission.seat(ADDRESS), arrival(true, None));
+    let (seat, write) = (admission.connection_slot(ADDRESS), pending_request(true, None));
     for _ in 0..10 {
-        assert!(admission.enter(&seat, &write).await.is_ok());
+        assert!(admission.admit(&seat, &write).await.is_ok());
     }
     let stands_still = tokio::time::advance(Duration::from_secs(30));
-    let (turn, ()) = tokio::join!(biased; admission.enter(&seat, &write), stands_still);
+    let (turn, ()) = tokio::join!(biased; admission.admit(&seat, &write), stands_still);
     assert!(turn.is_err());
 }

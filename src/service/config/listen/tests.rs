@@ -11,7 +11,7 @@ use super::*;
 use domain::config::{GrayVersions, Versions};
 use domain::model::NamespaceId;
 use domain::state::Event;
-use engine::capacity::{Capacity, WATCH_BYTES_MIN, Watched};
+use engine::capacity::{Capacity, WATCH_BYTES_MIN, WatchKind};
 
 pub(in crate::service) fn key(name: &str) -> ConfigKey {
     ConfigKey::new(&NamespaceId::default(), "g", name)
@@ -22,7 +22,7 @@ pub(in crate::service) fn md5(content: &str) -> Md5 {
 }
 
 /// A node whose state and ReadIndex rounds are controlled by the test.
-pub(in crate::service) struct Scripted {
+pub(in crate::service) struct ScriptedNode {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
     pub(in crate::service) capacity: Arc<Capacity>,
@@ -36,11 +36,11 @@ pub(in crate::service) struct Scripted {
     pub(in crate::service) rounds: Mutex<usize>,
 }
 
-impl Scripted {
-    pub(in crate::service) fn new(configs: &[(&str, &str)]) -> Arc<Scripted> {
+impl ScriptedNode {
+    pub(in crate::service) fn new(configs: &[(&str, &str)]) -> Arc<ScriptedNode> {
         let state = configs.iter().map(|(name, content)| (key(name), md5(content)));
         let capacity = Arc::new(Capacity::default());
-        Arc::new(Scripted {
+        Arc::new(ScriptedNode {
             state: Mutex::new(state.collect()),
             push: ConfigPush::new(Arc::clone(&capacity)),
             capacity,
@@ -100,7 +100,7 @@ impl Scripted {
     }
 }
 
-impl Truth for Scripted {
+impl ConfigStateSource for ScriptedNode {
     fn md5(&self, key: &ConfigKey, _client: &Client<'_>) -> Option<Md5> {
         let seen = self.state.lock().unwrap().get(key).copied();
         if let Some((name, content)) = self.after_next_look.lock().unwrap().take() {
@@ -133,19 +133,19 @@ impl Truth for Scripted {
 }
 
 /// The configs of a client: names and contents; an empty content means none.
-fn listen(listened: &[(&str, &str)]) -> Listen {
-    let entries = listened.iter().map(|(name, content)| Listened {
+fn listen(listened: &[(&str, &str)]) -> ListenRequest {
+    let entries = listened.iter().map(|(name, content)| ListenedConfig {
         key: key(name),
         seen: if content.is_empty() {
-            HeldVersion::Nothing
+            ClientConfigVersion::Nothing
         } else {
-            HeldVersion::Md5(md5(content))
+            ClientConfigVersion::Md5(md5(content))
         },
-        spelling: Spelling::Absent,
+        spelling: ClientNamespaceSpelling::Absent,
     });
-    Listen {
+    ListenRequest {
         entries: entries.collect(),
-        ..Listen::default()
+        ..ListenRequest::default()
     }
 }
 
@@ -154,8 +154,8 @@ fn names(names: &[&str]) -> Result<Vec<String>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_differs_is_told_at_once_and_in_the_order_of_the_client() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
+async fn changes_are_reported_immediately_in_request_order() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let started = clock::now();
     let changed = node.poll(&[("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")]);
     assert_eq!(changed.await, names(&["c", "gone", "b"]));
@@ -164,8 +164,8 @@ async fn what_differs_is_told_at_once_and_in_the_order_of_the_client() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_change_a_poll_ends_empty_at_its_deadline() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn poll_without_change_returns_empty_at_deadline() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let started = clock::now();
     assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, names(&[]));
     assert_eq!(started.elapsed(), Duration::from_secs(30));
@@ -173,8 +173,8 @@ async fn without_a_change_a_poll_ends_empty_at_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_changed_config_is_told() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1")]);
+async fn only_changed_config_is_reported() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let client = [("a", "1"), ("b", "1")];
     let (changed, ()) = tokio::join!(node.poll(&client), async {
         tokio::time::sleep(Duration::from_secs(3)).await;
@@ -187,8 +187,8 @@ async fn only_the_changed_config_is_told() {
 /// If the configs were compared before the client is registered, this race would lose the update: the change comes
 /// between the two steps, and the client waits although it has an old config.
 #[tokio::test(start_paused = true)]
-async fn a_change_right_after_the_comparison_is_not_lost() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn change_right_after_comparison_is_not_lost() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     *node.after_next_look.lock().unwrap() = Some(("a", "2"));
     let started = clock::now();
     assert_eq!(node.poll(&[("a", "1")]).await, names(&["a"]));
@@ -198,8 +198,8 @@ async fn a_change_right_after_the_comparison_is_not_lost() {
 /// The client has version 3; this node has version 1 and applies 2 and 3 only later. The client must not be prompted to
 /// read version 2.
 #[tokio::test(start_paused = true)]
-async fn a_lagging_node_does_not_tell_older_as_new() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn lagging_node_does_not_report_older_version() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     *node.lag.lock().unwrap() = vec![("a", "2"), ("a", "3")];
     let (changed, ()) = tokio::join!(node.poll(&[("a", "3")]), async {
         tokio::time::sleep(Duration::from_secs(5)).await;
@@ -216,8 +216,8 @@ async fn a_lagging_node_does_not_tell_older_as_new() {
 /// The MD5s are equal although the client is ahead: the content changed from 1 to 2 and back to 1, the client has the
 /// last version and this node the first. The next version applied here is older than the client's.
 #[tokio::test(start_paused = true)]
-async fn a_change_that_wakes_a_lagging_node_is_checked_too() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn change_on_lagging_node_also_requires_read_index() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     *node.lag.lock().unwrap() = vec![("a", "1")];
     let (changed, ()) = tokio::join!(node.poll(&[("a", "1")]), async {
         tokio::time::sleep(Duration::from_secs(5)).await;
@@ -232,8 +232,8 @@ async fn a_change_that_wakes_a_lagging_node_is_checked_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_leader_nothing_is_told_until_there_is_one() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn changes_are_not_reported_without_leader() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     node.leader.send_replace(false);
     let started = clock::now();
     let (changed, ()) = tokio::join!(node.poll(&[("a", "0")]), async {
@@ -256,8 +256,8 @@ async fn without_a_leader_nothing_is_told_until_there_is_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_config_that_the_client_may_not_read_hides_no_other() {
-    let node = Scripted::new(&[("a", "1"), ("secret", "1")]);
+async fn unreadable_config_hides_no_other() {
+    let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
     let (stop, started) = (Shutdown::new(), clock::now());
     let client = [("secret", "0"), ("a", "1")];
     let no_secret = |key: &ConfigKey| key.data_id() != "secret";
@@ -285,8 +285,8 @@ async fn a_config_that_the_client_may_not_read_hides_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_ends_polls_at_once_whatever_they_wait_for() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn shutdown_ends_all_polls_immediately() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     for (has, leader) in [("1", true), ("0", false)] {
         node.leader.send_replace(leader);
         let stop = Shutdown::new();
@@ -302,16 +302,16 @@ async fn a_stop_ends_polls_at_once_whatever_they_wait_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_poll_that_is_dropped_is_forgotten() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn dropped_poll_removes_its_watches() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let poll = node.poll(&[("a", "1")]);
     assert!(tokio::time::timeout(Duration::from_secs(1), poll).await.is_err());
     assert_eq!(node.push.load(), (0, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replaced_state_is_looked_at_whole() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1")]);
+async fn replaced_state_triggers_full_comparison() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let client = [("a", "1"), ("b", "1")];
     let (changed, ()) = tokio::join!(node.poll(&client), async {
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -322,8 +322,8 @@ async fn a_replaced_state_is_looked_at_whole() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_poll_compares_and_waits_for_nothing_but_the_truth() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn short_poll_waits_only_for_read_index() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let soon = || clock::now() + Duration::from_secs(2);
     let changed = compare_once(&*node, listen(&[("a", "1")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()));
@@ -338,9 +338,9 @@ async fn a_short_poll_compares_and_waits_for_nothing_but_the_truth() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn beyond_the_bound_the_refusal_comes_late() {
-    let node = Scripted::new(&[]);
-    node.capacity.charge(Watched::Configs, WATCH_BYTES_MIN);
+async fn rejection_above_watch_limit_is_delayed() {
+    let node = ScriptedNode::new(&[]);
+    node.capacity.charge(WatchKind::Configs, WATCH_BYTES_MIN);
     let started = clock::now();
     assert!(matches!(node.poll(&[("a", "")]).await, Err(Error::Overloaded(_))));
     assert!(started.elapsed() >= Duration::from_secs(1));
@@ -349,7 +349,7 @@ async fn beyond_the_bound_the_refusal_comes_late() {
 
 /// For any order of changes and polls, a client that polls repeatedly ends with the last content.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_polls_on_ends_with_the_last_content() {
+async fn polling_client_converges_to_latest_content() {
     for seed in 0..50_u64 {
         let mut random = seed;
         let mut next = move |below: u64| {
@@ -358,7 +358,7 @@ async fn a_client_that_polls_on_ends_with_the_last_content() {
                 .wrapping_add(1_442_695_040_888_963_407);
             (random >> 33) % below
         };
-        let node = Scripted::new(&[("a", "0")]);
+        let node = ScriptedNode::new(&[("a", "0")]);
         let publishes = async {
             for version in 1..=20 {
                 tokio::time::sleep(Duration::from_millis(next(4))).await;
@@ -369,7 +369,7 @@ async fn a_client_that_polls_on_ends_with_the_last_content() {
             let mut has = md5("0");
             while has != md5("20") {
                 let mut listen = listen(&[("a", "x")]);
-                listen.entries[0].seen = HeldVersion::Md5(has);
+                listen.entries[0].seen = ClientConfigVersion::Md5(has);
                 let deadline = clock::now() + Duration::from_secs(30);
                 let changed = wait(&*node, &node.push, &Shutdown::new(), listen, deadline, &|_| true).await;
                 assert_eq!(

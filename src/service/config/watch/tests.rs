@@ -8,42 +8,42 @@ use tokio::sync::oneshot;
 
 use super::*;
 use crate::service::config::Name;
-use crate::service::config::listen::tests::{Scripted, key, md5};
+use crate::service::config::listen::tests::{ScriptedNode, key, md5};
 use domain::config::{GrayVersions, Versions};
 use domain::model::Md5;
 use domain::state::Event;
-use engine::capacity::{WATCH_BYTES_MIN, Watched};
+use engine::capacity::{WATCH_BYTES_MIN, WatchKind};
 
-mod reminded;
-mod rights;
-mod unsaid;
+mod permissions;
+mod reminders;
+mod rust_sdk;
 
 fn soon() -> Instant {
-    clock::now() + LISTEN_WITHIN
+    clock::now() + LISTEN_TIMEOUT
 }
 
-fn open(node: &Scripted, ip: &str) -> ConfigWatch {
-    let who = Who {
+fn open(node: &ScriptedNode, ip: &str) -> ConfigWatch {
+    let who = ListenerInfo {
         ip,
         agent: "Nacos-Java-Client:v3.0.3",
-        ..Who::default()
+        ..ListenerInfo::default()
     };
     ConfigWatch::new(&node.push, &who, node.moment())
 }
 
-fn listened(name: &str, content: &str) -> Listened {
+fn listened(name: &str, content: &str) -> ListenedConfig {
     let seen = match content {
-        "" => HeldVersion::Nothing,
-        content => HeldVersion::Md5(md5(content)),
+        "" => ClientConfigVersion::Nothing,
+        content => ClientConfigVersion::Md5(md5(content)),
     };
-    Listened {
+    ListenedConfig {
         key: key(name),
         seen,
-        spelling: Spelling::Absent,
+        spelling: ClientNamespaceSpelling::Absent,
     }
 }
 
-async fn listens(node: &Scripted, watch: &ConfigWatch, has: &[(&str, &str)]) -> Result<Vec<String>> {
+async fn listens(node: &ScriptedNode, watch: &ConfigWatch, has: &[(&str, &str)]) -> Result<Vec<String>> {
     let entries = has.iter().map(|(name, content)| listened(name, content));
     let changed = listen(node, watch, entries.collect(), soon()).await?;
     Ok(changed
@@ -89,7 +89,7 @@ impl Pusher for Client {
         !key.data_id().starts_with("secret")
     }
 
-    fn carry(&self, notice: Notice<'_>) -> impl Future<Output = bool> + Send + use<> {
+    fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {
         let at = START.with(|start| {
             clock::now()
                 .saturating_duration_since(start.get().unwrap())
@@ -126,8 +126,8 @@ thread_local! {
 }
 
 /// Runs `script` together with the pusher and the sending task of the client.
-async fn beside<R>(
-    node: &Arc<Scripted>,
+async fn run_with_pusher<R>(
+    node: &Arc<ScriptedNode>,
     watch: &ConfigWatch,
     client: &Client,
     script: impl Future<Output = R>,
@@ -142,14 +142,14 @@ async fn beside<R>(
 }
 
 async fn settle() {
-    tokio::time::sleep(AFTER_ANSWER + Duration::from_millis(10)).await;
+    tokio::time::sleep(POST_RESPONSE_DELAY + Duration::from_millis(10)).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_differs_is_answered_in_the_order_of_the_client_and_later_changes_are_told() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
+async fn listen_returns_changes_in_order_and_later_changes_notify() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         let has = [("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")];
         assert_eq!(listens(&node, &watch, &has).await, names(&["c", "gone", "b"]));
         settle().await;
@@ -167,11 +167,11 @@ async fn what_differs_is_answered_in_the_order_of_the_client_and_later_changes_a
 
 /// If a config were compared before it is registered, this race would lose the update.
 #[tokio::test(start_paused = true)]
-async fn a_change_right_after_the_comparison_is_told() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn change_right_after_comparison_notifies() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
     *node.after_next_look.lock().unwrap() = Some(("a", "2"));
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
         settle().await;
         assert_eq!(client.notified(), ["a"]);
@@ -182,10 +182,10 @@ async fn a_change_right_after_the_comparison_is_told() {
 /// The Go and Python SDKs send a listen request only seconds after a notification. The client has version 2, but has
 /// last reported 1.
 #[tokio::test(start_paused = true)]
-async fn a_content_that_goes_back_to_what_the_client_said_last_is_told() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn revert_to_last_reported_content_notifies() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
         for content in ["2", "1", "2"] {
             node.publish("a", content);
@@ -207,12 +207,12 @@ async fn a_content_that_goes_back_to_what_the_client_said_last_is_told() {
 /// The client has version 3 from another node; this node lags behind and has version 1. It must not notify the client
 /// before it has caught up, or the client would read an older version.
 #[tokio::test(start_paused = true)]
-async fn a_lagging_node_tells_nothing_before_it_has_caught_up() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1")]);
+async fn lagging_node_does_not_notify_until_caught_up() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
     node.leader.send_replace(false);
     *node.lag.lock().unwrap() = vec![("a", "2"), ("a", "3")];
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         // The client happens to have the same content as this node. Even so, the next version applied here may be older
         // than the client's.
         assert_eq!(listens(&node, &watch, &[("b", "1")]).await, names(&[]));
@@ -256,10 +256,10 @@ async fn a_lagging_node_tells_nothing_before_it_has_caught_up() {
 
 /// The Go SDK loses notifications that arrive while it waits for the response to a listen request.
 #[tokio::test(start_paused = true)]
-async fn notifications_wait_for_the_answer_of_a_listen() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1")]);
+async fn notifications_wait_for_listen_response() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
         node.publish("a", "2");
         settle().await;
@@ -288,13 +288,13 @@ async fn notifications_wait_for_the_answer_of_a_listen() {
 /// The Python SDK reads the content after the response and considers it the latest, even if a notification arrives in
 /// the meantime.
 #[tokio::test(start_paused = true)]
-async fn a_change_right_after_the_answer_of_a_listen_is_told_a_moment_later() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn notification_right_after_listen_response_is_delayed() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         assert_eq!(listens(&node, &watch, &[("a", "0")]).await, names(&["a"]));
         node.publish("a", "2");
-        tokio::time::sleep(AFTER_ANSWER - Duration::from_millis(2)).await;
+        tokio::time::sleep(POST_RESPONSE_DELAY - Duration::from_millis(2)).await;
         assert_eq!(client.notified(), [""; 0]);
         tokio::time::sleep(Duration::from_millis(4)).await;
         assert_eq!(client.notified(), ["a"]);
@@ -307,14 +307,14 @@ async fn a_change_right_after_the_answer_of_a_listen_is_told_a_moment_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_burst_is_merged_and_its_last_change_is_always_told() {
-    let node = Scripted::new(&[("a", "0"), ("b", "0")]);
+async fn burst_is_coalesced_and_last_change_notifies() {
+    let node = ScriptedNode::new(&[("a", "0"), ("b", "0")]);
     let watch = open(&node, "ip");
     let client = Client {
         slow: true,
         ..Client::default()
     };
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "0"), ("b", "0")];
         assert_eq!(listens(&node, &watch, &has).await, names(&[]));
         for content in 1..=1_000 {
@@ -339,14 +339,14 @@ async fn a_burst_is_merged_and_its_last_change_is_always_told() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_key_that_is_never_acknowledged_holds_up_no_other_one() {
-    let node = Scripted::new(&[("deaf", "0"), ("b", "0")]);
+async fn unacknowledged_key_blocks_no_other() {
+    let node = ScriptedNode::new(&[("deaf", "0"), ("b", "0")]);
     let watch = open(&node, "ip");
     let client = Client {
         deaf_to: vec!["deaf"],
         ..Client::default()
     };
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         let has = [("deaf", "0"), ("b", "0")];
         assert_eq!(listens(&node, &watch, &has).await, names(&[]));
         node.publish("deaf", "1");
@@ -378,8 +378,8 @@ async fn a_key_that_is_never_acknowledged_holds_up_no_other_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_never_answers_is_given_up_after_fifty_retries() {
-    let node = Scripted::new(&[("deaf", "0")]);
+async fn unresponsive_client_is_dropped_after_fifty_retries() {
+    let node = ScriptedNode::new(&[("deaf", "0")]);
     let watch = open(&node, "ip");
     let client = Client {
         deaf_to: vec!["deaf"],
@@ -401,18 +401,18 @@ async fn a_client_that_never_answers_is_given_up_after_fifty_retries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_client_is_told_in_its_own_spelling() {
-    let node = Scripted::new(&[("a", "1")]);
+async fn notifications_use_client_namespace_spelling() {
+    let node = ScriptedNode::new(&[("a", "1")]);
     let spellings = [None, Some(""), Some("public"), Some("PUBLIC"), Some("null")];
     for spelling in spellings {
         let (watch, client) = (open(&node, "ip"), Client::default());
-        beside(&node, &watch, &client, async {
+        run_with_pusher(&node, &watch, &client, async {
             let name = Name {
                 namespace: spelling,
                 group: Some("g"),
                 data_id: Some("a"),
             };
-            let entry = || Listened::new(&name, HeldVersion::Other).expect("a name");
+            let entry = || ListenedConfig::new(&name, ClientConfigVersion::Other).expect("a name");
             let changed = listen(&*node, &watch, vec![entry()], soon()).await.unwrap();
             assert_eq!(changed, [entry()], "all of them are the default namespace");
             assert_eq!(changed[0].namespace(), spelling);
@@ -429,10 +429,10 @@ async fn every_client_is_told_in_its_own_spelling() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn listening_ends_key_by_key_and_with_the_connection() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1")]);
+async fn watches_end_on_unlisten_and_disconnect() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1")];
         assert_eq!(listens(&node, &watch, &has).await, names(&[]));
         assert_eq!(listens(&node, &watch, &has).await, names(&[]), "again");
@@ -456,10 +456,10 @@ async fn listening_ends_key_by_key_and_with_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replaced_state_is_told_where_the_client_may_have_something_else() {
-    let node = Scripted::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
+async fn replaced_state_notifies_possibly_stale_configs() {
+    let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1"), ("c", "1")];
         assert_eq!(listens(&node, &watch, &has).await, names(&[]));
         node.publish("c", "2");
@@ -482,9 +482,9 @@ async fn a_replaced_state_is_told_where_the_client_may_have_something_else() {
 async fn ten_thousand_keys_in_one_request() {
     let all: Vec<String> = (0..10_000).map(|n| format!("d{n}")).collect();
     let configs: Vec<(&str, &str)> = all.iter().map(|name| (name.as_str(), "1")).collect();
-    let node = Scripted::new(&configs);
+    let node = ScriptedNode::new(&configs);
     let (watch, client) = (open(&node, "ip"), Client::default());
-    beside(&node, &watch, &client, async {
+    run_with_pusher(&node, &watch, &client, async {
         assert_eq!(listens(&node, &watch, &configs).await, names(&[]));
         assert_eq!(node.push.load(), (1, 10_000, 10_000));
         let old: Vec<_> = configs.iter().map(|(name, _)| (*name, "0")).collect();
@@ -505,17 +505,17 @@ async fn ten_thousand_keys_in_one_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn beyond_the_bound_a_listen_is_refused_and_says_so() {
-    let node = Scripted::new(&[]);
-    node.capacity.charge(Watched::Configs, WATCH_BYTES_MIN);
+async fn listen_above_watch_limit_is_rejected() {
+    let node = ScriptedNode::new(&[]);
+    node.capacity.charge(WatchKind::Configs, WATCH_BYTES_MIN);
     let watch = open(&node, "ip");
     let refused = listens(&node, &watch, &[("a", "")]).await;
     assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_may_go_on_to_other_configs_for_ever() {
-    let node = Scripted::new(&[]);
+async fn connection_can_switch_configs_indefinitely() {
+    let node = ScriptedNode::new(&[]);
     let watch = open(&node, "ip");
     let all: Vec<_> = (0..WATCHED_MAX).map(|n| listened(&n.to_string(), "")).collect();
     let keys: Vec<_> = all.iter().map(|entry| entry.key.clone()).collect();
@@ -530,7 +530,7 @@ async fn a_connection_may_go_on_to_other_configs_for_ever() {
 /// always converges to the latest content and never reads an older one after a newer one. This applies to any order of
 /// publishes, listen requests, lost acknowledgements and reads.
 #[tokio::test(start_paused = true)]
-async fn whatever_the_timing_a_client_ends_with_the_last_content_and_never_goes_back() {
+async fn client_converges_monotonically_under_any_timing() {
     for seed in 0..100_u64 {
         let mut random = seed;
         let mut next = move |below: u64| {
@@ -539,7 +539,7 @@ async fn whatever_the_timing_a_client_ends_with_the_last_content_and_never_goes_
                 .wrapping_add(1_442_695_040_888_963_407);
             (random >> 33) % below
         };
-        let node = Scripted::new(&[("a", "0")]);
+        let node = ScriptedNode::new(&[("a", "0")]);
         let watch = open(&node, "ip");
         let client = Client {
             slow: true,
@@ -579,29 +579,29 @@ async fn whatever_the_timing_a_client_ends_with_the_last_content_and_never_goes_
             }
             assert_eq!(has, 20, "seed {seed}");
         };
-        beside(&node, &watch, &client, async { tokio::join!(publishes, reads) }).await;
+        run_with_pusher(&node, &watch, &client, async { tokio::join!(publishes, reads) }).await;
     }
 }
 
 /// A beta version is published for one of many clients. Only the one that sees it is notified.
 #[tokio::test(start_paused = true)]
-async fn a_variant_is_told_to_those_who_see_it() {
-    use domain::config::change::{After, Before, Numbers, publish};
-    use domain::config::{Authorship, ConfigId, HistoryId, Publish, Variant};
+async fn gray_version_notifies_only_matching_clients() {
+    use domain::config::change::{ChangeIds, VersionsAfter, VersionsBefore, publish};
+    use domain::config::{Authorship, ConfigId, HistoryId, Publish, VersionSelector};
     let variant = Publish {
-        variant: Variant::beta("10.0.0.1"),
+        variant: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("a"), "beta", Authorship::default())
     };
-    let before = Before {
+    let before = VersionsBefore {
         formal: None,
         grays: &GrayVersions::default(),
         keeps_all: true,
     };
-    let numbers = Numbers {
+    let numbers = ChangeIds {
         config: ConfigId(1),
         history: HistoryId(1),
     };
-    let Ok(After::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after) else {
+    let Ok(VersionsAfter::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after) else {
         panic!("no variant");
     };
     let versions = |formal: &str, grays: &GrayVersions| Versions {
@@ -616,10 +616,10 @@ async fn a_variant_is_told_to_those_who_see_it() {
         (versions("beta", &grays), versions("beta", &none), [false, false]),
     ];
     for (before, after, expected) in cases {
-        let node = Scripted::new(&[("a", "1")]);
+        let node = ScriptedNode::new(&[("a", "1")]);
         for (ip, expected) in ["10.0.0.1", "10.0.0.2"].iter().zip(expected) {
             let (watch, client) = (open(&node, ip), Client::default());
-            beside(&node, &watch, &client, async {
+            run_with_pusher(&node, &watch, &client, async {
                 assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
                 node.push.on_change(vec![Event::ConfigChanged {
                     key: key("a"),

@@ -5,11 +5,11 @@
 //! So this node tracks it, and notifies the client as soon as the permission is granted.
 
 use super::{ConfigWatch, Inner, WATCHED_MAX};
-use crate::service::access::review::Reviewed;
+use crate::service::access::review::PermissionReview;
 use crate::service::config::Configs;
-use crate::service::config::listen::{Listened, Spelling, Truth};
+use crate::service::config::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use crate::service::freshness::Moment;
-use domain::config::HeldVersion;
+use domain::config::ClientConfigVersion;
 use domain::model::ConfigKey;
 use engine::clock;
 use engine::push::TooManyWatches;
@@ -18,8 +18,8 @@ use engine::push::TooManyWatches;
 #[derive(Debug)]
 pub(super) struct WithheldConfig {
     /// The version that the client has.
-    seen: HeldVersion,
-    spelling: Spelling,
+    seen: ClientConfigVersion,
+    spelling: ClientNamespaceSpelling,
 }
 
 impl Configs {
@@ -28,18 +28,18 @@ impl Configs {
         &self,
         watch: &ConfigWatch,
         may_read: &mut dyn FnMut(&ConfigKey) -> bool,
-    ) -> Reviewed {
+    ) -> PermissionReview {
         review(self, watch, may_read)
     }
 }
 
 pub(super) fn review(
-    truth: &impl Truth,
+    truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     may_read: &mut dyn FnMut(&ConfigKey) -> bool,
-) -> Reviewed {
+) -> PermissionReview {
     let asked = truth.moment();
-    let mut reviewed = Reviewed::default();
+    let mut reviewed = PermissionReview::default();
     let mut lost = watch.keys();
     lost.retain(|key| !may_read(key));
     let mut gained: Vec<_> = watch.inner().withheld.keys().cloned().collect();
@@ -49,7 +49,7 @@ pub(super) fn review(
         reviewed.ended += usize::from(watch.inner().withhold(key));
     }
     for key in gained {
-        reviewed.revived += usize::from(watch.inner().revive(truth, key, asked));
+        reviewed.revived += usize::from(watch.inner().resume(truth, key, asked));
     }
     reviewed.withheld = watch.inner().withheld.len();
     reviewed
@@ -60,14 +60,14 @@ impl ConfigWatch {
     ///
     /// # Errors
     /// There are too many watches.
-    pub fn withhold(&self, entries: Vec<Listened>) -> Result<(), TooManyWatches> {
+    pub fn withhold(&self, entries: Vec<ListenedConfig>) -> Result<(), TooManyWatches> {
         for entry in entries {
             let mut inner = self.inner();
             inner.remove(&entry.key);
             if inner.len() >= WATCHED_MAX {
                 return Err(TooManyWatches);
             }
-            let Listened { key, seen, spelling } = entry;
+            let ListenedConfig { key, seen, spelling } = entry;
             inner.withheld.insert(key, WithheldConfig { seen, spelling });
         }
         Ok(())
@@ -80,18 +80,21 @@ impl Inner {
         let Some(slot) = self.by_key.get(key).copied() else {
             return false;
         };
-        let reported = self.watch.seen(slot).unwrap_or(HeldVersion::Other);
+        let reported = self
+            .watch
+            .client_version(slot)
+            .unwrap_or(ClientConfigVersion::Other);
         let Some(watched) = self.watched_mut(key) else {
             return false;
         };
         let withheld = WithheldConfig {
             // After a notification, the version is unknown.
             seen: if watched.was_notified {
-                HeldVersion::Other
+                ClientConfigVersion::Other
             } else {
                 reported
             },
-            spelling: Spelling::clone(&watched.spelling),
+            spelling: ClientNamespaceSpelling::clone(&watched.spelling),
         };
         self.remove(key);
         self.withheld.insert(key.clone(), withheld);
@@ -99,19 +102,19 @@ impl Inner {
     }
 
     /// Resumes notifications for a config, and notifies immediately if the client's version differs.
-    fn revive(&mut self, truth: &impl Truth, key: ConfigKey, asked: Moment) -> bool {
+    fn resume(&mut self, truth: &impl ConfigStateSource, key: ConfigKey, asked: Moment) -> bool {
         let Some(withheld) = self.withheld.remove(&key) else {
             return false;
         };
         let WithheldConfig { seen, spelling } = withheld;
-        let mut entry = Listened { key, seen, spelling };
+        let mut entry = ListenedConfig { key, seen, spelling };
         if self.put(truth, &mut entry, asked).is_err() {
             // This node has too many watches. The next check of the permissions tries again.
-            let Listened { key, seen, spelling } = entry;
+            let ListenedConfig { key, seen, spelling } = entry;
             self.withheld.insert(key, WithheldConfig { seen, spelling });
             return false;
         }
-        if !self.is_seen(truth, &entry)
+        if !self.client_is_current(truth, &entry)
             && let Some(slot) = self.by_key.get(&entry.key)
         {
             self.watch.watcher().mark(*slot, clock::now());

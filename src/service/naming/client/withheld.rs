@@ -6,12 +6,12 @@ use std::collections::HashMap;
 use std::sync::{MutexGuard, PoisonError};
 
 use super::{NamingClient, SUBSCRIBED_MAX};
-use crate::service::access::review::Reviewed;
+use crate::service::access::review::PermissionReview;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 
 /// Maximum number of denied subscriptions that are tracked for an unauthenticated client.
-const UNKNOWN_MAX: usize = 100;
+const UNAUTHENTICATED_WITHHELD_MAX: usize = 100;
 
 impl NamingClient {
     /// Records a subscription to a service that the client may not read. `is_known` is true for an authenticated
@@ -19,14 +19,20 @@ impl NamingClient {
     pub fn withhold(&self, service: &ServiceKey, filter: Filter, is_known: bool) {
         self.unsubscribe(service);
         let mut withheld = self.withheld();
-        if withheld.len() < if is_known { SUBSCRIBED_MAX } else { UNKNOWN_MAX } {
+        if withheld.len()
+            < if is_known {
+                SUBSCRIBED_MAX
+            } else {
+                UNAUTHENTICATED_WITHHELD_MAX
+            }
+        {
             withheld.insert(service.clone(), filter);
         }
     }
 
     /// Checks for each subscription whether the client may read the service.
-    pub fn review(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> Reviewed {
-        let mut reviewed = Reviewed::default();
+    pub fn review(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> PermissionReview {
+        let mut reviewed = PermissionReview::default();
         for service in self.services() {
             if !may_read(&service)
                 && let Some(filter) = self.take_subscription(&service)
@@ -42,7 +48,7 @@ impl NamingClient {
                 continue;
             };
             // The current list is pushed to the client.
-            if self.subscribe_to_come(&service, &filter).is_ok() {
+            if self.subscribe_deferred(&service, &filter).is_ok() {
                 reviewed.revived += 1;
             } else {
                 // This node has too many subscriptions. The next check of the permissions tries again.

@@ -8,12 +8,12 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::*;
-use crate::service::access::review::Reviewed;
-use crate::service::naming::client::AFTER_ANSWER;
+use crate::service::access::review::PermissionReview;
+use crate::service::naming::client::POST_RESPONSE_DELAY;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Filter, Instance, Origin, Registry, StampClock};
-use engine::discovery::{Discovery, DiscoveryParts, Form};
-use engine::push::{NamingPush, Who};
+use engine::discovery::{Discovery, DiscoveryParts, ResponseFormat};
+use engine::push::{NamingClientInfo, NamingPush};
 use engine::shutdown::Shutdown;
 
 const MS: Duration = Duration::from_millis(1);
@@ -28,7 +28,7 @@ fn at(port: u16) -> (Endpoint, Instance, bool) {
 }
 
 /// A node with a running registry and pusher.
-struct World {
+struct TestNode {
     discovery: Arc<Discovery>,
     push: Arc<NamingPush>,
     stopping: Shutdown,
@@ -37,16 +37,16 @@ struct World {
     running: tokio::task::JoinHandle<()>,
 }
 
-impl World {
-    async fn new() -> World {
-        let world = World::begin(tempfile::tempdir().expect("a folder"));
+impl TestNode {
+    async fn new() -> TestNode {
+        let world = TestNode::begin(tempfile::tempdir().expect("a folder"));
         while world.discovery.readiness() != engine::discovery::Readiness::Ready {
             tokio::time::sleep(MS).await;
         }
         world
     }
 
-    fn begin(folder: TempDir) -> World {
+    fn begin(folder: TempDir) -> TestNode {
         let push = NamingPush::new(Arc::default());
         let pushing = Arc::clone(&push);
         let discovery = Discovery::open(DiscoveryParts {
@@ -60,9 +60,13 @@ impl World {
         discovery.set_members([1].into());
         let running = tokio::spawn(Arc::clone(&discovery).run());
         let rendered = Arc::clone(&discovery);
-        let bytes_of = move |key: &ServiceKey| rendered.query(key, &Filter::default(), Form::Grpc).len();
+        let bytes_of = move |key: &ServiceKey| {
+            rendered
+                .query(key, &Filter::default(), ResponseFormat::Grpc)
+                .len()
+        };
         drop(tokio::spawn(Arc::clone(&push).run(bytes_of)));
-        World {
+        TestNode {
             discovery,
             push,
             stopping: Shutdown::new(),
@@ -72,7 +76,7 @@ impl World {
     }
 
     fn client(&self, id: &str) -> Arc<NamingClient> {
-        let who = Who {
+        let who = NamingClientInfo {
             id: id.into(),
             ip: "10.9.9.9".into(),
             port: 1,
@@ -98,7 +102,11 @@ impl World {
     }
 
     fn ports(&self) -> Vec<u16> {
-        ports(&self.discovery.query(&service(), &Filter::default(), Form::Grpc))
+        ports(
+            &self
+                .discovery
+                .query(&service(), &Filter::default(), ResponseFormat::Grpc),
+        )
     }
 }
 
@@ -117,10 +125,10 @@ fn ports(bytes: &[u8]) -> Vec<u16> {
 
 /// Delivers pushes as the test directs.
 #[derive(Clone, Default)]
-struct Pusher(Arc<Mutex<Carried>>);
+struct Pusher(Arc<Mutex<PushLog>>);
 
 #[derive(Default)]
-struct Carried {
+struct PushLog {
     pushed: Vec<(Instant, Vec<u16>, u64)>,
     /// Services with a push in progress.
     under_way: BTreeSet<String>,
@@ -131,7 +139,7 @@ struct Carried {
 }
 
 impl Pusher {
-    fn with<T>(&self, look: impl FnOnce(&mut Carried) -> T) -> T {
+    fn with<T>(&self, look: impl FnOnce(&mut PushLog) -> T) -> T {
         look(&mut self.0.lock().expect("no panics"))
     }
 
@@ -149,7 +157,7 @@ impl Pusher {
 }
 
 impl NamingPusher for Pusher {
-    fn carry(&self, json: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<> {
+    fn send_notification(&self, json: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<> {
         let bytes = json.into_bytes();
         let carried = Arc::clone(&self.0);
         async move {
@@ -169,7 +177,7 @@ impl NamingPusher for Pusher {
         }
     }
 
-    fn prove(&self) -> impl Future<Output = bool> + Send + 'static + use<> {
+    fn probe_liveness(&self) -> impl Future<Output = bool> + Send + 'static + use<> {
         let carried = Arc::clone(&self.0);
         async move {
             let lives = {
@@ -184,8 +192,8 @@ impl NamingPusher for Pusher {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_subscriber_is_told_of_changes_and_of_nothing_that_it_knows() {
-    let world = World::new().await;
+async fn subscriber_is_notified_only_of_changes() {
+    let world = TestNode::new().await;
     let publisher = world.client("p");
     publisher.register(&service(), vec![at(1)]).expect("room");
     let (subscriber, pusher) = world.served("s");
@@ -208,15 +216,15 @@ async fn a_subscriber_is_told_of_changes_and_of_nothing_that_it_knows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_subscription_is_withheld_without_the_right_and_goes_on_with_it() {
-    let world = World::new().await;
+async fn subscription_is_withheld_until_permitted() {
+    let world = TestNode::new().await;
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
     pusher.acks_after(Some(MS));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    let counts = |reviewed: Reviewed| (reviewed.ended, reviewed.revived, reviewed.withheld);
+    let counts = |reviewed: PermissionReview| (reviewed.ended, reviewed.revived, reviewed.withheld);
     assert_eq!(counts(subscriber.review(&mut |_| true)), (0, 0, 0));
     assert_eq!(counts(subscriber.review(&mut |_| false)), (1, 0, 1));
-    assert_eq!(subscriber.subscribed(), 0);
+    assert_eq!(subscriber.subscription_count(), 0);
     publisher.register(&service(), vec![at(1)]).expect("room");
     tokio::time::sleep(S).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
@@ -238,21 +246,21 @@ async fn a_subscription_is_withheld_without_the_right_and_goes_on_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_push_waits_until_the_answer_is_there() {
-    let world = World::new().await;
+async fn push_waits_for_subscribe_response() {
+    let world = TestNode::new().await;
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
     pusher.acks_after(Some(MS));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher.register(&service(), vec![at(1)]).expect("room");
-    tokio::time::sleep(AFTER_ANSWER - 2 * MS).await;
+    tokio::time::sleep(POST_RESPONSE_DELAY - 2 * MS).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
     tokio::time::sleep(5 * MS).await;
     assert_eq!(pusher.take(), [[1]]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_a_storm_the_last_state_arrives_in_a_few_pushes() {
-    let world = World::new().await;
+async fn burst_is_coalesced_into_few_pushes() {
+    let world = TestNode::new().await;
     let publisher = world.client("p");
     let subscribers: Vec<_> = (0..50).map(|number| world.served(&number.to_string())).collect();
     for (subscriber, pusher) in &subscribers {
@@ -277,8 +285,8 @@ async fn of_a_storm_the_last_state_arrives_in_a_few_pushes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_acknowledge_lags_alone_and_is_told_the_present() {
-    let world = World::new().await;
+async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
+    let world = TestNode::new().await;
     let publisher = world.client("p");
     let (slow, slow_pusher) = world.served("slow");
     let (fast, fast_pusher) = world.served("fast");
@@ -300,8 +308,8 @@ async fn who_does_not_acknowledge_lags_alone_and_is_told_the_present() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_lists_go_one_after_another_and_small_ones_together() {
-    let world = World::new().await;
+async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
+    let world = TestNode::new().await;
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
     pusher.acks_after(Some(20 * S));
     for (kind, bytes, at_a_time) in [("large", 70_000, 1), ("small", 10, 5)] {
@@ -333,11 +341,11 @@ async fn large_lists_go_one_after_another_and_small_ones_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_pushed_before_the_registry_knows_what_there_is() {
-    let world = World::new().await;
+async fn nothing_is_pushed_before_registry_is_ready() {
+    let world = TestNode::new().await;
     world.client("p").register(&service(), vec![at(1)]).expect("room");
     // The marker that this node has had instances is written by another thread.
-    let mark = storage::WatermarkFile::in_folder(world.folder.path());
+    let mark = storage::WatermarkFile::in_directory(world.folder.path());
     while mark
         .load()
         .expect("it can be read")
@@ -346,7 +354,7 @@ async fn nothing_is_pushed_before_the_registry_knows_what_there_is() {
         tokio::time::sleep(50 * MS).await;
     }
     world.running.abort();
-    let world = World::begin(world.folder);
+    let world = TestNode::begin(world.folder);
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
     pusher.acks_after(Some(MS));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
@@ -362,7 +370,7 @@ async fn nothing_is_pushed_before_the_registry_knows_what_there_is() {
 }
 
 /// Another node, which has received all changes of this one, deregisters the instance.
-fn deregistered_elsewhere(world: &World, node: u64) {
+fn deregistered_elsewhere(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
     let mut other = Registry::new(origin, StampClock::new(1, 0));
     world.discovery.update(|registry, now_ms| {
@@ -376,8 +384,8 @@ fn deregistered_elsewhere(world: &World, node: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_lives_is_written_again_and_who_does_not_is_not() {
-    let world = World::new().await;
+async fn only_live_clients_are_reregistered() {
+    let world = TestNode::new().await;
     let (publisher, pusher) = world.served("p");
     publisher.register(&service(), vec![at(1)]).expect("room");
     deregistered_elsewhere(&world, 2);
@@ -400,8 +408,8 @@ async fn who_lives_is_written_again_and_who_does_not_is_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_two_who_keep_one_instance_each_has_its_own_say() {
-    let world = World::new().await;
+async fn owners_of_shared_instance_are_independent() {
+    let world = TestNode::new().await;
     let ((old, pusher), new) = (world.served("old"), world.client("new"));
     pusher.with(|carried| carried.lives = true);
     old.register(&service(), vec![at(1)]).expect("room");
@@ -415,8 +423,8 @@ async fn of_two_who_keep_one_instance_each_has_its_own_say() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_stops_takes_nothing_away() {
-    let world = World::new().await;
+async fn stopping_node_removes_no_instances() {
+    let world = TestNode::new().await;
     let publisher = world.client("p");
     publisher.register(&service(), vec![at(1)]).expect("room");
     world.stopping.begin();
@@ -425,8 +433,8 @@ async fn a_node_that_stops_takes_nothing_away() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn limits_are_told_and_leave_nothing() {
-    let world = World::new().await;
+async fn exceeded_limits_are_reported_without_side_effects() {
+    let world = TestNode::new().await;
     let client = world.client("c");
     let many = |count: u16| (1..=count).map(at).collect::<Vec<_>>();
     let too_many = client.register(&service(), many(10_001));
@@ -439,7 +447,7 @@ async fn limits_are_told_and_leave_nothing() {
 /// For any order of registrations, subscriptions, acknowledgements and losses, every subscriber eventually has the
 /// current list.
 #[tokio::test(start_paused = true)]
-async fn in_the_end_everybody_knows_what_there_is() {
+async fn all_subscribers_converge_to_current_list() {
     for seed in 0..30_u64 {
         let mut random = seed;
         let mut next = |below: u64| {
@@ -448,7 +456,7 @@ async fn in_the_end_everybody_knows_what_there_is() {
                 .wrapping_add(1_442_695_040_888_963_407);
             (random >> 33) % below
         };
-        let world = World::new().await;
+        let world = TestNode::new().await;
         let publishers: Vec<_> = (0..3).map(|number| world.client(&format!("p{number}"))).collect();
         let subscribers: Vec<_> = (0..3).map(|number| world.served(&format!("s{number}"))).collect();
         let mut known: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
@@ -475,12 +483,12 @@ async fn in_the_end_everybody_knows_what_there_is() {
         }
         for (client, pusher) in &subscribers {
             pusher.acks_after(Some(MS));
-            assert!(client.subscribed() <= 1);
+            assert!(client.subscription_count() <= 1);
         }
         tokio::time::sleep(15 * S).await;
         for (who, (client, pusher)) in subscribers.iter().enumerate() {
             let last = pusher.take().pop().or_else(|| known.get(&who).cloned());
-            if client.subscribed() == 1 {
+            if client.subscription_count() == 1 {
                 assert_eq!(last, Some(world.ports()), "seed {seed}, subscriber {who}");
             }
         }

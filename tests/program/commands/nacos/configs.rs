@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use domain::model::Md5;
 use serde_json::{Value, json};
 
-use super::mock::{Answer, Asked, Kind, State, failure, json, success};
+use super::mock::{Kind, MockRequest, MockResponse, State, failure, json, success};
 
 /// Namespace, group and Data ID.
 pub(crate) type Key = (String, String, String);
@@ -82,7 +82,7 @@ impl Configs {
 }
 
 /// Reads the config key from the parameters with these names.
-pub(super) fn key(asked: &Asked, names: [&str; 3]) -> Key {
+pub(super) fn key(asked: &MockRequest, names: [&str; 3]) -> Key {
     let [namespace, group, data_id] = names.map(|name| asked.text(name).to_owned());
     (namespace, group, data_id)
 }
@@ -97,7 +97,7 @@ fn is_legal((_, group, data_id): &Key) -> bool {
 }
 
 /// The attributes of a publish. Missing ones are deleted, except application and tags.
-pub(super) fn published(asked: &Asked, before: Option<&Stored>, tags: &str, has_keys: bool) -> Stored {
+pub(super) fn published(asked: &MockRequest, before: Option<&Stored>, tags: &str, has_keys: bool) -> Stored {
     let text = |name: &str| asked.text(name).to_owned();
     let or_before = |name: &str, field: fn(&Stored) -> &String| match asked.param(name) {
         Some(value) => value.to_owned(),
@@ -137,7 +137,7 @@ fn history_row(at: usize, (key, operation, stored): &(Key, char, Stored), is_who
 
 impl State {
     /// Publishes, unless the condition in the header fails.
-    fn publish(&mut self, asked: &Asked, key: &Key, tags: &str) -> bool {
+    fn publish(&mut self, asked: &MockRequest, key: &Key, tags: &str) -> bool {
         if let Some(meanwhile) = self.meanwhile.take() {
             meanwhile(&mut self.configs);
         }
@@ -163,20 +163,20 @@ impl State {
         true
     }
 
-    fn history(&self, asked: &Asked, key: &Key) -> Value {
+    fn history(&self, asked: &MockRequest, key: &Key) -> Value {
         let rows = self.configs.history.iter().enumerate().rev();
         let rows = rows.filter(|(_, row)| row.0 == *key);
         let rows: Vec<_> = rows.map(|(at, row)| history_row(at, row, false)).collect();
         json!({"totalCount": rows.len(), "pageItems": asked.page(&rows)})
     }
 
-    fn history_detail(&self, asked: &Asked) -> Option<Value> {
+    fn history_detail(&self, asked: &MockRequest) -> Option<Value> {
         let at: usize = asked.text("nid").parse().ok()?;
         let row = self.configs.history.get(at)?;
         Some(history_row(at, row, true))
     }
 
-    pub(crate) fn configs_v3(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn configs_v3(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let key = key(asked, ["namespaceId", "groupName", "dataId"]);
         let missing = || failure(404, 20_004, "resource not found", "Config not exist");
         if !is_legal(&key) && !asked.path.ends_with("/list") {
@@ -230,7 +230,7 @@ impl State {
         })
     }
 
-    pub(crate) fn configs_v1(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn configs_v1(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let key = key(asked, ["tenant", "group", "dataId"]);
         let is_mock_of_r_nacos = self.kind == Kind::RNacos;
         Some(match (asked.verb.as_str(), asked.path.as_str()) {

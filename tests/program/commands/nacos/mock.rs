@@ -26,14 +26,14 @@ pub(crate) enum Kind {
 }
 
 /// A request to the mock.
-pub(crate) struct Asked {
+pub(crate) struct MockRequest {
     pub(crate) verb: String,
     pub(crate) path: String,
     params: BTreeMap<String, String>,
     headers: BTreeMap<String, String>,
 }
 
-impl Asked {
+impl MockRequest {
     pub(crate) fn param(&self, name: &str) -> Option<&str> {
         self.params.get(name).map(String::as_str)
     }
@@ -61,25 +61,25 @@ impl Asked {
 }
 
 /// Status, additional headers, and body.
-pub(crate) type Answer = (u16, Vec<(&'static str, String)>, String);
+pub(crate) type MockResponse = (u16, Vec<(&'static str, String)>, String);
 
-pub(crate) fn json(value: &Value) -> Answer {
+pub(crate) fn json(value: &Value) -> MockResponse {
     (200, Vec::new(), value.to_string())
 }
 
 /// A success response of API v3.
-pub(crate) fn success(data: &Value) -> Answer {
+pub(crate) fn success(data: &Value) -> MockResponse {
     json(&json!({"code": 0, "message": "success", "data": data}))
 }
 
 /// An error response of API v3.
-pub(crate) fn failure(status: u16, code: i64, message: &str, data: &str) -> Answer {
+pub(crate) fn failure(status: u16, code: i64, message: &str, data: &str) -> MockResponse {
     let body = json!({"code": code, "message": message, "data": data});
     (status, Vec::new(), body.to_string())
 }
 
 /// A concurrent change to the configs by another client.
-type Change = Box<dyn FnOnce(&mut Configs) + Send>;
+type ConcurrentChange = Box<dyn FnOnce(&mut Configs) + Send>;
 
 pub(crate) struct State {
     pub(crate) kind: Kind,
@@ -91,7 +91,7 @@ pub(crate) struct State {
     /// Whether the server has an encryption plugin. The mock's ciphertext is the reversed plaintext.
     pub(crate) has_plugin: bool,
     /// Called once, before the next publish is handled, to simulate a concurrent change.
-    pub(crate) meanwhile: Option<Change>,
+    pub(crate) meanwhile: Option<ConcurrentChange>,
 }
 
 /// A running mock server. It runs until the test process exits.
@@ -147,7 +147,7 @@ impl Mock {
 }
 
 impl State {
-    fn answer(&mut self, asked: &Asked) -> Answer {
+    fn answer(&mut self, asked: &MockRequest) -> MockResponse {
         let answer = match self.kind {
             Kind::Nacos3 => self.v3(asked),
             Kind::Nacos24 | Kind::Nacos22 | Kind::RNacos => self.v1(asked),
@@ -158,7 +158,7 @@ impl State {
     }
 }
 
-fn read(reader: &mut BufReader<&TcpStream>) -> Option<Asked> {
+fn read(reader: &mut BufReader<&TcpStream>) -> Option<MockRequest> {
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
     let mut words = line.split(' ');
@@ -182,7 +182,7 @@ fn read(reader: &mut BufReader<&TcpStream>) -> Option<Asked> {
     let path = path.find("/nacos/").map_or(path, |at| &path[at..]);
     let query = form_urlencoded::parse(query.as_bytes()).into_owned();
     let pairs = query.chain(form_urlencoded::parse(&body).into_owned());
-    Some(Asked {
+    Some(MockRequest {
         verb,
         path: path.strip_prefix("/nacos").unwrap_or(path).to_owned(),
         params: pairs.collect(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::mock::{Answer, Asked, Kind, State, json, success};
+use super::mock::{Kind, MockRequest, MockResponse, State, json, success};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Others {
@@ -33,7 +33,7 @@ impl Others {
     }
 
     /// The rows of a list: of users, of roles or of permissions.
-    fn list(&self, asked: &Asked, list: &str) -> Value {
+    fn list(&self, asked: &MockRequest, list: &str) -> Value {
         let rows: Vec<_> = match list {
             "user" => {
                 let users = self.users.iter();
@@ -58,20 +58,20 @@ impl Others {
         json!({"totalCount": rows.len(), "pageItems": asked.page(&rows)})
     }
 
-    fn add_role(&mut self, asked: &Asked) {
+    fn add_role(&mut self, asked: &MockRequest) {
         let user = asked.text("username").to_owned();
         assert!(self.users.contains_key(&user), "Nacos refuses roles of others");
         self.roles.push([asked.text("role").to_owned(), user]);
     }
 
-    fn add_permission(&mut self, asked: &Asked) {
+    fn add_permission(&mut self, asked: &MockRequest) {
         let new = ["role", "resource", "action"].map(|name| asked.text(name).to_owned());
         self.permissions.push(new);
     }
 }
 
 impl State {
-    pub(crate) fn v3(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn v3(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let others = &mut self.others;
         Some(match (asked.verb.as_str(), asked.path.as_str()) {
             ("GET", "/v3/admin/core/state/readiness") => success(&json!("ok")),
@@ -103,7 +103,7 @@ impl State {
         })
     }
 
-    pub(crate) fn v1(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn v1(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let others = &mut self.others;
         let is_list = asked.text("search") == "accurate";
         Some(match (asked.verb.as_str(), asked.path.as_str()) {

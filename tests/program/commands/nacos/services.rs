@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::mock::{Answer, Asked, Kind, State, failure, json, success};
+use super::mock::{Kind, MockRequest, MockResponse, State, failure, json, success};
 
 /// A persistent instance.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,7 +71,7 @@ impl Services {
     }
 
     /// The services of a namespace whose name contains a search string.
-    fn list(&self, asked: &Asked) -> Vec<Value> {
+    fn list(&self, asked: &MockRequest) -> Vec<Value> {
         let used = self.instances.iter().map(|it| &it.service);
         let all: BTreeSet<_> = used.chain(self.settings.keys()).collect();
         let rows = all.into_iter().filter_map(|(namespace, service)| {
@@ -97,7 +97,7 @@ impl Services {
     }
 
     /// Creates or updates a service, and returns whether that succeeded. Only API v2 and v3 read `ephemeral`.
-    fn set(&mut self, asked: &Asked, is_new: bool, is_ephemeral: bool) -> bool {
+    fn set(&mut self, asked: &MockRequest, is_new: bool, is_ephemeral: bool) -> bool {
         let service = service(asked);
         if self.has(&service) == is_new {
             return false;
@@ -136,7 +136,7 @@ impl Services {
         ))
     }
 
-    fn set_cluster(&mut self, asked: &Asked) {
+    fn set_cluster(&mut self, asked: &MockRequest) {
         assert!(
             self.has(&service(asked)) && asked.param("checkPort").is_some(),
             "Nacos refuses this"
@@ -145,7 +145,7 @@ impl Services {
         self.checks.insert((service(asked), cluster(asked)), set);
     }
 
-    fn set_instance(&mut self, asked: &Asked) {
+    fn set_instance(&mut self, asked: &MockRequest) {
         let set = (
             asked.text("weight").parse().expect("a number"),
             asked.text("enabled") != "false",
@@ -167,7 +167,7 @@ impl Services {
         names
     }
 
-    fn register(&mut self, asked: &Asked) {
+    fn register(&mut self, asked: &MockRequest) {
         let text = |name: &str| asked.text(name).to_owned();
         assert_eq!(asked.text("ephemeral"), "false", "a command sends no beats");
         let new = Stored {
@@ -186,7 +186,7 @@ impl Services {
         self.instances.push(new);
     }
 
-    fn deregister(&mut self, asked: &Asked) {
+    fn deregister(&mut self, asked: &MockRequest) {
         let address = (asked.text("ip"), asked.text("port"));
         let (service, cluster) = (service(asked), cluster(asked));
         self.instances.retain(|it| {
@@ -196,27 +196,27 @@ impl Services {
 }
 
 /// An empty parameter counts as a missing one.
-fn namespace(asked: &Asked) -> String {
+fn namespace(asked: &MockRequest) -> String {
     let given = asked.param("namespaceId").filter(|id| !id.is_empty());
     given.unwrap_or("public").to_owned()
 }
 
 /// A filter in front of the controllers joins group and name.
-fn service(asked: &Asked) -> Key {
+fn service(asked: &MockRequest) -> Key {
     let name = format!("{}@@{}", asked.text("groupName"), asked.text("serviceName"));
     (namespace(asked), name)
 }
 
-fn cluster(asked: &Asked) -> String {
+fn cluster(asked: &MockRequest) -> String {
     let given = asked.param("clusterName").filter(|name| !name.is_empty());
     given.unwrap_or("DEFAULT").to_owned()
 }
 
-fn metadata(asked: &Asked) -> Value {
+fn metadata(asked: &MockRequest) -> Value {
     parsed(asked, "metadata")
 }
 
-fn parsed(asked: &Asked, name: &str) -> Value {
+fn parsed(asked: &MockRequest, name: &str) -> Value {
     match asked.text(name) {
         "" => json!({}),
         text => serde_json::from_str(text).expect("JSON"),
@@ -228,12 +228,12 @@ fn row(it: &Stored) -> Value {
         "enabled": it.is_enabled, "ephemeral": false, "metadata": it.metadata})
 }
 
-fn ok() -> Answer {
+fn ok() -> MockResponse {
     (200, Vec::new(), "ok".to_owned())
 }
 
 impl State {
-    pub(crate) fn services_v3(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn services_v3(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let services = &mut self.services;
         let is_ephemeral = asked.text("ephemeral") == "true";
         Some(match (asked.verb.as_str(), asked.path.as_str()) {
@@ -288,7 +288,7 @@ impl State {
         })
     }
 
-    pub(crate) fn services_v1(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn services_v1(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let services = &mut self.services;
         let is_r_nacos = self.kind == Kind::RNacos;
         Some(match (asked.verb.as_str(), asked.path.as_str()) {

@@ -18,12 +18,12 @@ ctor::declarative::ctor! {
             seconds.parse().expect("TEST_SECONDS_MAX is a number of seconds")
         });
         if seconds > 0 {
-            std::thread::spawn(move || end_after(seconds));
+            std::thread::spawn(move || terminate_after(seconds));
         }
     }
 }
 
-fn end_after(seconds: u64) {
+fn terminate_after(seconds: u64) {
     std::thread::sleep(Duration::from_secs(seconds));
     eprintln!(
         "\nerror: the tests have not ended within {seconds} s (TEST_SECONDS_MAX). \

@@ -1,8 +1,11 @@
 //! Sends a complete plan as one atomic release.
 
-use super::{Desired, PublishPlan, prepared};
+use super::{DesiredConfig, PublishPlan, prepare_publish};
 use crate::{Context, Failure};
-use client::{Attributes, ClientError, Condition, Config, ConfigChange, Listed, NewConfig, Released, Route};
+use client::{
+    Attributes, ClientError, Condition, Config, ConfigChange, ListedConfig, NewConfig, ReleaseOptions,
+    ReleaseResult,
+};
 
 /// Maximum number of configs that a server changes atomically.
 const CHANGES_MAX: usize = 1_000;
@@ -11,20 +14,20 @@ const BYTES_MAX: usize = 8 << 20;
 
 /// A batch of changes that fits in one request.
 #[derive(Default)]
-struct Part<'a> {
+struct ReleaseBatch<'a> {
     /// Each config with the version that it replaces.
-    published: Vec<(&'a Desired, Option<&'a Listed>)>,
-    deleted: Vec<&'a Listed>,
+    published: Vec<(&'a DesiredConfig, Option<&'a ListedConfig>)>,
+    deleted: Vec<&'a ListedConfig>,
     bytes: usize,
 }
 
 /// Returns the last batch, or a new one if a change of this size does not fit in it.
-fn with_room<'p, 'a>(parts: &'p mut Vec<Part<'a>>, bytes: usize) -> &'p mut Part<'a> {
-    let has_room = |part: &Part<'_>| {
+fn batch_with_space<'p, 'a>(parts: &'p mut Vec<ReleaseBatch<'a>>, bytes: usize) -> &'p mut ReleaseBatch<'a> {
+    let has_room = |part: &ReleaseBatch<'_>| {
         part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
     };
     if !parts.last().is_some_and(has_room) {
-        parts.push(Part::default());
+        parts.push(ReleaseBatch::default());
     }
     let last = parts.len() - 1;
     parts[last].bytes += bytes;
@@ -33,22 +36,24 @@ fn with_room<'p, 'a>(parts: &'p mut Vec<Part<'a>>, bytes: usize) -> &'p mut Part
 
 impl PublishPlan {
     /// Splits the plan into batches. Deletions come last, because a new config may replace a deleted one.
-    fn parts(&self) -> Vec<Part<'_>> {
+    fn batches(&self) -> Vec<ReleaseBatch<'_>> {
         let mut parts = Vec::new();
         let new = self.new.iter().map(|it| (it, None));
         let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.there)));
         for one in new.chain(changed) {
-            with_room(&mut parts, one.0.content.len()).published.push(one);
+            batch_with_space(&mut parts, one.0.content.len())
+                .published
+                .push(one);
         }
         for one in &self.gone {
-            with_room(&mut parts, 0).deleted.push(one);
+            batch_with_space(&mut parts, 0).deleted.push(one);
         }
         parts
     }
 
     /// Number of batches in which clients receive the changes.
-    pub(super) fn entries(&self) -> usize {
-        self.parts().len()
+    pub(super) fn batch_count(&self) -> usize {
+        self.batches().len()
     }
 
     /// Applies the changes, in several batches with one release ID if there are many. Returns `None` without changing
@@ -58,17 +63,17 @@ impl PublishPlan {
         context: &mut Context,
         namespace: &str,
         message: &str,
-        route: &Route,
-    ) -> Result<Option<Released>, Failure> {
-        let parts = self.parts();
-        if route.is_later() && parts.len() > 1 {
+        route: &ReleaseOptions,
+    ) -> Result<Option<ReleaseResult>, Failure> {
+        let parts = self.batches();
+        if route.becomes_proposal() && parts.len() > 1 {
             return Err(Failure::NotDone(format!(
                 "nothing was changed: a proposal is limited to {CHANGES_MAX} configs and {} MiB; propose fewer \
                  configs at a time",
                 BYTES_MAX >> 20
             )));
         }
-        let (mut route, mut all) = (route.clone(), Released::default());
+        let (mut route, mut all) = (route.clone(), ReleaseResult::default());
         all.is_dry_run = route.is_dry_run && !parts.is_empty();
         for (position, part) in parts.iter().enumerate() {
             let is_alone = parts.len() == 1;
@@ -76,14 +81,14 @@ impl PublishPlan {
                 Ok(Some(released)) => released,
                 Ok(None) if position == 0 => return Ok(None),
                 Ok(None) => {
-                    return Err(partly(
+                    return Err(partial_failure(
                         position,
                         parts.len(),
                         "the server no longer supports releases",
                     ));
                 }
                 Err(error) if position > 0 && !route.is_dry_run => {
-                    return Err(partly(position, parts.len(), &error.to_string()));
+                    return Err(partial_failure(position, parts.len(), &error.to_string()));
                 }
                 Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
                     return Err(Failure::NotDone(format!(
@@ -101,25 +106,25 @@ impl PublishPlan {
     }
 }
 
-fn partly(made: usize, parts: usize, why: &str) -> Failure {
+fn partial_failure(made: usize, parts: usize, why: &str) -> Failure {
     Failure::NotDone(format!(
         "wrote only {made} of {parts} batches; it is safe to run the command again: {why}"
     ))
 }
 
-impl Part<'_> {
+impl ReleaseBatch<'_> {
     async fn send(
         &self,
         context: &mut Context,
         namespace: &str,
         message: &str,
-        route: &Route,
+        route: &ReleaseOptions,
         is_alone: bool,
-    ) -> client::Result<Option<Released>> {
-        let mut ready: Vec<(&Desired, Option<Config>, Attributes)> = Vec::new();
+    ) -> client::Result<Option<ReleaseResult>> {
+        let mut ready: Vec<(&DesiredConfig, Option<Config>, Attributes)> = Vec::new();
         for (one, there) in &self.published {
-            let found = prepared(context, namespace, one, *there).await;
-            let (known, attributes) = found.map_err(|error| named(&one.name(), error))?;
+            let found = prepare_publish(context, namespace, one, *there).await;
+            let (known, attributes) = found.map_err(|error| with_config_name(&one.name(), error))?;
             ready.push((one, known, attributes));
         }
         let published = ready.iter().map(|(one, known, attributes)| {
@@ -142,20 +147,20 @@ impl Part<'_> {
             .client
             .release(namespace, &changes, message, route)
             .await?;
-        if released.is_some() || *route != Route::default() || !is_alone || changes.len() < 2 {
+        if released.is_some() || *route != ReleaseOptions::default() || !is_alone || changes.len() < 2 {
             return Ok(released);
         }
         // Version 0.3 has no releases, but can change several configs atomically.
         let is_done = context
             .client
-            .change_together(namespace, &changes, message)
+            .change_atomically(namespace, &changes, message)
             .await?;
-        Ok(is_done.then(Released::default))
+        Ok(is_done.then(ReleaseResult::default))
     }
 }
 
 /// Adds the config's name to an error.
-fn named(name: &str, error: ClientError) -> ClientError {
+fn with_config_name(name: &str, error: ClientError) -> ClientError {
     match error {
         ClientError::Conflict(why) => ClientError::Conflict(format!("{name}: {why}")),
         other => other,

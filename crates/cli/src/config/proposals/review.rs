@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::config::difference;
+use crate::config::unified_diff;
 use crate::output::{counted, field};
 use domain::model::date_time;
 
@@ -72,7 +72,7 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     let Some(content) = proposed["content"].as_str() else {
         return text + "the config would be deleted\n";
     };
-    let from = |before: &Value| escape_lines(&difference(before.as_str().unwrap_or_default(), content));
+    let from = |before: &Value| escape_lines(&unified_diff(before.as_str().unwrap_or_default(), content));
     if proposed["syntaxError"].is_string() {
         text.push_str(&format!("warning: {}\n", line(proposed, "syntaxError")));
     }
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_author_cannot_hide_a_line() {
+    fn author_cannot_hide_lines() {
         let review = Review {
             proposal: json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
                 "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),

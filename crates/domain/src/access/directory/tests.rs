@@ -8,7 +8,7 @@ fn hash(text: &str) -> PasswordHash {
 }
 
 /// Decides and applies an edit. Returns the number of changes.
-fn edit(directory: &mut Directory, index: u64, edit: Edit) -> Result<usize, DirectoryRefusal> {
+fn edit(directory: &mut Directory, index: u64, edit: Edit) -> Result<usize, DirectoryError> {
     let changes = directory.decide(&edit, index)?;
     let count = changes.len();
     changes.into_iter().for_each(|change| directory.take(change));
@@ -49,20 +49,20 @@ fn grant(role: &str, resource: &str, actions: Actions) -> Edit {
 }
 
 #[test]
-fn there_is_one_first_administrator() {
+fn first_administrator_is_created_only_once() {
     let mut directory = with_administrator();
-    assert!(directory.has_begun() && directory.is_administrator("nacos"));
+    assert!(directory.is_initialized() && directory.is_administrator("nacos"));
     let again = Edit::Begin {
         user: "other".into(),
         password: hash("x"),
     };
-    assert_eq!(edit(&mut directory, 2, again), Err(DirectoryRefusal::Begun));
+    assert_eq!(edit(&mut directory, 2, again), Err(DirectoryError::Begun));
 }
 
 #[test]
-fn the_last_administrator_stays() {
+fn last_administrator_cannot_be_removed() {
     let mut directory = with_administrator();
-    let last = Err(DirectoryRefusal::LastAdministrator);
+    let last = Err(DirectoryError::LastAdministrator);
     assert_eq!(edit(&mut directory, 2, Edit::DeleteUser("nacos".into())), last);
     assert_eq!(
         edit(&mut directory, 2, Edit::DeleteRole(ADMINISTRATOR.into())),
@@ -81,7 +81,7 @@ fn the_last_administrator_stays() {
 }
 
 #[test]
-fn a_permission_counts_while_role_and_user_have_each_other() {
+fn permission_applies_only_while_role_is_bound() {
     let mut directory = with_administrator();
     let config = Resource {
         namespace: "dev",
@@ -92,17 +92,17 @@ fn a_permission_counts_while_role_and_user_have_each_other() {
     let may = |directory: &Directory, action| directory.permits(directory.roles_of("bob"), &config, action);
     assert_eq!(
         edit(&mut directory, 2, grant("readers", "dev:*:*", Actions::Read)),
-        Err(DirectoryRefusal::NoRole)
+        Err(DirectoryError::NoRole)
     );
     assert_eq!(
         edit(&mut directory, 2, bind("readers", "bob")),
-        Err(DirectoryRefusal::NoUser)
+        Err(DirectoryError::NoUser)
     );
     edit(&mut directory, 2, create("bob")).unwrap();
     edit(&mut directory, 3, bind("readers", "bob")).unwrap();
     assert_eq!(
         edit(&mut directory, 3, bind("readers", "bob")),
-        Err(DirectoryRefusal::Exists)
+        Err(DirectoryError::Exists)
     );
     assert!(!may(&directory, Action::Read));
     edit(&mut directory, 4, grant("readers", "dev:*:*", Actions::Read)).unwrap();
@@ -131,7 +131,7 @@ fn a_permission_counts_while_role_and_user_have_each_other() {
 }
 
 #[test]
-fn a_new_password_ends_tokens_unless_they_are_kept() {
+fn password_change_revokes_tokens_unless_kept() {
     let mut directory = with_administrator();
     edit(&mut directory, 5, create("bob")).unwrap();
     let set = |keep_tokens| Edit::SetPassword {
@@ -158,7 +158,7 @@ fn a_new_password_ends_tokens_unless_they_are_kept() {
 /// Property: applying all decided changes in order to an empty directory gives the same directory. So it can be loaded
 /// from the stored rows.
 #[test]
-fn changes_rebuild_the_directory() {
+fn changes_rebuild_directory() {
     for seed in 1..200_u64 {
         let mut random = seed;
         let mut next = |below: u64| {
@@ -207,7 +207,7 @@ fn changes_rebuild_the_directory() {
                 .filter(|(role, _)| *role == ADMINISTRATOR)
                 .count();
             assert!(
-                !directory.has_begun() || administrators > 0,
+                !directory.is_initialized() || administrators > 0,
                 "seed {seed}: nobody is left"
             );
         }

@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-use super::{COMMON, Summary};
+use super::{SHARED_FIELDS, Summary};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
 use crate::ai::{list, text, utc};
@@ -15,12 +15,12 @@ const FIELD: &str = "hiddenVersions";
 
 /// A state transition of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Turn {
+pub enum VersionTransition {
     /// Publishes a draft.
     Submit,
     /// Publishes a version that was submitted before.
     Publish,
-    /// Like [`Turn::Publish`], and the version becomes the latest, even if higher versions exist.
+    /// Like [`VersionTransition::Publish`], and the version becomes the latest, even if higher versions exist.
     MakeLatest,
     /// Publishes a version in any state.
     ForcePublish,
@@ -28,14 +28,14 @@ pub enum Turn {
     TakeOffline,
 }
 
-impl Turn {
+impl VersionTransition {
     /// The resulting state for a version in the state `from`; `None` if the transition is not allowed.
     pub fn state(self, from: State) -> Option<State> {
         match (self, from) {
-            (Turn::Submit, State::Draft)
-            | (Turn::Publish | Turn::MakeLatest, State::Online | State::Offline)
-            | (Turn::ForcePublish, _) => Some(State::Online),
-            (Turn::TakeOffline, State::Online | State::Offline) => Some(State::Offline),
+            (VersionTransition::Submit, State::Draft)
+            | (VersionTransition::Publish | VersionTransition::MakeLatest, State::Online | State::Offline)
+            | (VersionTransition::ForcePublish, _) => Some(State::Online),
+            (VersionTransition::TakeOffline, State::Online | State::Offline) => Some(State::Offline),
             _ => None,
         }
     }
@@ -106,10 +106,10 @@ impl Summary {
 
     /// Adds a hidden version, or hides a published one.
     pub fn hide(&mut self, version: &str, state: State, now_ms: i64) {
-        self.forget_hidden(version);
+        self.remove_hidden(version);
         if !self.remove(version) {
             self.0
-                .retain(|name, _| name == "name" || !COMMON.contains(&name.as_str()));
+                .retain(|name, _| name == "name" || !SHARED_FIELDS.contains(&name.as_str()));
         }
         let hidden = json!({"version": version, "status": state.as_str(), "release_date": utc(now_ms)});
         match self.0.get_mut(FIELD).and_then(Value::as_array_mut) {
@@ -119,7 +119,7 @@ impl Summary {
     }
 
     /// Removes a hidden version; does nothing for others.
-    pub fn forget_hidden(&mut self, version: &str) {
+    pub fn remove_hidden(&mut self, version: &str) {
         let Some(all) = self.0.get_mut(FIELD).and_then(Value::as_array_mut) else {
             return;
         };
@@ -142,17 +142,23 @@ mod tests {
     }
 
     #[test]
-    fn only_a_submitted_version_is_published() {
-        assert_eq!(Turn::Submit.state(State::Draft), Some(State::Online));
-        assert_eq!(Turn::Submit.state(State::Online), None);
-        assert_eq!(Turn::Publish.state(State::Draft), None);
-        assert_eq!(Turn::Publish.state(State::Offline), Some(State::Online));
-        assert_eq!(Turn::ForcePublish.state(State::Draft), Some(State::Online));
-        assert_eq!(Turn::TakeOffline.state(State::Draft), None);
+    fn only_submitted_version_can_be_published() {
+        assert_eq!(VersionTransition::Submit.state(State::Draft), Some(State::Online));
+        assert_eq!(VersionTransition::Submit.state(State::Online), None);
+        assert_eq!(VersionTransition::Publish.state(State::Draft), None);
+        assert_eq!(
+            VersionTransition::Publish.state(State::Offline),
+            Some(State::Online)
+        );
+        assert_eq!(
+            VersionTransition::ForcePublish.state(State::Draft),
+            Some(State::Online)
+        );
+        assert_eq!(VersionTransition::TakeOffline.state(State::Draft), None);
     }
 
     #[test]
-    fn a_draft_is_hidden_until_it_is_released() {
+    fn draft_is_hidden_until_released() {
         let mut summary = Summary(
             json!({"name": "weather"})
                 .as_object()
@@ -177,7 +183,7 @@ mod tests {
             !summary.0.contains_key("frontProtocol"),
             "gateways would follow it"
         );
-        summary.forget_hidden("1.0.0");
+        summary.remove_hidden("1.0.0");
         assert_eq!(summary.state("1.0.0"), None);
     }
 }

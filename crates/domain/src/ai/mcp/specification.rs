@@ -3,19 +3,19 @@
 use serde_json::{Value, json};
 
 use super::{
-    Address, ENDPOINTS, ONLY_SHOWN, ServiceRef, in_service, is_local, move_to, refer, resources_id,
-    server_in, set_home, tools_id, version_of,
+    Address, COMPUTED_FIELDS, ENDPOINTS, ServiceRef, encode_server_name, is_local, move_to, resources_id,
+    server_name_from_service, set_own_namespace, set_service_ref, tools_id, version_of,
 };
 use crate::ai::{Object, text, utc, without_nulls};
 use crate::model::{NamespaceId, validate};
 
 /// Field with the direct address for which the registry creates a service. It is stored so that the service can be
 /// derived from the configs, regardless of how and when they are published.
-const DIRECT: &str = "directEndpoint";
+const DIRECT_ENDPOINT_FIELD: &str = "directEndpoint";
 
 /// Reason why an `endpointSpecification` is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BadEndpoint {
+pub enum InvalidEndpointSpec {
     /// The type is unknown.
     #[error("endpointSpecification.type must be DIRECT or REF")]
     Type,
@@ -28,18 +28,18 @@ pub enum BadEndpoint {
 }
 
 /// The service that the registry creates for a version that refers to no other.
-pub fn made_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
+pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
         group: ENDPOINTS.to_owned(),
-        service: format!("{}::{version}", in_service(name)),
+        service: format!("{}::{version}", encode_server_name(name)),
         protocol: None,
     }
 }
 
-/// The address of [`made_service`], if the version was released with a direct address.
+/// The address of [`generated_service`], if the version was released with a direct address.
 pub fn direct_address(server: &Object) -> Option<Address> {
-    address(server.get(DIRECT)?.as_object()?)
+    address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
 }
 
 fn address(data: &Object) -> Option<Address> {
@@ -53,23 +53,23 @@ fn address(data: &Object) -> Option<Address> {
 /// Adds to a client's specification the reference to the service that contains its addresses.
 ///
 /// # Errors
-/// See [`BadEndpoint`].
+/// See [`InvalidEndpointSpec`].
 pub fn with_service(
     given: &Object,
     endpoint: Option<&Object>,
     namespace: &NamespaceId,
-) -> Result<Object, BadEndpoint> {
+) -> Result<Object, InvalidEndpointSpec> {
     let mut server = without_nulls(given.clone());
     // Clients read a server, modify it and send the entire object back, possibly to another namespace.
     if text(&server, "namespaceId").is_some() {
         move_to(&mut server, None, namespace);
     }
-    server.retain(|name, _| !ONLY_SHOWN.contains(&name.as_str()));
+    server.retain(|name, _| !COMPUTED_FIELDS.contains(&name.as_str()));
     let mut direct = direct_address(&server);
-    server.remove(DIRECT);
+    server.remove(DIRECT_ENDPOINT_FIELD);
     if !is_local(&server) {
         let name = text(&server, "name").unwrap_or_default();
-        let made = made_service(namespace, name, version_of(&server).unwrap_or_default());
+        let made = generated_service(namespace, name, version_of(&server).unwrap_or_default());
         let sent_back = server.get("remoteServerConfig");
         let sent_back = sent_back.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
         let with_protocol = |protocol| ServiceRef {
@@ -85,7 +85,7 @@ pub fn with_service(
             // Either a new version with the address of an earlier one, or a version from rnacos 0.3, which did not
             // encode names.
             (None, Some(service))
-                if server_in(&service.service).as_deref() == Some(name)
+                if server_name_from_service(&service.service).as_deref() == Some(name)
                     && (direct.is_some() || validate::service_name(&service.service).is_err()) =>
             {
                 with_protocol(service.protocol)
@@ -93,11 +93,14 @@ pub fn with_service(
             (None, service) => service.unwrap_or_else(|| made.clone()),
         };
         if let Some((address, port)) = direct.filter(|_| service == with_protocol(service.protocol.clone())) {
-            server.insert(DIRECT.to_owned(), json!({"address": address, "port": port}));
+            server.insert(
+                DIRECT_ENDPOINT_FIELD.to_owned(),
+                json!({"address": address, "port": port}),
+            );
         }
-        refer(&mut server, &service);
+        set_service_ref(&mut server, &service);
     }
-    set_home(&mut server, namespace);
+    set_own_namespace(&mut server, namespace);
     Ok(server)
 }
 
@@ -109,22 +112,24 @@ enum Endpoint {
     Direct(Address, Option<String>),
 }
 
-fn read_endpoint(endpoint: &Object) -> Result<Endpoint, BadEndpoint> {
+fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
     let data = endpoint.get("data");
     match text(endpoint, "type").map(str::to_ascii_uppercase).as_deref() {
         Some("REF") => data
             .and_then(ServiceRef::read)
             .map(Endpoint::Service)
-            .ok_or(BadEndpoint::Reference),
+            .ok_or(InvalidEndpointSpec::Reference),
         Some("DIRECT") => {
-            let data = data.and_then(Value::as_object).ok_or(BadEndpoint::Address)?;
+            let data = data
+                .and_then(Value::as_object)
+                .ok_or(InvalidEndpointSpec::Address)?;
             let protocol = text(data, "transportProtocol").map(str::to_owned);
             Ok(Endpoint::Direct(
-                address(data).ok_or(BadEndpoint::Address)?,
+                address(data).ok_or(InvalidEndpointSpec::Address)?,
                 protocol,
             ))
         }
-        _ => Err(BadEndpoint::Type),
+        _ => Err(InvalidEndpointSpec::Type),
     }
 }
 
@@ -166,14 +171,14 @@ mod tests {
     }
 
     #[test]
-    fn a_direct_address_stays_with_a_server_that_is_sent_to_another_namespace() {
+    fn direct_address_survives_namespace_change() {
         let (test, prod) = (NamespaceId::new("test"), NamespaceId::new("prod"));
         let given = object(&json!({"name": "pay", "version": "1"}));
         let direct = object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
         let mut stored = with_service(&given, Some(&direct), &test).expect("it is complete");
         stored.insert("version".to_owned(), "2".into());
         let copy = with_service(&stored, None, &prod).expect("it is complete");
-        assert_eq!(service_of(&copy), Some(made_service(&prod, "pay", "2")));
+        assert_eq!(service_of(&copy), Some(generated_service(&prod, "pay", "2")));
         assert_eq!(direct_address(&copy), Some(("10.0.0.1".to_owned(), 80)));
 
         let other =
@@ -187,7 +192,7 @@ mod tests {
         let no_port = object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
         assert_eq!(
             with_service(&given, Some(&no_port), &test),
-            Err(BadEndpoint::Address)
+            Err(InvalidEndpointSpec::Address)
         );
     }
 }

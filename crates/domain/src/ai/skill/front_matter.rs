@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Parser};
 
-use super::BadSkill;
+use super::InvalidSkill;
 
 /// The fields that the registry reads. A dot denotes a nested field.
-const WANTED: [&str; 4] = ["name", "description", "version", "metadata.version"];
+const KNOWN_FIELDS: [&str; 4] = ["name", "description", "version", "metadata.version"];
 
 /// A value that is not blank.
 #[derive(Debug)]
@@ -21,21 +21,21 @@ pub(super) struct Field {
     pub(super) line: usize,
 }
 
-/// The [`WANTED`] fields that are present in the block.
+/// The [`KNOWN_FIELDS`] fields that are present in the block.
 pub(super) type Fields = BTreeMap<&'static str, Field>;
 
 /// Reads the fields of a `SKILL.md`.
-pub(super) fn read(main: &[u8]) -> Result<Fields, BadSkill> {
+pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
     let main = std::str::from_utf8(main).map_err(|error| {
         let before = main.iter().take(error.valid_up_to());
-        BadSkill::Encoding(before.filter(|byte| **byte == b'\n').count() + 1)
+        InvalidSkill::Encoding(before.filter(|byte| **byte == b'\n').count() + 1)
     })?;
     if main.starts_with("-\0") || main.starts_with("\0-") {
-        return Err(BadSkill::Encoding(1));
+        return Err(InvalidSkill::Encoding(1));
     }
     let main = main.trim_start_matches('\u{feff}');
     let main = main.replace("\r\n", "\n").replace('\r', "\n");
-    let (yaml, _) = split(&main).ok_or(BadSkill::NoBlock)?;
+    let (yaml, _) = split(&main).ok_or(InvalidSkill::NoBlock)?;
     let mut fields = Fields::new();
     if !read_yaml(yaml, 2, "", &mut fields) {
         read_entries(yaml, 2, "", &mut fields)?;
@@ -115,7 +115,12 @@ fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -
 }
 
 /// Parses each entry separately. An entry is a line and the more deeply indented lines that follow it.
-fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> Result<(), BadSkill> {
+fn read_entries(
+    yaml: &str,
+    first_line: usize,
+    prefix: &str,
+    fields: &mut Fields,
+) -> Result<(), InvalidSkill> {
     let indent = |line: &str| line.len() - line.trim_start().len();
     let is_filler = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
     let mut lines = yaml.split_inclusive('\n').zip(first_line..).peekable();
@@ -130,7 +135,7 @@ fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields
         }
         let entry = head.trim().split_once(':');
         let entry = entry.filter(|(key, _)| !key.trim().contains(char::is_whitespace));
-        let (key, value) = entry.ok_or(BadSkill::Line(line))?;
+        let (key, value) = entry.ok_or(InvalidSkill::Line(line))?;
         if key == "metadata" && prefix.is_empty() {
             read_entries(&rest, line + 1, "metadata.", fields)?;
             continue;
@@ -144,7 +149,7 @@ fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields
 
 fn add(fields: &mut Fields, name: &str, text: &str, line: usize) {
     let text = text.trim();
-    if let Some(name) = WANTED.into_iter().find(|wanted| *wanted == name)
+    if let Some(name) = KNOWN_FIELDS.into_iter().find(|wanted| *wanted == name)
         && !text.is_empty()
     {
         let text = text.to_owned();

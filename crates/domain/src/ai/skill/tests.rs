@@ -17,7 +17,7 @@ fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
 }
 
 #[test]
-fn a_skill_comes_back_from_its_file() {
+fn skill_round_trips_through_zip() {
     let packed = zipped(&[
         ("pdf-forms/SKILL.md", SKILL.as_bytes()),
         ("pdf-forms/references/guide.md", b"guide"),
@@ -25,7 +25,7 @@ fn a_skill_comes_back_from_its_file() {
         ("__MACOSX/pdf-forms/._SKILL.md", b"x"),
         ("pdf-forms/.DS_Store", b"x"),
     ]);
-    let skill = Skill::of_files(unpack(&packed).expect("files")).expect("a skill");
+    let skill = Skill::from_files(unpack(&packed).expect("files")).expect("a skill");
     assert_eq!(
         (&*skill.name, &*skill.description),
         ("pdf-forms", "Fills in forms.")
@@ -54,15 +54,15 @@ fn a_skill_comes_back_from_its_file() {
     let card = skill.card();
     assert_eq!(card["resource"]["references::guide.md"]["content"], "guide");
     let card = card.as_object().expect("an object");
-    assert_eq!(Skill::of_card(card).expect("a skill").files.len(), 3);
+    assert_eq!(Skill::from_card(card).expect("a skill").files.len(), 3);
 }
 
-fn of_main(main: impl Into<Vec<u8>>) -> Result<Skill, BadSkill> {
-    Skill::of_files(Files::from([(MAIN.to_owned(), File::plain(main))]))
+fn of_main(main: impl Into<Vec<u8>>) -> Result<Skill, InvalidSkill> {
+    Skill::from_files(Files::from([(MAIN.to_owned(), File::plain(main))]))
 }
 
 #[test]
-fn everything_in_an_upload_is_taken_or_named() {
+fn every_upload_entry_is_imported_or_reported() {
     let other = SKILL.replace("pdf-forms", "xlsx");
     let files = unpack(&zipped(&[
         ("all/one/SKILL.md", SKILL.as_bytes()),
@@ -74,10 +74,10 @@ fn everything_in_an_upload_is_taken_or_named() {
     ]));
     let files = files.expect("files");
     assert!(matches!(
-        Skill::of_files(files.clone()),
-        Err(BadSkill::Several(_))
+        Skill::from_files(files.clone()),
+        Err(InvalidSkill::Several(_))
     ));
-    let (skills, failed) = Skill::each_of(files);
+    let (skills, failed) = Skill::all_from_files(files);
     let names: Vec<_> = skills
         .iter()
         .map(|skill| (&*skill.name, skill.files.len()))
@@ -87,12 +87,12 @@ fn everything_in_an_upload_is_taken_or_named() {
     assert_eq!(failed, ["LICENSE", "all/three", "all/same"]);
 
     let at_top = unpack(&zipped(&[(MAIN, SKILL.as_bytes()), ("scripts/run", b"x")]));
-    let (skills, failed) = Skill::each_of(at_top.expect("files"));
+    let (skills, failed) = Skill::all_from_files(at_top.expect("files"));
     assert_eq!((skills[0].files.len(), failed), (2, vec![]));
 }
 
 #[test]
-fn front_matter_is_read_as_people_write_it() {
+fn front_matter_parsing_is_lenient() {
     for block in [
         "  name: a\n  description: 'Use when: asked'\n  version: 2.1.0\n",
         "name: a\ndescription:\n  'Use when: asked'\nversion:\n  '2.1'\n",
@@ -115,16 +115,16 @@ fn front_matter_is_read_as_people_write_it() {
                 "{main}"
             );
             assert_eq!(skill.version, Ok(Version::parse("2.1.0")), "{main}");
-            assert_eq!(Skill::of_packed(&skill.pack().expect("a file")), Ok(skill));
+            assert_eq!(Skill::from_packed(&skill.pack().expect("a file")), Ok(skill));
         }
     }
 }
 
 #[test]
-fn a_skill_is_like_the_one_into_which_another_server_has_written_the_version() {
+fn comparison_ignores_inserted_version_line() {
     let main = "---\r\nname: a\r\ndescription: b\r\n---\r\nversion: 1\r\n";
     let skill = of_main(main).expect("a skill");
-    let like = |main: String| skill.is_like(&of_main(main).expect("a skill"));
+    let like = |main: String| skill.has_same_contents_and_modes(&of_main(main).expect("a skill"));
     assert!(like(main.replace("b\r\n", "b\r\nversion: 0.0.1\n")));
     assert!(!like(main.replace("version: 1", "version: 2")));
     let mut script = skill.clone();
@@ -132,11 +132,11 @@ fn a_skill_is_like_the_one_into_which_another_server_has_written_the_version() {
         .files
         .values_mut()
         .for_each(|file| file.is_executable = true);
-    assert!(skill.has_contents_of(&script) && !skill.is_like(&script));
+    assert!(skill.has_same_contents(&script) && !skill.has_same_contents_and_modes(&script));
 }
 
 #[test]
-fn names_are_read_as_the_tools_of_each_system_write_them() {
+fn platform_specific_file_names_are_decoded() {
     let read = |name: &[u8]| {
         let blank = "X".repeat(name.len());
         let mut packed = zipped(&[(&blank, b"x")]);
@@ -160,12 +160,12 @@ fn names_are_read_as_the_tools_of_each_system_write_them() {
     // Shift JIS
     assert!(matches!(
         read(b"\x90\xe0\x96\xbe.md"),
-        Err(BadSkill::PathEncoding(_))
+        Err(InvalidSkill::PathEncoding(_))
     ));
 }
 
 #[test]
-fn what_skill_md_lacks_is_named() {
+fn error_names_missing_skill_md_field() {
     for (main, said) in [
         (&b"# PDF"[..], "line 1: the file must begin"),
         (b"---\nname: a\n", "line 1: the file must begin"),
@@ -199,7 +199,7 @@ fn what_skill_md_lacks_is_named() {
 }
 
 #[test]
-fn paths_out_of_the_folder_and_links_are_refused() {
+fn path_traversal_and_links_are_rejected() {
     for path in [
         "../a",
         "a/../../b",
@@ -212,18 +212,21 @@ fn paths_out_of_the_folder_and_links_are_refused() {
         &"a".repeat(600),
     ] {
         let refused = unpack(&zipped(&[(path, b"x")]));
-        assert!(matches!(refused, Err(BadSkill::Path(_))), "{path}: {refused:?}");
+        assert!(
+            matches!(refused, Err(InvalidSkill::Path(_))),
+            "{path}: {refused:?}"
+        );
     }
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     zip.add_symlink("a", "/etc/passwd", SimpleFileOptions::default())
         .expect("a link");
     let packed = zip.finish().expect("a file").into_inner();
-    assert!(matches!(unpack(&packed), Err(BadSkill::Path(_))));
+    assert!(matches!(unpack(&packed), Err(InvalidSkill::Path(_))));
 }
 
 /// A file of 10 MiB can declare gigabytes and hundreds of thousands of entries.
 #[test]
-fn large_uploads_are_refused_quickly() {
+fn large_uploads_are_rejected_quickly() {
     let zeros = vec![0; 4 << 20];
     let bomb: Vec<_> = (0..20).map(|number| format!("f{number}")).collect();
     let bomb: Vec<_> = bomb
@@ -240,10 +243,10 @@ fn large_uploads_are_refused_quickly() {
         vec![0; PACKED_MAX + 1],
     ] {
         let began = Instant::now();
-        assert_eq!(unpack(&packed), Err(BadSkill::TooLarge));
+        assert_eq!(unpack(&packed), Err(InvalidSkill::TooLarge));
         assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
     }
     for wrong in [&b""[..], b"PK", b"no zip"] {
-        assert!(matches!(unpack(wrong), Err(BadSkill::NoZip(_))));
+        assert!(matches!(unpack(wrong), Err(InvalidSkill::NoZip(_))));
     }
 }

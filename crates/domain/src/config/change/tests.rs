@@ -18,8 +18,8 @@ fn authorship(now_ms: i64) -> Authorship {
     }
 }
 
-fn numbers(number: u64) -> Numbers {
-    Numbers {
+fn numbers(number: u64) -> ChangeIds {
+    ChangeIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
@@ -29,22 +29,22 @@ fn publish_of(content: &str, now_ms: i64) -> Publish {
     Publish::new(key(), content.to_owned(), authorship(now_ms))
 }
 
-fn formal_after(edit: Edit) -> Detail {
+fn formal_after(edit: Edit) -> EntryWithAuthor {
     match edit.after {
-        After::Formal(detail) => *detail,
+        VersionsAfter::Formal(detail) => *detail,
         other => panic!("{other:?}"),
     }
 }
 
 fn grays_after(edit: &Edit) -> GrayVersions {
     match &edit.after {
-        After::Gray(_, all) | After::NoGray(_, all) => all.clone(),
+        VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => all.clone(),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn attributes_are_overwritten_but_app_name_and_tags_stay_unless_given() {
+fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     let none = GrayVersions::default();
     let first = Publish {
         app_name: Some("app".into()),
@@ -58,7 +58,7 @@ fn attributes_are_overwritten_but_app_name_and_tags_stay_unless_given() {
         ..publish_of("one", 1)
     };
     let edit = publish(
-        Before {
+        VersionsBefore {
             formal: None,
             grays: &none,
             keeps_all: true,
@@ -74,7 +74,7 @@ fn attributes_are_overwritten_but_app_name_and_tags_stay_unless_given() {
     let inserted = formal_after(edit);
 
     let second = publish_of("two", 2);
-    let before = Before {
+    let before = VersionsBefore {
         formal: Some(&inserted.entry),
         grays: &none,
         keeps_all: true,
@@ -116,7 +116,7 @@ fn attributes_are_overwritten_but_app_name_and_tags_stay_unless_given() {
         tags: Some(vec![]),
         ..publish_of("two", 3)
     };
-    let before = Before {
+    let before = VersionsBefore {
         formal: Some(&updated.entry),
         grays: &none,
         keeps_all: true,
@@ -127,42 +127,42 @@ fn attributes_are_overwritten_but_app_name_and_tags_stay_unless_given() {
 }
 
 #[test]
-fn compare_and_set_inserts_what_is_absent_and_refuses_another_md5() {
+fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
     let none = GrayVersions::default();
     let cas = |md5: Md5| Publish {
         expectation: Expectation::Md5(md5),
         ..publish_of("new", 1)
     };
-    let absent = Before {
+    let absent = VersionsBefore {
         formal: None,
         grays: &none,
         keeps_all: true,
     };
     let inserted = formal_after(publish(absent, &cas(Md5::of(b"any")), numbers(1)).expect("inserts"));
-    let present = Before {
+    let present = VersionsBefore {
         formal: Some(&inserted.entry),
         grays: &none,
         keeps_all: true,
     };
     assert_eq!(
         publish(present, &cas(Md5::of(b"any")), numbers(2)),
-        Err(PublishRefusal::CasMismatch)
+        Err(PublishRejection::CasMismatch)
     );
     assert!(publish(present, &cas(Md5::of(b"new")), numbers(2)).is_ok());
     // The expected MD5 is compared with the gray version, not with the stable version.
     let beta = Publish {
-        variant: Variant::beta("10.0.0.1"),
+        variant: VersionSelector::beta("10.0.0.1"),
         ..cas(Md5::of(b"any"))
     };
     assert!(publish(present, &beta, numbers(3)).is_ok());
 }
 
 #[test]
-fn a_removal_keeps_the_content_in_history_and_absence_is_nothing() {
+fn removal_records_content_and_ignores_missing_config() {
     let none = GrayVersions::default();
     let inserted = formal_after(
         publish(
-            Before {
+            VersionsBefore {
                 formal: None,
                 grays: &none,
                 keeps_all: true,
@@ -178,7 +178,7 @@ fn a_removal_keeps_the_content_in_history_and_absence_is_nothing() {
         authorship: authorship(2),
     };
     let edit = remove(
-        Before {
+        VersionsBefore {
             formal: Some(&inserted.entry),
             grays: &none,
             keeps_all: true,
@@ -187,14 +187,14 @@ fn a_removal_keeps_the_content_in_history_and_absence_is_nothing() {
         numbers(2),
     )
     .expect("removes");
-    assert_eq!(edit.after, After::NoFormal);
+    assert_eq!(edit.after, VersionsAfter::NoFormal);
     assert_eq!(
         (edit.history.operation, &edit.history.content[..]),
         (Operation::Delete, &b"one"[..])
     );
     assert_eq!(
         remove(
-            Before {
+            VersionsBefore {
                 formal: None,
                 grays: &none,
                 keeps_all: true,
@@ -210,7 +210,7 @@ fn a_removal_keeps_the_content_in_history_and_absence_is_nothing() {
     };
     assert_eq!(
         remove(
-            Before {
+            VersionsBefore {
                 formal: Some(&inserted.entry),
                 grays: &none,
                 keeps_all: true,
@@ -223,9 +223,9 @@ fn a_removal_keeps_the_content_in_history_and_absence_is_nothing() {
 }
 
 #[test]
-fn variants_are_tried_by_priority_and_limited() {
+fn gray_versions_are_ordered_by_priority_and_limited() {
     let mut grays = GrayVersions::default();
-    for (number, variant) in [Variant::tag("t1"), Variant::beta("10.0.0.1")]
+    for (number, variant) in [VersionSelector::tag("t1"), VersionSelector::beta("10.0.0.1")]
         .into_iter()
         .enumerate()
     {
@@ -234,7 +234,7 @@ fn variants_are_tried_by_priority_and_limited() {
             ..publish_of(&format!("v{number}"), 1)
         };
         let edit = publish(
-            Before {
+            VersionsBefore {
                 formal: None,
                 grays: &grays,
                 keeps_all: true,
@@ -256,11 +256,11 @@ fn variants_are_tried_by_priority_and_limited() {
 
     // A changed rule is visible to clients even if the content stays the same.
     let moved = Publish {
-        variant: Variant::beta("10.0.0.2"),
+        variant: VersionSelector::beta("10.0.0.2"),
         ..publish_of("v1", 2)
     };
     let edit = publish(
-        Before {
+        VersionsBefore {
             formal: None,
             grays: &grays,
             keeps_all: true,
@@ -272,18 +272,18 @@ fn variants_are_tried_by_priority_and_limited() {
     assert!(edit.noticeable);
     assert_eq!(
         edit.history.variant,
-        Variant::beta("10.0.0.1"),
+        VersionSelector::beta("10.0.0.1"),
         "what was there before"
     );
 
-    for number in grays.as_slice().len()..VARIANTS_MAX {
+    for number in grays.as_slice().len()..GRAY_VERSIONS_MAX {
         let one = Publish {
-            variant: Variant::tag(&format!("n{number}")),
+            variant: VersionSelector::tag(&format!("n{number}")),
             ..publish_of("x", 3)
         };
         grays = grays_after(
             &publish(
-                Before {
+                VersionsBefore {
                     formal: None,
                     grays: &grays,
                     keeps_all: true,
@@ -295,20 +295,20 @@ fn variants_are_tried_by_priority_and_limited() {
         );
     }
     let eleventh = Publish {
-        variant: Variant::tag("one-more"),
+        variant: VersionSelector::tag("one-more"),
         ..publish_of("x", 3)
     };
-    let before = Before {
+    let before = VersionsBefore {
         formal: None,
         grays: &grays,
         keeps_all: true,
     };
     assert_eq!(
         publish(before, &eleventh, numbers(9)),
-        Err(PublishRefusal::Gray(GrayError::TooMany))
+        Err(PublishRejection::Gray(GrayError::TooMany))
     );
     let known = Publish {
-        variant: Variant::tag("n5"),
+        variant: VersionSelector::tag("n5"),
         ..publish_of("y", 3)
     };
     assert!(publish(before, &known, numbers(9)).is_ok());

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::naming::bugs::{Bug, has};
-use crate::naming::{Bucket, Origin, RecordKey, Registry, Revision};
+use crate::naming::bugs::{Bug, is_bug_enabled};
+use crate::naming::{BucketPage, Origin, RecordKey, Registry, Revision};
 
 use super::{Distro, VERIFY_MS};
 use crate::distro::GRACE_MS;
-use crate::distro::message::{Heard, Message};
+use crate::distro::message::{Message, OriginDigest};
 
 /// Maximum number of buckets per request. One page of each fits into the peer's queue.
-const BUCKETS_PER_ASK: usize = 16;
+const BUCKETS_PER_REQUEST: usize = 16;
 
 /// Buckets of one origin that are being fetched from a peer.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ impl Distro {
         now_ms: u64,
         registry: &mut Registry,
         from: u64,
-        heard: Vec<Heard>,
+        heard: Vec<OriginDigest>,
         begin_again: bool,
     ) {
         let living: BTreeSet<Origin> = self.peers.values().filter_map(|peer| peer.origin).collect();
@@ -40,14 +40,14 @@ impl Distro {
         // does not adopt them as its own.
         let own = self.me;
         let others = heard.into_iter().filter(|heard| {
-            heard.origin.node != me || (heard.origin.boot < own.boot && !has(Bug::OwnBootIgnored))
+            heard.origin.node != me || (heard.origin.boot < own.boot && !is_bug_enabled(Bug::OwnBootIgnored))
         });
-        let others: Vec<Heard> = others.collect();
-        self.note_hearing(now_ms, from, &others, &living);
+        let others: Vec<OriginDigest> = others.collect();
+        self.record_reachability(now_ms, from, &others, &living);
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        for Heard {
+        for OriginDigest {
             origin,
             known,
             newest,
@@ -56,7 +56,7 @@ impl Distro {
             absent_ms,
         } in others
         {
-            let ours = registry.known(origin);
+            let ours = registry.floor_of(origin);
             let compare = if Some(origin) == peer.origin {
                 peer.load_to.get_or_insert(known);
                 // If the revisions differ, changes are still in flight and a digest mismatch is expected.
@@ -80,18 +80,24 @@ impl Distro {
             }
             let digest = registry.digest_of(origin).cloned().unwrap_or_default();
             let pull = Pull {
-                to_ask: digest.differing(&sums).into_iter().collect(),
+                to_ask: digest.mismatched_buckets(&sums).into_iter().collect(),
                 asked: BTreeSet::new(),
                 rest: Vec::new(),
                 through: known,
             };
             peer.pulls.insert(origin, pull);
         }
-        self.ask(now_ms, registry, from);
+        self.request_buckets(now_ms, registry, from);
     }
 
     /// Records which origins a peer is connected to, and how long the others have been unreachable.
-    fn note_hearing(&mut self, now_ms: u64, from: u64, others: &[Heard], living: &BTreeSet<Origin>) {
+    fn record_reachability(
+        &mut self,
+        now_ms: u64,
+        from: u64,
+        others: &[OriginDigest],
+        living: &BTreeSet<Origin>,
+    ) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
@@ -122,7 +128,7 @@ impl Distro {
     }
 
     /// Requests the next differing buckets. Once all are received, updates the known revision and ends the fetch.
-    pub(super) fn ask(&mut self, now_ms: u64, registry: &mut Registry, from: u64) {
+    pub(super) fn request_buckets(&mut self, now_ms: u64, registry: &mut Registry, from: u64) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
@@ -143,17 +149,17 @@ impl Distro {
                 continue;
             }
             if pull.to_ask.is_empty() {
-                registry.replaced_all(*origin, pull.through);
+                registry.finish_full_sync(*origin, pull.through);
                 if Some(*origin) == peer.origin {
                     messages.push(Message::Known {
                         origin: *origin,
-                        known: registry.known(*origin),
+                        known: registry.floor_of(*origin),
                         go_on: true,
                     });
                 }
                 continue;
             }
-            let buckets: Vec<usize> = pull.to_ask.iter().take(BUCKETS_PER_ASK).copied().collect();
+            let buckets: Vec<usize> = pull.to_ask.iter().take(BUCKETS_PER_REQUEST).copied().collect();
             for bucket in &buckets {
                 pull.to_ask.remove(bucket);
                 pull.asked.insert(*bucket);
@@ -167,11 +173,11 @@ impl Distro {
         peer.pulls
             .retain(|_, pull| !pull.to_ask.is_empty() || !pull.asked.is_empty());
         for message in messages {
-            self.say(now_ms, from, message);
+            self.enqueue(now_ms, from, message);
         }
     }
 
-    pub(super) fn on_bucket(&mut self, now_ms: u64, registry: &mut Registry, from: u64, bucket: Bucket) {
+    pub(super) fn on_bucket(&mut self, now_ms: u64, registry: &mut Registry, from: u64, bucket: BucketPage) {
         let (origin, number, through) = (bucket.origin, bucket.bucket, bucket.through);
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
@@ -191,6 +197,6 @@ impl Distro {
             // The origin was restarted in the meantime.
             Err(_) => drop(peer.pulls.remove(&origin)),
         }
-        self.ask(now_ms, registry, from);
+        self.request_buckets(now_ms, registry, from);
     }
 }

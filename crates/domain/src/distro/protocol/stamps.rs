@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::model::ServiceKey;
-use crate::naming::bugs::{Bug, has};
+use crate::naming::bugs::{Bug, is_bug_enabled};
 use crate::naming::{Registry, Stamp};
 
-use super::{Distro, SILENT_MS};
+use super::{Distro, PEER_TIMEOUT_MS};
 use crate::distro::message::Message;
 
 /// Maximum number of stamps in a message.
@@ -14,9 +14,9 @@ const STAMPS_COUNT: usize = 1_024;
 /// Interval at which stamps are sent, in milliseconds. A constantly changing service is sent once per interval.
 const STAMPS_MS: u64 = 1_000;
 /// After this many milliseconds, a message has either arrived or its stream was closed.
-const ARRIVED_MS: u64 = 3 * SILENT_MS;
+const DELIVERY_TIMEOUT_MS: u64 = 3 * PEER_TIMEOUT_MS;
 /// Maximum number of stamps resent at a time to members that were disconnected when the stamps changed.
-const STAMPS_AGAIN: usize = 8 * STAMPS_COUNT;
+const STAMPS_RESENT_MAX: usize = 8 * STAMPS_COUNT;
 
 /// Stamps that have to be sent.
 #[derive(Debug)]
@@ -42,19 +42,19 @@ impl Stamps {
     }
 
     /// Handles a closed stream: recently sent stamps must be sent again.
-    pub(super) fn may_be_lost(&mut self) {
+    pub(super) fn requeue_recent(&mut self) {
         self.missed.extend(self.sent.iter().flatten().cloned());
     }
 
     /// The stamps to send now; usually none.
     fn due(&mut self, now_ms: u64, registry: &mut Registry, all_hear: bool) -> Vec<(ServiceKey, Stamp)> {
-        if now_ms < self.since_ms + STAMPS_MS || has(Bug::StampsAreKept) {
+        if now_ms < self.since_ms + STAMPS_MS || is_bug_enabled(Bug::StampsAreKept) {
             return Vec::new();
         }
         self.since_ms = now_ms;
         let mut stamps = registry.take_restamped();
         if all_hear {
-            let missed = std::iter::from_fn(|| self.missed.pop_first()).take(STAMPS_AGAIN);
+            let missed = std::iter::from_fn(|| self.missed.pop_first()).take(STAMPS_RESENT_MAX);
             stamps.extend(missed.filter_map(|service| {
                 let (_, stamp) = registry.version(&service)?;
                 Some((service, stamp))
@@ -63,7 +63,7 @@ impl Stamps {
             self.missed
                 .extend(stamps.iter().map(|(service, _)| service.clone()));
         }
-        if now_ms >= self.sent_since_ms + ARRIVED_MS {
+        if now_ms >= self.sent_since_ms + DELIVERY_TIMEOUT_MS {
             self.sent_since_ms = now_ms;
             let [last, before] = &mut self.sent;
             *before = std::mem::take(last);
@@ -77,12 +77,12 @@ impl Stamps {
 impl Distro {
     /// Sends new stamps to all peers, so that no other node shows a later change of a service with a lower stamp.
     pub(super) fn send_stamps(&mut self, now_ms: u64, registry: &mut Registry) {
-        let all_hear = self.living().count() == self.members.len();
+        let all_hear = self.live_members().count() == self.members.len();
         let stamps = self.stamps.due(now_ms, registry, all_hear);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
         for some in stamps.chunks(STAMPS_COUNT) {
             for peer in &peers {
-                self.say(now_ms, *peer, Message::Stamps(some.to_vec()));
+                self.enqueue(now_ms, *peer, Message::Stamps(some.to_vec()));
             }
         }
     }

@@ -1,4 +1,4 @@
 //! Tests of the replication protocol.
 
+mod scenarios;
 mod sim;
-mod two;

@@ -16,13 +16,13 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::naming::bugs::{Bug, make};
+use crate::naming::bugs::{Bug, set_enabled_bug};
 use crate::naming::{
-    Batch, Beat, Clocks, Digest, Filter, Instance, Origin, Owner, Registry, RegistryEvent, Revision, Stamp,
-    StampClock,
+    Batch, Clocks, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryEvent,
+    Revision, Stamp, StampClock,
 };
 
-use crate::distro::{BEGINNING_MS, Distro, Message, Out, REDO_MS, responsible};
+use crate::distro::{CLOCK_START_MS, Distro, Message, OutgoingMessage, REDO_MS, responsible};
 
 const NODES: u64 = 3;
 const SERVICES: u64 = 6;
@@ -30,9 +30,9 @@ const STEP_MS: u64 = 100;
 /// How far the list clock of a restarted node starts ahead of its previous run.
 const RESERVED_MS: u64 = 60_000;
 /// Faults and client changes are injected until this time.
-const STORM_MS: u64 = 120_000;
+const FAULT_PHASE_MS: u64 = 120_000;
 /// Time after which all nodes must agree.
-const CALM_MS: u64 = 90_000;
+const CONVERGENCE_MS: u64 = 90_000;
 
 struct Node {
     registry: Registry,
@@ -50,7 +50,7 @@ struct Node {
     last_known: Option<Batch>,
 }
 
-enum Way {
+enum ClientTransport {
     /// Sends heartbeats over HTTP.
     Beats { next_ms: u64 },
     /// A connection to a node, or the time of the next attempt to connect.
@@ -63,7 +63,7 @@ enum Way {
 struct Client {
     service: ServiceKey,
     endpoint: Endpoint,
-    way: Way,
+    way: ClientTransport,
     /// Since when the instance has been registered without interruption.
     known_since: Option<u64>,
     alive: bool,
@@ -85,7 +85,7 @@ struct World {
     streams: BTreeSet<(u64, u64)>,
     connections: u64,
     /// For each list of a service, the highest stamp with which any node has shown it.
-    ever: BTreeMap<ServiceKey, BTreeMap<Shown, Stamp>>,
+    ever: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Stamp>>,
     /// The state of a service that each node showed at the last check.
     looked: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
     services: Vec<ServiceKey>,
@@ -97,7 +97,7 @@ struct World {
 }
 
 /// Ports of instances, and whether they are shown as healthy.
-type Shown = BTreeMap<u16, bool>;
+type HealthByPort = BTreeMap<u16, bool>;
 
 fn service(place: u64) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", &format!("service-{place}"))
@@ -125,12 +125,12 @@ fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Mark) -> Node {
     let me = Origin { node: id, boot };
     let wall_ms = wall(now_ms, skew_ms);
     let clocks = Clocks {
-        lists: StampClock::new(wall_ms.max(mark.reserved), BEGINNING_MS),
-        records: StampClock::new(wall_ms + mark.ahead_ms, BEGINNING_MS),
+        lists: StampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
+        records: StampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
     };
     Node {
         registry: Registry::new(me, clocks),
-        distro: Distro::new(me, 1..=NODES, BEGINNING_MS),
+        distro: Distro::new(me, 1..=NODES, CLOCK_START_MS),
         up: true,
         boot,
         started_ms: now_ms,
@@ -143,7 +143,7 @@ fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Mark) -> Node {
 
 impl Node {
     /// Whether the node serves reads.
-    fn answers(&self, now_ms: u64) -> bool {
+    fn serves_reads(&self, now_ms: u64) -> bool {
         self.up && !self.distro.is_loading() && !self.distro.awaits_clients(now_ms)
     }
 }
@@ -179,22 +179,22 @@ impl World {
         if self.seed % 8 == 7 {
             return self.run_late();
         }
-        while self.now_ms < STORM_MS {
-            self.disturb();
+        while self.now_ms < FAULT_PHASE_MS {
+            self.inject_faults();
             self.step();
-            self.nobody_is_missing();
-            self.nobody_comes_back();
+            self.assert_no_live_instance_missing();
+            self.assert_no_deregistered_instance_returns();
         }
         self.heal();
-        let end = self.now_ms + CALM_MS;
+        let end = self.now_ms + CONVERGENCE_MS;
         while self.now_ms < end {
             self.step();
         }
-        self.all_agree();
-        self.nobody_stays_below();
+        self.assert_nodes_agree();
+        self.assert_current_stamps_are_highest();
         // A change may be in flight at any moment, but none takes a second.
         let end = self.now_ms + 1_000;
-        while !self.copies_are_true() {
+        while !self.copies_match_origins() {
             assert!(
                 self.now_ms < end,
                 "seed {}: copies differ from what they copy",
@@ -205,7 +205,7 @@ impl World {
     }
 
     /// Prints events if `DISTRO_TRACE` is set.
-    fn tell(&self, what: impl FnOnce() -> String) {
+    fn trace(&self, what: impl FnOnce() -> String) {
         if self.trace {
             eprintln!("{:>7} {}", self.now_ms, what());
         }
@@ -217,7 +217,7 @@ impl World {
 
     /// The current time on a node.
     fn clock(&self, id: u64) -> u64 {
-        BEGINNING_MS + self.now_ms - self.nodes[&id].started_ms
+        CLOCK_START_MS + self.now_ms - self.nodes[&id].started_ms
     }
 
     fn chance(&mut self, per_mille: u32) -> bool {
@@ -225,7 +225,7 @@ impl World {
     }
 
     /// Injects faults, and adds and removes clients.
-    fn disturb(&mut self) {
+    fn inject_faults(&mut self) {
         if self.alive() < self.clients_max && self.clients.len() < 60 && self.chance(80) {
             self.new_client();
         }
@@ -233,7 +233,7 @@ impl World {
             if self.clients[place].alive && self.chance(1) {
                 let fate = self.random.random_range(0..5);
                 let at = self.clients[place].endpoint.clone();
-                self.tell(|| {
+                self.trace(|| {
                     format!(
                         "client {at}: {}",
                         ["dies", "deregisters", "hangs up", "moves", "sleeps"][fate]
@@ -242,9 +242,9 @@ impl World {
                 match fate {
                     0 => self.die(place),
                     1 => self.deregister(place),
-                    3 => self.move_over(place),
+                    3 => self.switch_connection(place),
                     4 => self.sleep(place),
-                    _ => self.hang_up(place),
+                    _ => self.drop_connection(place),
                 }
             }
         }
@@ -263,7 +263,7 @@ impl World {
         if self.chance(6) {
             // Shorter than the grace period, so no records may be dropped.
             let until = self.now_ms + self.random.random_range(100..12_000);
-            self.tell(|| format!("cut {id} {other} until {until}"));
+            self.trace(|| format!("cut {id} {other} until {until}"));
             self.cut.entry(pair(id, other)).or_insert(until);
         }
     }
@@ -309,7 +309,7 @@ impl World {
                         assert!(stamp > last, "seed {}: a stamp does not rise", self.seed);
                     }
                     // In the simulation the connection is always alive and responds immediately.
-                    RegistryEvent::Covered(connection) => node.registry.reassert(now, &connection),
+                    RegistryEvent::Covered(connection) => node.registry.reregister_hidden(now, &connection),
                     _ => {}
                 }
             }
@@ -326,7 +326,7 @@ impl World {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
-        for Out { to, message } in node.distro.take_out() {
+        for OutgoingMessage { to, message } in node.distro.take_outgoing() {
             let at = self.now_ms + self.random.random_range(0..300);
             let wire = self.wires.entry((id, to)).or_default();
             // Messages on a stream keep their order.
@@ -387,7 +387,7 @@ impl World {
     // Nodes.
 
     fn crash(&mut self, id: u64, wiped: bool) {
-        self.tell(|| {
+        self.trace(|| {
             format!(
                 "node {id} crashes{}",
                 if wiped { ", its disk is lost" } else { "" }
@@ -413,7 +413,7 @@ impl World {
         }
         let (now, mut random) = (self.now_ms, self.random.random_range(0..3_000));
         for client in &mut self.clients {
-            if let Way::Connected { to, next_ms } = &mut client.way
+            if let ClientTransport::Connected { to, next_ms } = &mut client.way
                 && to.as_ref().is_some_and(|(node, _)| *node == id)
             {
                 (*to, *next_ms) = (None, now + random);
@@ -431,25 +431,25 @@ impl World {
 
     fn restart_node(&mut self, id: u64) {
         let now = self.now_ms;
-        self.tell(|| format!("node {id} starts, unless it runs"));
+        self.trace(|| format!("node {id} starts, unless it runs"));
         if let Some(old) = self.nodes.get_mut(&id).filter(|node| !node.up) {
-            let clock = BEGINNING_MS + now - old.started_ms;
+            let clock = CLOCK_START_MS + now - old.started_ms;
             let mark = if old.wiped {
                 Mark::default()
             } else {
-                let times = old.registry.times(clock);
+                let times = old.registry.logical_times(clock);
                 Mark {
                     reserved: times.lists.0 + RESERVED_MS,
                     ahead_ms: times.records.0.saturating_sub(wall(now, old.skew_ms)),
                 }
             };
             let held = !old.wiped;
-            let all = old.registry.newest();
-            let disk = old.registry.written_batch(Revision(0), all, usize::MAX);
+            let all = old.registry.newest_revision();
+            let disk = old.registry.initial_sync_batch(Revision(0), all, usize::MAX);
             *old = node(id, old.boot + 1, now, old.skew_ms, mark);
             old.last_known = (held && self.keeps).then_some(disk);
             if held {
-                old.distro.await_clients(BEGINNING_MS + REDO_MS);
+                old.distro.await_clients(CLOCK_START_MS + REDO_MS);
             }
         }
     }
@@ -459,9 +459,9 @@ impl World {
     fn new_client(&mut self) {
         let place = self.random.random_range(0..SERVICES);
         let way = if self.chance(500) {
-            Way::Beats { next_ms: 0 }
+            ClientTransport::Beats { next_ms: 0 }
         } else {
-            Way::Connected { to: None, next_ms: 0 }
+            ClientTransport::Connected { to: None, next_ms: 0 }
         };
         self.clients.push(Client {
             service: service(place),
@@ -488,7 +488,7 @@ impl World {
 
     /// The node that handles a write received by `id`.
     fn handler(&self, id: u64, service: &ServiceKey) -> u64 {
-        let living: Vec<u64> = self.nodes[&id].distro.living().collect();
+        let living: Vec<u64> = self.nodes[&id].distro.live_members().collect();
         let chosen = responsible(service, living).unwrap_or(id);
         let serves = self.is_linked(id, chosen) && !self.nodes[&chosen].distro.is_loading();
         if chosen == id || serves { chosen } else { id }
@@ -496,9 +496,15 @@ impl World {
 
     /// Delivers the new record to the forwarding node before all others; false if that node does not know the record's
     /// origin.
-    fn tell_asked(&mut self, asked: u64, by: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+    fn deliver_to_forwarder(
+        &mut self,
+        asked: u64,
+        by: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> bool {
         let registry = &self.nodes[&by].registry;
-        let (origin, record) = (registry.me(), registry.record_of(service, endpoint));
+        let (origin, record) = (registry.local_origin(), registry.record_of(service, endpoint));
         let here = self.clock(asked);
         let registry = &mut self.nodes.get_mut(&asked).expect("one of them").registry;
         let knows = registry.origins().any(|(known, ..)| known == origin);
@@ -513,53 +519,57 @@ impl World {
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
         match &client.way {
-            Way::Beats { next_ms } if client.alive && now >= *next_ms => {
+            ClientTransport::Beats { next_ms } if client.alive && now >= *next_ms => {
                 let Some(id) = self.some_node() else { return };
                 let handler = self.handler(id, &service);
-                let above = self.nodes[&id].registry.highest(&service, &endpoint);
+                let above = self.nodes[&id].registry.highest_stamp(&service, &endpoint);
                 let there = self.clock(handler);
                 let node = self.nodes.get_mut(&handler).expect("one of them");
-                let beat = node.registry.beat(there, &service, &endpoint, None);
-                self.tell(|| format!("client {endpoint} beats at {id}, node {handler} says {beat:?}"));
+                let beat = node.registry.heartbeat(there, &service, &endpoint, None);
+                self.trace(|| format!("client {endpoint} beats at {id}, node {handler} says {beat:?}"));
                 let node = self.nodes.get_mut(&handler).expect("one of them");
-                if beat == Beat::Unknown {
+                if beat == HeartbeatResult::Unknown {
                     let registration = crate::naming::Registration {
                         instance: Instance::default(),
                         healthy: true,
                         above,
                     };
-                    let registered =
-                        node.registry
-                            .register_over(there, &Owner::Beats, &service, &endpoint, registration);
+                    let registered = node.registry.register_forwarded(
+                        there,
+                        &Owner::Beats,
+                        &service,
+                        &endpoint,
+                        registration,
+                    );
                     registered.expect("ephemeral");
                 }
-                let told = self.tell_asked(id, handler, &service, &endpoint);
+                let told = self.deliver_to_forwarder(id, handler, &service, &endpoint);
                 assert!(
                     !told
-                        || beat != Beat::Unknown
+                        || beat != HeartbeatResult::Unknown
                         || World::view_of(&self.nodes[&id], &service).contains_key(&endpoint.port),
                     "seed {}: {endpoint} does not see at node {id} that node {handler} has registered it",
                     self.seed
                 );
                 let client = &mut self.clients[place];
-                client.way = Way::Beats { next_ms: now + 5_000 };
+                client.way = ClientTransport::Beats { next_ms: now + 5_000 };
                 client.known_since.get_or_insert(now);
             }
-            Way::Connected { to: None, next_ms } if client.alive && now >= *next_ms => {
+            ClientTransport::Connected { to: None, next_ms } if client.alive && now >= *next_ms => {
                 let Some(id) = self.some_node() else { return };
-                self.tell(|| format!("client {endpoint} connects to {id}"));
+                self.trace(|| format!("client {endpoint} connects to {id}"));
                 let connection = self.connection_of(place);
                 let owner = Owner::Connection(Arc::clone(&connection));
                 let there = self.clock(id);
                 let node = self.nodes.get_mut(&id).expect("one of them");
                 let instance = Instance::default();
-                node.registry.returns(there, &connection);
+                node.registry.on_client_connected(there, &connection);
                 let registered = node
                     .registry
                     .register(there, &owner, &service, &endpoint, instance, true);
                 registered.expect("ephemeral");
                 let client = &mut self.clients[place];
-                client.way = Way::Connected {
+                client.way = ClientTransport::Connected {
                     to: Some((id, connection)),
                     next_ms: 0,
                 };
@@ -575,8 +585,8 @@ impl World {
     }
 
     /// The client opens a new connection before it closes the old one.
-    fn move_over(&mut self, place: usize) {
-        let Way::Connected { to, next_ms } = &mut self.clients[place].way else {
+    fn switch_connection(&mut self, place: usize) {
+        let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way else {
             return;
         };
         let old = to.take();
@@ -590,22 +600,22 @@ impl World {
         }
         let client = &mut self.clients[place];
         // Other nodes may learn of the end of the old connection before or after they learn of the new one.
-        let held = matches!(client.way, Way::Connected { to: Some(_), .. });
+        let held = matches!(client.way, ClientTransport::Connected { to: Some(_), .. });
         client.known_since = held.then_some(now);
     }
 
     /// The client sends no heartbeats for so long that it becomes unhealthy or is removed.
     fn sleep(&mut self, place: usize) {
         let until = self.now_ms + self.random.random_range(10_000..40_000);
-        if let Way::Beats { next_ms } = &mut self.clients[place].way {
+        if let ClientTransport::Beats { next_ms } = &mut self.clients[place].way {
             *next_ms = until;
             self.clients[place].known_since = None;
         }
     }
 
     /// The connection is interrupted, and the client connects again.
-    fn hang_up(&mut self, place: usize) {
-        if matches!(self.clients[place].way, Way::Connected { .. }) {
+    fn drop_connection(&mut self, place: usize) {
+        if matches!(self.clients[place].way, ClientTransport::Connected { .. }) {
             self.clients[place].known_since = None;
             self.disconnect(place);
         }
@@ -613,7 +623,7 @@ impl World {
 
     fn disconnect(&mut self, place: usize) {
         let now = self.now_ms;
-        if let Way::Connected { to, next_ms } = &mut self.clients[place].way {
+        if let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way {
             *next_ms = now + 500;
             if let Some((id, connection)) = to.take() {
                 let there = self.clock(id);
@@ -628,21 +638,21 @@ impl World {
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
         let connection = match &client.way {
-            Way::Connected {
+            ClientTransport::Connected {
                 to: Some((_, connection)),
                 ..
             } => Some(Arc::clone(connection)),
             _ => None,
         };
         let (asked, id) = match &client.way {
-            Way::Connected {
+            ClientTransport::Connected {
                 to: Some((id, _)), ..
             } => (*id, *id),
-            Way::Connected { .. } => return,
+            ClientTransport::Connected { .. } => return,
             // Of two operations on nodes that have not exchanged messages in between, either may win. A client that
             // waits for a second gets the higher stamp.
-            Way::Beats { next_ms } if *next_ms > now + 4_000 => return,
-            Way::Beats { .. } => match self.some_node() {
+            ClientTransport::Beats { next_ms } if *next_ms > now + 4_000 => return,
+            ClientTransport::Beats { .. } => match self.some_node() {
                 Some(id) => (id, self.handler(id, &service)),
                 None => return,
             },
@@ -650,10 +660,12 @@ impl World {
         let there = self.clock(id);
         let node = self.nodes.get_mut(&id).expect("one of them");
         match connection {
-            Some(connection) => node.registry.withdraw(there, &connection, &service, &endpoint),
+            Some(connection) => node
+                .registry
+                .deregister_grpc(there, &connection, &service, &endpoint),
             None => drop(node.registry.deregister(there, &service, &endpoint)),
         }
-        self.tell_asked(asked, id, &service, &endpoint);
+        self.deliver_to_forwarder(asked, id, &service, &endpoint);
         self.clients[place].alive = false;
         self.clients[place].deregistered = Some((now, id));
         self.disconnect(place);
@@ -662,38 +674,38 @@ impl World {
     // Invariants.
 
     /// The instances that a node shows.
-    fn view_of(node: &Node, service: &ServiceKey) -> Shown {
+    fn view_of(node: &Node, service: &ServiceKey) -> HealthByPort {
         let view = node.registry.view(service, &Filter::default());
         let hosts = view.unwrap_or_default().hosts;
         hosts.iter().map(|(at, seen)| (at.port, seen.healthy)).collect()
     }
 
     /// The records of an instance on every node, for debugging.
-    fn tell_records(&self, client: &Client) {
+    fn trace_records(&self, client: &Client) {
         for (id, node) in self.nodes.iter().filter(|(_, node)| node.up) {
-            let living: Vec<u64> = node.distro.living().collect();
+            let living: Vec<u64> = node.distro.live_members().collect();
             let entry = node.registry.entry(&client.service, &client.endpoint);
-            self.tell(|| format!("node {id} with {living:?}: {entry:#?}"));
+            self.trace(|| format!("node {id} with {living:?}: {entry:#?}"));
         }
     }
 
     /// No node may show a deregistered instance if it can have received the deregistration.
-    fn nobody_comes_back(&self) {
-        const HEARD_MS: u64 = 8_000;
+    fn assert_no_deregistered_instance_returns(&self) {
+        const PROPAGATION_MS: u64 = 8_000;
         let gone = self.clients.iter().filter(|client| {
             client
                 .deregistered
-                .is_some_and(|(at, _)| self.now_ms >= at.max(self.mended_ms) + HEARD_MS)
+                .is_some_and(|(at, _)| self.now_ms >= at.max(self.mended_ms) + PROPAGATION_MS)
         });
         for client in gone {
             for (id, node) in self
                 .nodes
                 .iter()
-                .filter(|(id, node)| node.answers(self.clock(**id)))
+                .filter(|(id, node)| node.serves_reads(self.clock(**id)))
             {
                 let shown = World::view_of(node, &client.service);
                 if shown.contains_key(&client.endpoint.port) {
-                    self.tell_records(client);
+                    self.trace_records(client);
                 }
                 assert!(
                     !shown.contains_key(&client.endpoint.port),
@@ -709,11 +721,11 @@ impl World {
 
     /// No partition lasts as long as the grace period. A live instance that has been registered for a while must
     /// therefore be listed by every node that has finished loading and was not recently partitioned.
-    fn nobody_is_missing(&self) {
+    fn assert_no_live_instance_missing(&self) {
         const SETTLED_MS: u64 = 14_000;
         /// By this time, a node that started during a partition has loaded from all others.
-        const MENDED_MS: u64 = 2_000;
-        if self.now_ms < self.mended_ms + MENDED_MS {
+        const HEALED_MS: u64 = 2_000;
+        if self.now_ms < self.mended_ms + HEALED_MS {
             return;
         }
         for client in &self.clients {
@@ -721,17 +733,17 @@ impl World {
                 .known_since
                 .is_some_and(|since| self.now_ms >= since + SETTLED_MS);
             let held = match &client.way {
-                Way::Beats { .. } => true,
-                Way::Connected { to, .. } => to.is_some(),
+                ClientTransport::Beats { .. } => true,
+                ClientTransport::Connected { to, .. } => to.is_some(),
             };
             if !client.alive || !known || !held {
                 continue;
             }
             for (id, node) in &self.nodes {
-                if node.answers(self.clock(*id)) {
+                if node.serves_reads(self.clock(*id)) {
                     let shown = World::view_of(node, &client.service);
                     if shown.get(&client.endpoint.port) != Some(&true) {
-                        self.tell_records(client);
+                        self.trace_records(client);
                     }
                     assert!(
                         World::view_of(node, &client.service).get(&client.endpoint.port) == Some(&true),
@@ -749,7 +761,7 @@ impl World {
     /// Records the lists that are currently served.
     fn check_views(&mut self) {
         for (id, node) in &self.nodes {
-            if !node.answers(self.clock(*id)) {
+            if !node.serves_reads(self.clock(*id)) {
                 continue;
             }
             for service in &self.services {
@@ -766,7 +778,7 @@ impl World {
     }
 
     /// A client that has received an earlier list, from any node, must accept the current one as newer.
-    fn nobody_stays_below(&self) {
+    fn assert_current_stamps_are_highest(&self) {
         for (id, node) in &self.nodes {
             for (service, ever) in &self.ever {
                 let Some((_, stamp)) = node.registry.version(service) else {
@@ -784,8 +796,8 @@ impl World {
         }
     }
 
-    fn all_agree(&self) {
-        let mut expected: BTreeMap<ServiceKey, Shown> = BTreeMap::new();
+    fn assert_nodes_agree(&self) {
+        let mut expected: BTreeMap<ServiceKey, HealthByPort> = BTreeMap::new();
         for client in &self.clients {
             let ports = expected.entry(client.service.clone()).or_default();
             if client.alive {
@@ -810,12 +822,12 @@ impl World {
     }
 
     /// Every node's copies must equal the records of their origins.
-    fn copies_are_true(&self) -> bool {
+    fn copies_match_origins(&self) -> bool {
         let nodes = || self.nodes.values();
         nodes().all(|node| {
             nodes().all(|origin| {
                 let theirs = origin.registry.own_digest();
-                let ours = node.registry.digest_of(origin.registry.me());
+                let ours = node.registry.digest_of(origin.registry.local_origin());
                 ours.map_or(*theirs == Digest::default(), |ours| ours == theirs)
             })
         })
@@ -823,10 +835,10 @@ impl World {
 }
 
 /// Seeds that have found a bug.
-const FOUND: [u64; 1] = [610_783_659_039];
+const REGRESSION_SEEDS: [u64; 1] = [610_783_659_039];
 
 #[test]
-fn nodes_agree_whatever_happens_on_the_way() {
+fn nodes_converge_under_random_faults() {
     let number = |name: &str| -> Option<u64> { std::env::var(name).ok()?.parse().ok() };
     if let Some(seed) = number("DISTRO_SEED") {
         return World::new(seed).run();
@@ -834,7 +846,7 @@ fn nodes_agree_whatever_happens_on_the_way() {
     let fresh: u64 = rand::rng().random_range(0..1 << 40);
     let seeds = number("DISTRO_SEEDS").unwrap_or(20);
     eprintln!("fixed seeds 0 to {seeds}, fresh ones from {fresh}");
-    for seed in (0..seeds).chain(FOUND).chain(fresh..fresh + seeds) {
+    for seed in (0..seeds).chain(REGRESSION_SEEDS).chain(fresh..fresh + seeds) {
         World::new(seed).run();
     }
 }
@@ -843,7 +855,7 @@ fn nodes_agree_whatever_happens_on_the_way() {
 const FIRST_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
 
 #[test]
-fn mistakes_made_on_purpose_are_found() {
+fn injected_bugs_are_detected() {
     const SEEDS: u64 = 300;
     let missed: Vec<Bug> = Bug::ALL
         .into_iter()
@@ -852,7 +864,7 @@ fn mistakes_made_on_purpose_are_found() {
                 // A separate thread, so that a panic leaves no thread-local state to the next seed.
                 let (bug, seed) = (*bug, *seed);
                 let run = std::thread::spawn(move || {
-                    make(Some(bug));
+                    set_enabled_bug(Some(bug));
                     World::new(seed).run();
                 });
                 run.join().is_err()

@@ -10,14 +10,14 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use crate::model::dns::{self, Namespaces};
 use crate::model::{NamespaceId, ServiceKey};
 
-use super::super::service_table::{Seeded, ServiceTable};
+use super::super::service_table::{SeededHashBuilder, ServiceTable};
 use super::super::view::Filter;
 use super::targets::DnsService;
 
 /// The longest suffix that expands a short name to a full name.
-const DEFAULTS: &str = ".default_group.public";
+const DEFAULT_SUFFIX: &str = ".default_group.public";
 /// The map releases memory when it uses less than this fraction (1/4) of its capacity.
-const ROOM_MAX: usize = 4;
+const SHRINK_FACTOR: usize = 4;
 
 #[derive(Debug)]
 pub(in crate::naming) struct DnsIndex {
@@ -26,7 +26,7 @@ pub(in crate::naming) struct DnsIndex {
     seed: u64,
     /// Keyed by a 128-bit hash of the name. With names as keys, each query would cost an additional cache miss, and
     /// growing the map would read all names.
-    nodes: HashMap<u128, Node, Seeded>,
+    nodes: HashMap<u128, Node, SeededHashBuilder>,
 }
 
 /// A DNS name. It exists while it has services or child names.
@@ -36,14 +36,14 @@ struct Node {
     below: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
-    /// Cached lookup results, valid until one of the services changes. The second entry is for [`Form::Service`], which
+    /// Cached lookup results, valid until one of the services changes. The second entry is for [`NameForm::Service`], which
     /// only services of the default group have.
-    known: [Option<Meaning>; 2],
+    known: [Option<Resolution>; 2],
 }
 
 /// The form of a DNS name: which parts of the service key it contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum NameForm {
     Full,
     Group,
     Service,
@@ -51,7 +51,7 @@ pub(super) enum Form {
 
 /// The result of resolving a name in one form.
 #[derive(Clone, Debug)]
-pub(super) enum Meaning {
+pub(super) enum Resolution {
     Service(Arc<DnsService>),
     /// Several services that differ only in case, none of them in lower case.
     Disputed,
@@ -60,7 +60,7 @@ pub(super) enum Meaning {
 
 /// The reason why a service is not in the index.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Unfit {
+pub(super) enum ExclusionReason {
     Namespace,
     Characters,
     Reserved,
@@ -76,27 +76,27 @@ impl DnsIndex {
     }
 
     /// Checks that a service belongs in the index.
-    pub(super) fn admits(&self, key: &ServiceKey) -> Result<(), Unfit> {
+    pub(super) fn check_indexable(&self, key: &ServiceKey) -> Result<(), ExclusionReason> {
         if !self.namespaces.contains(key.namespace()) {
-            return Err(Unfit::Namespace);
+            return Err(ExclusionReason::Namespace);
         }
         let namespace = public_id(key);
         if namespace.contains('.')
             || ![key.name(), key.group(), namespace]
                 .into_iter()
-                .all(dns::is_labels)
+                .all(dns::has_valid_labels)
         {
-            return Err(Unfit::Characters);
+            return Err(ExclusionReason::Characters);
         }
         if key.group().eq_ignore_ascii_case(dns::ADDRESSES) {
-            return Err(Unfit::Reserved);
+            return Err(ExclusionReason::Reserved);
         }
         Ok(())
     }
 
     /// Sets whether a service exists.
     pub(in crate::naming) fn set(&mut self, key: &ServiceKey, exists: bool) {
-        if self.admits(key).is_err() {
+        if self.check_indexable(key).is_err() {
             return;
         }
         let name = full_name(key);
@@ -122,7 +122,7 @@ impl DnsIndex {
                 node.below = if exists { node.below + 1 } else { node.below - 1 };
             });
         }
-        if self.nodes.len() < self.nodes.capacity() / ROOM_MAX {
+        if self.nodes.len() < self.nodes.capacity() / SHRINK_FACTOR {
             self.nodes.shrink_to(self.nodes.len() * 2);
         }
     }
@@ -139,26 +139,31 @@ impl DnsIndex {
     }
 
     /// Invalidates the cached lookups after a visible change to this service.
-    pub(in crate::naming) fn changed(&mut self, key: &ServiceKey) {
+    pub(in crate::naming) fn invalidate(&mut self, key: &ServiceKey) {
         if let Some(node) = self.nodes.get_mut(&self.hash(full_name(key).as_bytes())) {
             node.known = Default::default();
         }
     }
 
     /// Resolves a name in the given form. Also returns whether it has child names.
-    pub(super) fn meaning(&mut self, name: &str, form: Form, services: &ServiceTable) -> (Meaning, bool) {
+    pub(super) fn resolve(
+        &mut self,
+        name: &str,
+        form: NameForm,
+        services: &ServiceTable,
+    ) -> (Resolution, bool) {
         let hash = self.hash_as(name, form);
         let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
-            return (Meaning::Nobody, false);
+            return (Resolution::Nobody, false);
         };
-        let known = node.known[usize::from(form == Form::Service)].get_or_insert_with(|| {
+        let known = node.known[usize::from(form == NameForm::Service)].get_or_insert_with(|| {
             match winner(&node.services, form).map(|key| services.get(key?)) {
                 Ok(Some(service)) => {
                     let view = service.view(&Filter::default());
-                    Meaning::Service(Arc::new(DnsService::new(service.key.clone(), view)))
+                    Resolution::Service(Arc::new(DnsService::new(service.key.clone(), view)))
                 }
-                Ok(None) => Meaning::Nobody,
-                Err(Disputed) => Meaning::Disputed,
+                Ok(None) => Resolution::Nobody,
+                Err(AmbiguousName) => Resolution::Disputed,
             }
         });
         (known.clone(), node.below > 0)
@@ -166,7 +171,7 @@ impl DnsIndex {
 
     /// Returns the service that a name resolves to in any form, without reading its instances.
     pub(super) fn owner(&self, name: &str) -> Option<&ServiceKey> {
-        let mut winners = Form::ALL.into_iter().filter_map(|form| {
+        let mut winners = NameForm::ALL.into_iter().filter_map(|form| {
             let node = self.nodes.get(&self.hash_as(name, form)?)?;
             winner(&node.services, form).transpose()
         });
@@ -180,8 +185,8 @@ impl DnsIndex {
     }
 
     /// Returns the hash of the full name that a name in this form expands to; `None` if the name is too long for DNS.
-    fn hash_as(&self, name: &str, form: Form) -> Option<u128> {
-        let mut buffer = [0; dns::NAME_MAX + DEFAULTS.len()];
+    fn hash_as(&self, name: &str, form: NameForm) -> Option<u128> {
+        let mut buffer = [0; dns::NAME_MAX + DEFAULT_SUFFIX.len()];
         let omitted = form.omitted();
         let full = buffer.get_mut(..name.len() + omitted.len())?;
         let (start, end) = full.split_at_mut(name.len());
@@ -201,43 +206,45 @@ impl DnsIndex {
     }
 }
 
-impl Form {
+impl NameForm {
     /// All forms, in order of precedence.
-    pub(super) const ALL: [Form; 3] = [Form::Full, Form::Group, Form::Service];
+    pub(super) const ALL: [NameForm; 3] = [NameForm::Full, NameForm::Group, NameForm::Service];
 
     /// Returns the suffix of the full name that this form omits.
     fn omitted(self) -> &'static str {
         match self {
-            Form::Full => "",
-            Form::Group => ".public",
-            Form::Service => DEFAULTS,
+            NameForm::Full => "",
+            NameForm::Group => ".public",
+            NameForm::Service => DEFAULT_SUFFIX,
         }
     }
 
-    fn fits(self, key: &ServiceKey) -> bool {
+    fn applies_to(self, key: &ServiceKey) -> bool {
         match self {
-            Form::Full => true,
-            Form::Group => key.namespace().is_empty(),
-            Form::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
+            NameForm::Full => true,
+            NameForm::Group => key.namespace().is_empty(),
+            NameForm::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
         }
     }
 
     /// The name of a service in this form, if it has one.
     pub(super) fn name_of(self, key: &ServiceKey) -> Option<String> {
         let full = full_name(key);
-        let name = full.strip_suffix(self.omitted()).filter(|_| self.fits(key))?;
+        let name = full
+            .strip_suffix(self.omitted())
+            .filter(|_| self.applies_to(key))?;
         Some(name.to_owned())
     }
 }
 
 /// The name matches several services, and none takes precedence.
-struct Disputed;
+struct AmbiguousName;
 
 /// Selects among services with the same full name. For `a.b.c`, service `a` in group `b.c` takes precedence over
 /// service `a.b` in group `c`. The remaining candidates differ only in case. The winner is the one that is lower case
 /// at every position where they differ, so `DEFAULT_GROUP` does not disqualify it.
-fn winner(services: &[ServiceKey], form: Form) -> Result<Option<&ServiceKey>, Disputed> {
-    let fitting = services.iter().filter(|key| form.fits(key));
+fn winner(services: &[ServiceKey], form: NameForm) -> Result<Option<&ServiceKey>, AmbiguousName> {
+    let fitting = services.iter().filter(|key| form.applies_to(key));
     let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {
         return Ok(None);
     };
@@ -246,7 +253,7 @@ fn winner(services: &[ServiceKey], form: Form) -> Result<Option<&ServiceKey>, Di
     let differing = parts.map(|part| rivals.clone().any(|key| part(key) != part(first)).then_some(part));
     let is_lower = |text: &str| !text.bytes().any(|byte| byte.is_ascii_uppercase());
     let winner = rivals.find(|key| differing.iter().flatten().all(|part| is_lower(part(key))));
-    winner.map(Some).ok_or(Disputed)
+    winner.map(Some).ok_or(AmbiguousName)
 }
 
 fn full_name(key: &ServiceKey) -> String {

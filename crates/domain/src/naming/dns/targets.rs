@@ -32,12 +32,12 @@ pub struct Targets {
     /// For AAAA records.
     pub v6: Box<[Ipv6Addr]>,
     /// For SRV records.
-    pub ports: Box<[Target]>,
+    pub ports: Box<[SrvTarget]>,
 }
 
 /// The content of an SRV record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct SrvTarget {
     /// The host of the instance.
     pub host: Host,
     /// The port of the instance.
@@ -74,10 +74,10 @@ impl Targets {
     /// weight.
     fn of(view: &View) -> Targets {
         let serving = view.hosts.iter();
-        let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_out());
-        let mut ports: Vec<Target> = serving
+        let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_offline());
+        let mut ports: Vec<SrvTarget> = serving
             .filter_map(|(endpoint, seen)| {
-                Some(Target {
+                Some(SrvTarget {
                     host: Host::parse(&endpoint.ip)?,
                     port: endpoint.port,
                     // The conversion saturates.
@@ -86,8 +86,8 @@ impl Targets {
             })
             .collect();
         // An instance may be registered in several clusters or with several spellings. Keep the highest weight.
-        ports.sort_by_cached_key(|target| (target.place(), Reverse(target.weight)));
-        ports.dedup_by_key(|target| target.place());
+        ports.sort_by_cached_key(|target| (target.ring_position(), Reverse(target.weight)));
+        ports.dedup_by_key(|target| target.ring_position());
         let (mut v4, mut v6) = (Vec::new(), Vec::new());
         for target in &ports {
             match target.host {
@@ -111,24 +111,24 @@ impl Host {
             return Some(Host::Address(address));
         }
         let name = text.strip_suffix('.').unwrap_or(text);
-        (name.len() <= dns::NAME_MAX && dns::is_labels(name)).then(|| Host::Name(name.into()))
+        (name.len() <= dns::NAME_MAX && dns::has_valid_labels(name)).then(|| Host::Name(name.into()))
     }
 }
 
 /// An item on a hash ring.
-pub trait Placed {
+pub trait RingItem {
     /// Returns the position of the item on the ring.
-    fn place(&self) -> u64;
+    fn ring_position(&self) -> u64;
 }
 
-impl<Address: Copy + Into<IpAddr>> Placed for Address {
-    fn place(&self) -> u64 {
+impl<Address: Copy + Into<IpAddr>> RingItem for Address {
+    fn ring_position(&self) -> u64 {
         hash((*self).into(), 0)
     }
 }
 
-impl Placed for Target {
-    fn place(&self) -> u64 {
+impl RingItem for SrvTarget {
+    fn ring_position(&self) -> u64 {
         let seed = u64::from(self.port);
         match &self.host {
             Host::Address(address) => hash(*address, seed),
@@ -139,15 +139,15 @@ impl Placed for Target {
 
 /// Returns all indexes of a list in [`Targets`], starting with those that this client gets if the response is
 /// truncated.
-pub fn part_for(asker: IpAddr, ring: &[impl Placed]) -> impl Iterator<Item = usize> {
+pub fn ring_order_for(asker: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
     // Use a different seed than any item, so that an instance does not always resolve to itself.
     let place = hash(asker, u64::MAX);
-    let start = ring.partition_point(|item| item.place() < place);
+    let start = ring.partition_point(|item| item.ring_position() < place);
     (start..ring.len()).chain(0..start)
 }
 
-fn ring<Address: Placed + PartialEq>(mut addresses: Vec<Address>) -> Box<[Address]> {
-    addresses.sort_by_cached_key(Placed::place);
+fn ring<Address: RingItem + PartialEq>(mut addresses: Vec<Address>) -> Box<[Address]> {
+    addresses.sort_by_cached_key(RingItem::ring_position);
     addresses.dedup();
     addresses.into()
 }

@@ -19,17 +19,17 @@ fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
 
 fn empty() -> Registry {
     let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
-    registry.set_alone(true);
+    registry.set_single_node(true);
     registry
 }
 
-fn served() -> Namespaces {
+fn served_namespaces() -> Namespaces {
     Namespaces::Only(["public", "b", "B", "addr"].map(NamespaceId::new).into())
 }
 
-fn with(services: &[&ServiceKey]) -> Registry {
+fn registry_with(services: &[&ServiceKey]) -> Registry {
     let mut registry = empty();
-    registry.keep_dns_names(&served());
+    registry.enable_dns_names(&served_namespaces());
     for service in services {
         registry.set_service(0, service, Some(ServiceMetadata::default()));
     }
@@ -47,7 +47,7 @@ fn add(registry: &mut Registry, service: &ServiceKey, place: Endpoint, weight: f
     );
 }
 
-fn meaning(registry: &mut Registry, name: &str) -> String {
+fn resolve_name(registry: &mut Registry, name: &str) -> String {
     match registry.dns_entry(name) {
         DnsEntry::Service(service) => service.key.to_string(),
         DnsEntry::Ports(service) => format!("ports of {}", service.key),
@@ -64,9 +64,9 @@ fn service(registry: &mut Registry, name: &str) -> Arc<DnsService> {
 }
 
 #[test]
-fn a_service_has_three_names_and_the_names_above_them_exist() {
+fn service_has_three_names_and_parent_names_exist() {
     let hidden = key("secret", "g", "s");
-    let mut registry = with(&[&key("", DEFAULT, "Orders"), &key("b", "shop.eu", "pay"), &hidden]);
+    let mut registry = registry_with(&[&key("", DEFAULT, "Orders"), &key("b", "shop.eu", "pay"), &hidden]);
     for (name, expected) in [
         ("orders", "public/DEFAULT_GROUP@@Orders"),
         ("orders.default_group", "public/DEFAULT_GROUP@@Orders"),
@@ -84,62 +84,69 @@ fn a_service_has_three_names_and_the_names_above_them_exist() {
         ("s.g.secret", "missing"),
         ("secret", "missing"),
     ] {
-        assert_eq!(meaning(&mut registry, name), expected, "{name}");
+        assert_eq!(resolve_name(&mut registry, name), expected, "{name}");
     }
-    assert_eq!(registry.dns_name(&hidden, 200), Err(Unreachable::Namespace));
+    assert_eq!(registry.dns_name(&hidden, 200), Err(DnsNameError::Namespace));
 }
 
 #[test]
-fn a_group_comes_before_a_dot_in_the_name() {
+fn group_takes_precedence_over_dotted_service_name() {
     let (grouped, dotted) = (key("", "b", "a"), key("", DEFAULT, "a.b"));
-    let mut registry = with(&[&dotted, &grouped]);
-    assert_eq!(meaning(&mut registry, "a.b"), "public/b@@a");
+    let mut registry = registry_with(&[&dotted, &grouped]);
+    assert_eq!(resolve_name(&mut registry, "a.b"), "public/b@@a");
     assert_eq!(
         registry.dns_name(&dotted, 200).as_deref(),
         Ok("a.b.default_group")
     );
     assert_eq!(
         registry.dns_name(&dotted, 10),
-        Err(Unreachable::Taken(grouped.clone()))
+        Err(DnsNameError::Taken(grouped.clone()))
     );
     registry.set_service(0, &grouped, None);
-    assert_eq!(meaning(&mut registry, "a.b"), "public/DEFAULT_GROUP@@a.b");
+    assert_eq!(resolve_name(&mut registry, "a.b"), "public/DEFAULT_GROUP@@a.b");
 }
 
 #[test]
-fn of_services_that_differ_in_case_the_lower_one_wins_or_none() {
+fn case_conflict_resolves_to_lower_case_or_nothing() {
     let [lower, title, upper] = ["pay", "Pay", "PAY"].map(|name| key("", DEFAULT, name));
-    let mut registry = with(&[&upper, &lower, &title]);
-    assert_eq!(meaning(&mut registry, "pay"), "public/DEFAULT_GROUP@@pay");
-    assert_eq!(registry.dns_name(&title, 200), Err(Unreachable::Case));
-    assert_eq!(registry.dns_rivals(&lower).collect::<Vec<_>>(), [&upper, &title]);
+    let mut registry = registry_with(&[&upper, &lower, &title]);
+    assert_eq!(resolve_name(&mut registry, "pay"), "public/DEFAULT_GROUP@@pay");
+    assert_eq!(registry.dns_name(&title, 200), Err(DnsNameError::Case));
+    assert_eq!(
+        registry.dns_case_conflicts(&lower).collect::<Vec<_>>(),
+        [&upper, &title]
+    );
     registry.set_service(0, &lower, None);
-    assert_eq!(meaning(&mut registry, "pay"), "missing");
+    assert_eq!(resolve_name(&mut registry, "pay"), "missing");
     registry.set_service(0, &upper, None);
     assert_eq!(registry.dns_name(&title, 200).as_deref(), Ok("pay"));
 }
 
 #[test]
-fn some_services_have_no_name() {
+fn ineligible_services_have_no_dns_name() {
     for (service, why) in [
-        (key("", DEFAULT, "providers:a.B::"), Unreachable::Characters),
-        (key("", "a:b", "s"), Unreachable::Characters),
-        (key("", DEFAULT, &"a".repeat(64)), Unreachable::Characters),
-        (key("", DEFAULT, &["abcd"; 60].join(".")), Unreachable::Length),
-        (key("", "ADDR", "s"), Unreachable::Reserved),
-        (key("addr", "g", "s"), Unreachable::Reserved),
+        (key("", DEFAULT, "providers:a.B::"), DnsNameError::Characters),
+        (key("", "a:b", "s"), DnsNameError::Characters),
+        (key("", DEFAULT, &"a".repeat(64)), DnsNameError::Characters),
+        (key("", DEFAULT, &["abcd"; 60].join(".")), DnsNameError::Length),
+        (key("", "ADDR", "s"), DnsNameError::Reserved),
+        (key("addr", "g", "s"), DnsNameError::Reserved),
     ] {
-        assert_eq!(with(&[&service]).dns_name(&service, 247), Err(why), "{service}");
+        assert_eq!(
+            registry_with(&[&service]).dns_name(&service, 247),
+            Err(why),
+            "{service}"
+        );
     }
     assert_eq!(
-        with(&[]).dns_name(&key("", "g", "s"), 247),
-        Err(Unreachable::Unknown)
+        registry_with(&[]).dns_name(&key("", "g", "s"), 247),
+        Err(DnsNameError::Unknown)
     );
 }
 
 #[test]
-fn targets_are_the_instances_that_an_sdk_would_choose_from() {
-    let (mut registry, orders) = (with(&[]), key("", DEFAULT, "orders"));
+fn targets_match_sdk_selection() {
+    let (mut registry, orders) = (registry_with(&[]), key("", DEFAULT, "orders"));
     for (host, port, cluster, weight, healthy) in [
         ("10.0.0.1", 80, "", 1.0, true),
         ("10.0.0.1", 81, "", 0.01, true),
@@ -191,12 +198,12 @@ fn targets_are_the_instances_that_an_sdk_would_choose_from() {
 }
 
 #[test]
-fn a_change_moves_at_most_one_instance_into_the_part_of_an_asker() {
-    let (mut registry, wide) = (with(&[]), key("", DEFAULT, "wide"));
+fn change_adds_at_most_one_instance_to_client_subset() {
+    let (mut registry, wide) = (registry_with(&[]), key("", DEFAULT, "wide"));
     let part = |registry: &mut Registry, asker: u8| -> BTreeSet<u16> {
         let found = service(registry, "wide");
         let ports = &found.targets().ports;
-        let places = part_for(IpAddr::from([10, 1, 1, asker]), ports).take(20);
+        let places = ring_order_for(IpAddr::from([10, 1, 1, asker]), ports).take(20);
         places.map(|place| ports[place].port).collect()
     };
     let mut before = BTreeSet::new();
@@ -227,7 +234,7 @@ fn names_of(key: &ServiceKey) -> [Option<String>; 3] {
         namespace.is_default().then(|| format!("{name}.{group}")),
         (namespace.is_default() && group == DEFAULT).then(|| name.to_owned()),
     ];
-    let is_served = served().contains(key.namespace()) && group != "addr";
+    let is_served = served_namespaces().contains(key.namespace()) && group != "addr";
     names.map(|name| name.filter(|_| is_served).map(|name| name.to_lowercase()))
 }
 
@@ -266,7 +273,7 @@ fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, see
         assert_eq!((&found.key, &ports), (key, &model[key]), "seed {seed}: {name}");
         for (dot, _) in name.match_indices('.') {
             assert_ne!(
-                meaning(registry, &name[dot + 1..]),
+                resolve_name(registry, &name[dot + 1..]),
                 "missing",
                 "seed {seed}: above {name}"
             );
@@ -282,7 +289,7 @@ fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, see
 /// Uses few names, so that they collide in every way. The index is enabled at a random step and must be empty at the
 /// end.
 #[test]
-fn names_follow_the_model_through_random_histories() {
+fn names_match_model_in_random_histories() {
     for seed in 0..60 {
         let random = &mut StdRng::seed_from_u64(seed);
         let (mut registry, mut model, mut names) = (empty(), Model::new(), BTreeSet::new());
@@ -319,7 +326,7 @@ fn names_follow_the_model_through_random_histories() {
                 model.retain(|_, ports| !ports.is_empty());
             }
             if step >= begin_at {
-                registry.keep_dns_names(&served());
+                registry.enable_dns_names(&served_namespaces());
                 compare(&mut registry, &model, &names, seed);
             }
         }
@@ -338,30 +345,33 @@ fn names_follow_the_model_through_random_histories() {
 }
 
 #[test]
-fn default_group_has_an_alias_that_takes_no_existing_name() {
+fn default_group_alias_does_not_shadow_existing_name() {
     let (orders, real) = (key("b", DEFAULT, "orders"), key("b", "default-group", "orders"));
-    let mut registry = with(&[&orders, &key("", DEFAULT, "pay")]);
+    let mut registry = registry_with(&[&orders, &key("", DEFAULT, "pay")]);
     assert_eq!(
-        meaning(&mut registry, "orders.default-group.b"),
+        resolve_name(&mut registry, "orders.default-group.b"),
         orders.to_string()
     );
     assert_eq!(
-        meaning(&mut registry, "_http._tcp.orders.default-group.b"),
+        resolve_name(&mut registry, "_http._tcp.orders.default-group.b"),
         format!("ports of {orders}")
     );
     assert_eq!(
-        meaning(&mut registry, "pay.default-group"),
+        resolve_name(&mut registry, "pay.default-group"),
         key("", DEFAULT, "pay").to_string()
     );
-    assert_eq!(meaning(&mut registry, "default-group.b"), "above");
-    assert_eq!(meaning(&mut registry, "other.default-group.b"), "missing");
+    assert_eq!(resolve_name(&mut registry, "default-group.b"), "above");
+    assert_eq!(resolve_name(&mut registry, "other.default-group.b"), "missing");
     assert_eq!(
         registry.dns_full_name(&orders, 200).unwrap(),
         "orders.default-group.b"
     );
 
     registry.set_service(0, &real, Some(ServiceMetadata::default()));
-    assert_eq!(meaning(&mut registry, "orders.default-group.b"), real.to_string());
+    assert_eq!(
+        resolve_name(&mut registry, "orders.default-group.b"),
+        real.to_string()
+    );
     assert_eq!(
         registry.dns_full_name(&orders, 200).unwrap(),
         "orders.default_group.b"
@@ -369,11 +379,14 @@ fn default_group_has_an_alias_that_takes_no_existing_name() {
 }
 
 #[test]
-fn a_shadowed_service_keeps_its_full_name() {
+fn shadowed_service_keeps_full_name() {
     let (dotted, grouped) = (key("", DEFAULT, "pay.shop"), key("", "shop", "pay"));
-    let registry = with(&[&dotted, &grouped]);
+    let registry = registry_with(&[&dotted, &grouped]);
     assert_eq!(
-        (registry.dns_shadow(&dotted), registry.dns_shadow(&grouped)),
+        (
+            registry.dns_shadowed_by(&dotted),
+            registry.dns_shadowed_by(&grouped)
+        ),
         (Some(&grouped), None)
     );
     assert_eq!(

@@ -8,12 +8,12 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 
 use super::super::dns::DnsIndex;
 use super::super::service::{InstanceView, Service};
-use super::super::view::Tally;
+use super::super::view::ServiceCounts;
 use super::Registry;
 
 /// Services by namespace and group, each level sorted by name.
 #[derive(Debug, Default)]
-pub(in crate::naming) struct Listed {
+pub(in crate::naming) struct ServiceIndex {
     services: BTreeMap<Box<str>, BTreeMap<Box<str>, BTreeSet<ServiceKey>>>,
     /// Number of visible instances of all services, including disabled and unhealthy ones.
     pub(super) instances: usize,
@@ -24,7 +24,7 @@ pub(in crate::naming) struct Listed {
     pub(in crate::naming) dns: Option<Box<DnsIndex>>,
 }
 
-impl Listed {
+impl ServiceIndex {
     /// Sets whether a service appears in lists.
     pub(super) fn set(&mut self, key: &ServiceKey, listed: bool) {
         if let Some(dns) = &mut self.dns {
@@ -54,7 +54,7 @@ impl Listed {
     /// Records a visible change to a service.
     pub(super) fn changed(&mut self, key: &ServiceKey) {
         if let Some(dns) = &mut self.dns {
-            dns.changed(key);
+            dns.invalidate(key);
         }
     }
 
@@ -137,15 +137,18 @@ impl Registry {
     }
 
     /// Numbers of instances and clusters of a service.
-    pub fn tally(&self, service: &ServiceKey) -> Tally {
-        self.services.get(service).map(Service::tally).unwrap_or_default()
+    pub fn service_counts(&self, service: &ServiceKey) -> ServiceCounts {
+        self.services
+            .get(service)
+            .map(Service::service_counts)
+            .unwrap_or_default()
     }
 
     /// Number of connections of this node that have registered instances, and number of these instances.
     pub fn connection_counts(&self) -> (usize, usize) {
         let kept = self.connections.values().map(BTreeSet::len).sum();
         let connections = self.connections.len();
-        (connections.saturating_sub(self.kept_for_returning()), kept)
+        (connections.saturating_sub(self.adopted_connection_count()), kept)
     }
 
     /// Number of services that appear in lists.
@@ -159,7 +162,7 @@ impl Registry {
     }
 
     /// Updates the index after a service was added, removed or reconfigured.
-    pub(in crate::naming) fn relist(&mut self, key: &ServiceKey) {
+    pub(in crate::naming) fn update_index(&mut self, key: &ServiceKey) {
         let listed = self.is_listed(key);
         self.listed.set(key, listed);
     }
@@ -192,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_go_by_group_and_name() {
+    fn pages_are_ordered_by_group_and_name() {
         let mut registry = registry();
         // When sorted by full name, `b-1@@…` would come before `b@@…`.
         for (group, name) in [("b", "y"), ("b-1", "x"), ("b", "x"), ("1", "z"), ("a", "x")] {
@@ -220,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn services_are_shown_while_they_hold_something_or_were_made() {
+    fn services_are_listed_if_populated_or_created_explicitly() {
         let mut registry = registry();
         let (made, used) = (key("", "g", "made"), key("", "g", "used"));
         registry.set_service(0, &made, Some(ServiceMetadata::default()));

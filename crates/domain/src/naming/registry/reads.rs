@@ -7,8 +7,8 @@ use crate::model::{Endpoint, ServiceKey};
 use super::super::overlay::Overlay;
 use super::super::record::Origin;
 use super::super::service::{Entry, InstanceView};
-use super::super::stamp::{Stamp, Times};
-use super::super::view::{Filter, Tally, View, Whole};
+use super::super::stamp::{LogicalTimes, Stamp};
+use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
 use super::{Kind, Registry};
 
 impl Registry {
@@ -18,8 +18,8 @@ impl Registry {
     }
 
     /// Returns a snapshot of all visible instances of a service, which can be filtered without access to the registry.
-    pub fn whole(&self, service: &ServiceKey) -> Option<Whole> {
-        Some(self.services.get(service)?.whole())
+    pub fn service_snapshot(&self, service: &ServiceKey) -> Option<ServiceSnapshot> {
+        Some(self.services.get(service)?.snapshot())
     }
 
     /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the service is
@@ -35,50 +35,50 @@ impl Registry {
     }
 
     /// The highest stamp of all records of an instance; the lowest possible stamp if there are none.
-    pub fn highest(&self, service: &ServiceKey, endpoint: &Endpoint) -> Stamp {
+    pub fn highest_stamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Stamp {
         let entry = self.entry(service, endpoint);
-        entry.map(Entry::highest).unwrap_or_default()
+        entry.map(Entry::highest_stamp).unwrap_or_default()
     }
 
     /// Returns the origin of the winning record of an instance.
-    pub fn said_by(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
+    pub fn winning_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
         Some(self.entry(service, endpoint)?.winner()?.origin)
     }
 
     /// Returns the current logical time, to be sent to peers.
-    pub fn times(&self, now_ms: u64) -> Times {
+    pub fn logical_times(&self, now_ms: u64) -> LogicalTimes {
         self.clocks.now(now_ms)
     }
 
     /// Advances the clocks to a peer's logical time, so that no lower stamp is allocated afterwards.
-    pub fn hear(&mut self, now_ms: u64, times: Times) {
-        self.clocks.hear(now_ms, times);
+    pub fn observe_times(&mut self, now_ms: u64, times: LogicalTimes) {
+        self.clocks.observe(now_ms, times);
     }
 
     /// Advances the operation clock to the time at which another node received a client operation, so that no later
     /// operation gets a lower stamp.
-    pub fn hear_operation(&mut self, now_ms: u64, asked: Stamp) {
-        self.clocks.records.hear(now_ms, asked);
+    pub fn observe_operation_stamp(&mut self, now_ms: u64, asked: Stamp) {
+        self.clocks.records.observe(now_ms, asked);
     }
 
     /// Raises the stamp of a service for a new subscriber, which may have received a higher one from another node.
-    pub fn raise(&mut self, now_ms: u64, service: &ServiceKey) -> Stamp {
+    pub fn raise_stamp(&mut self, now_ms: u64, service: &ServiceKey) -> Stamp {
         match self.services.get_mut(service) {
             Some(service) => {
-                service.stamp = self.clocks.lists.draw(now_ms, service.stamp);
+                service.stamp = self.clocks.lists.next_stamp(now_ms, service.stamp);
                 service.stamp
             }
-            None => self.clocks.lists.draw(now_ms, Stamp::default()),
+            None => self.clocks.lists.next_stamp(now_ms, Stamp::default()),
         }
     }
 
     /// Returns a reader's view of an instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<InstanceView> {
-        self.services.get(service)?.seen(endpoint)
+        self.services.get(service)?.instance_view(endpoint)
     }
 
     /// Whether a service has instances, had some until recently, or was created by an operator.
-    pub fn knows(&self, service: &ServiceKey) -> bool {
+    pub fn has_service(&self, service: &ServiceKey) -> bool {
         self.services.contains_key(service)
     }
 
@@ -105,10 +105,10 @@ impl Registry {
     }
 
     /// Services after `after`, sorted by name.
-    pub fn services(&self, after: Option<&ServiceKey>) -> impl Iterator<Item = (&ServiceKey, Tally)> {
+    pub fn services(&self, after: Option<&ServiceKey>) -> impl Iterator<Item = (&ServiceKey, ServiceCounts)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let names = self.services.names().range((from, Bound::Unbounded));
-        names.filter_map(|name| Some((name, self.services.get(name)?.tally())))
+        names.filter_map(|name| Some((name, self.services.get(name)?.service_counts())))
     }
 
     /// Returns the operator settings of a service.
@@ -126,7 +126,7 @@ impl Registry {
     /// [`Registry::listed_kind`] also covers a service that has just lost its last instance.
     pub fn kind(&self, service: &ServiceKey) -> Option<Kind> {
         let service = self.services.get(service)?;
-        let ephemeral = match service.holds_ephemeral() {
+        let ephemeral = match service.is_ephemeral() {
             Some(ephemeral) => ephemeral,
             None => service.overlay.service.as_ref()?.ephemeral,
         };

@@ -2,12 +2,12 @@
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::bugs::{Bug, has};
+use super::super::bugs::{Bug, is_bug_enabled};
 use super::super::overlay::Overlay;
 use super::super::record::{Body, Owner, Record};
 use super::super::service::{Entry, Service};
 use super::super::stamp::{Stamp, StampClock};
-use super::listed::Listed;
+use super::listed::ServiceIndex;
 use super::{Kind, Registry, RegistryEvent, WrongKind};
 
 impl Registry {
@@ -58,7 +58,7 @@ impl Registry {
     }
 
     /// Writes a record of this node with a stamp above those of all known records of the instance.
-    pub(in crate::naming) fn write_above(
+    pub(in crate::naming) fn write_winning_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -68,9 +68,9 @@ impl Registry {
     ) {
         let highest = self
             .entry(service, endpoint)
-            .map(Entry::highest)
+            .map(Entry::highest_stamp)
             .unwrap_or_default();
-        let stamp = self.clocks.records.draw(now_ms, highest);
+        let stamp = self.clocks.records.next_stamp(now_ms, highest);
         self.write_own(now_ms, service, endpoint, owner, stamp, body);
     }
 
@@ -87,7 +87,7 @@ impl Registry {
         let begun = self.clocks.lists.now(now_ms);
         let new = || Service::new(key.clone(), now_ms, begun);
         let service = self.services.get_or_insert(key, new);
-        let mut shown = Shown {
+        let mut shown = ViewUpdater {
             listed: &mut self.listed,
             events: &mut self.events,
             clock: &mut self.clocks.lists,
@@ -97,11 +97,11 @@ impl Registry {
     }
 
     /// Raises the stamp of a service after a visible change and emits the event.
-    pub(in crate::naming) fn changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
+    pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
         if let Some(service) = self.services.get_mut(key) {
             self.listed.changed(key);
             let restamped = (!self.is_alone).then_some(&mut self.restamped);
-            self.events.push(raised(
+            self.events.push(bump_stamp(
                 &mut self.clocks.lists,
                 now_ms,
                 service,
@@ -118,7 +118,7 @@ impl Registry {
     }
 
     /// Removes the services of a bucket that have been empty since `before_ms` or longer and have no settings.
-    pub(in crate::naming) fn forget_empty(&mut self, bucket: usize, before_ms: u64) {
+    pub(in crate::naming) fn remove_empty_services(&mut self, bucket: usize, before_ms: u64) {
         let listed = &mut self.listed;
         self.services.retain_in(bucket, |service| {
             let idle = service.empty_since.is_some_and(|since| since <= before_ms);
@@ -132,15 +132,15 @@ impl Registry {
 
 /// The parts of the registry that are updated on a visible change. They are borrowed separately from the services, so
 /// that a service is looked up only once.
-pub(in crate::naming) struct Shown<'a> {
-    pub(in crate::naming) listed: &'a mut Listed,
+pub(in crate::naming) struct ViewUpdater<'a> {
+    pub(in crate::naming) listed: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
     pub(in crate::naming) clock: &'a mut StampClock,
     /// `None` if there are no peers to notify.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
 
-impl Shown<'_> {
+impl ViewUpdater<'_> {
     /// See [`Registry::edit`].
     pub(in crate::naming) fn edit(
         &mut self,
@@ -175,7 +175,7 @@ impl Shown<'_> {
             self.listed.changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
-                .push(raised(self.clock, now_ms, service, stamp, restamped));
+                .push(bump_stamp(self.clock, now_ms, service, stamp, restamped));
         } else if edited.is_replaced {
             self.events.push(RegistryEvent::Replaced(service.key.clone()));
         }
@@ -183,19 +183,19 @@ impl Shown<'_> {
 }
 
 /// Gives a service a new stamp after a visible change, and returns the event.
-fn raised(
+fn bump_stamp(
     clock: &mut StampClock,
     now_ms: u64,
     service: &mut Service,
     at_least: Stamp,
     restamped: Option<&mut Vec<ServiceKey>>,
 ) -> RegistryEvent {
-    clock.hear(now_ms, at_least);
-    service.stamp = if has(Bug::StampsDoNotRise) {
+    clock.observe(now_ms, at_least);
+    service.stamp = if is_bug_enabled(Bug::StampsDoNotRise) {
         clock.now(now_ms)
     } else {
         // The stamp must also exceed `at_least`, because another node may serve different content under that stamp.
-        clock.draw(now_ms, service.stamp.max(at_least))
+        clock.next_stamp(now_ms, service.stamp.max(at_least))
     };
     service.content = service.stamp;
     if let Some(restamped) = restamped

@@ -2,23 +2,23 @@
 
 use raft::Index;
 
-use super::{ApplyFault, Pending, numbers};
-use crate::config::batch::{self, Decided, Step};
+use super::{ApplyError, PendingChanges, allocate_ids};
+use crate::config::batch::{self, DecidedStep, Step};
 use crate::state::State;
 use crate::state::outcome::Outcome;
 
 impl State {
     /// Executes all steps or none. Nothing is written until every step has been validated.
-    pub(super) fn change_together(
+    pub(super) fn apply_config_batch(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         steps: &[Step],
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let decided = batch::decide(
             steps,
             |key| self.current(pending, key),
-            |position| numbers(index, position as u64),
+            |position| allocate_ids(index, position as u64),
         );
         let decided = match decided {
             Ok(decided) => decided,
@@ -28,7 +28,7 @@ impl State {
             }
         };
         let count = u32::try_from(decided.len()).unwrap_or(u32::MAX);
-        for Decided {
+        for DecidedStep {
             before,
             edit,
             authorship,

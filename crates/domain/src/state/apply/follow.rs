@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use raft::Index;
 
-use super::{ApplyFault, Pending};
-use crate::follow::{Edit, FollowRefusal, Followed, Note, RegistryId, Task};
+use super::{ApplyError, PendingChanges};
+use crate::follow::{FollowRejection, RegistryId, SyncEdit, SyncKey, SyncRecord, SyncTask};
 use crate::naming::Replicated;
 use crate::state::State;
 use crate::state::command::{LEVEL_4, LEVEL_5};
@@ -15,15 +15,15 @@ use crate::state::rows::{follow as rows, naming};
 impl State {
     pub(super) fn edit_follow(
         &self,
-        pending: &mut Pending,
-        edit: Edit,
+        pending: &mut PendingChanges,
+        edit: SyncEdit,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
-        let before = pending.read(rows::TASK, rows::task_key())?;
+    ) -> Result<Outcome, ApplyError> {
+        let before = pending.read(rows::SYNC_TASK, rows::task_key())?;
         let before = before.map(rows::read_task).transpose()?;
-        if let Edit::Begin(mut task) = edit {
+        if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
-                if let Err(refusal) = before.replaced_by(&task, self.level >= LEVEL_4) {
+                if let Err(refusal) = before.check_replacement(&task, self.level >= LEVEL_4) {
                     return Ok(Outcome::FollowRefused(refusal));
                 }
                 task.confirmed = before.confirmed;
@@ -32,29 +32,29 @@ impl State {
             return put_task(pending, &task, &report);
         }
         let Some((mut task, report)) = before else {
-            let is_base = |(_, note): &(Followed, Option<Note>)| {
+            let is_base = |(_, note): &(SyncKey, Option<SyncRecord>)| {
                 note.is_none_or(|note| note.registry() != RegistryId::FOLLOWED)
             };
             return match edit {
-                Edit::Note(notes) if self.level >= LEVEL_5 && notes.iter().all(is_base) => {
-                    put_notes(pending, notes)
+                SyncEdit::Note(notes) if self.level >= LEVEL_5 && notes.iter().all(is_base) => {
+                    put_sync_records(pending, notes)
                 }
-                _ => Ok(Outcome::FollowRefused(FollowRefusal::Nothing)),
+                _ => Ok(Outcome::FollowRefused(FollowRejection::Nothing)),
             };
         };
         match edit {
-            Edit::Begin(_) => {}
-            Edit::Turn(phase) => {
+            SyncEdit::Begin(_) => {}
+            SyncEdit::Turn(phase) => {
                 task.phase = phase;
                 return put_task(pending, &task, &report);
             }
-            Edit::Confirm => {
+            SyncEdit::Confirm => {
                 task.confirmed += 1;
                 return put_task(pending, &task, &report);
             }
-            Edit::Report(report) => return put_task(pending, &task, &report),
-            Edit::Note(notes) => return put_notes(pending, notes),
-            Edit::Copy(copies) => {
+            SyncEdit::Report(report) => return put_task(pending, &task, &report),
+            SyncEdit::Note(notes) => return put_sync_records(pending, notes),
+            SyncEdit::Copy(copies) => {
                 for (service, endpoint, set) in copies {
                     let key = naming::endpoint_key(&service, &endpoint);
                     pending.write(rows::COPIES, key, set.as_ref().map(naming::instance))?;
@@ -66,15 +66,15 @@ impl State {
                     pending.emit(copy, index);
                 }
             }
-            Edit::End => {
+            SyncEdit::End => {
                 // Since level 5, the sync records outlive the task and serve as the sync base.
-                let notes = (self.level < LEVEL_5).then_some(rows::NOTES);
+                let notes = (self.level < LEVEL_5).then_some(rows::SYNC_RECORDS);
                 for table in notes.into_iter().chain([rows::COPIES]) {
                     if pending.naming.any(&self.tables, table, &[])? {
-                        return Ok(Outcome::FollowRefused(FollowRefusal::NotEmpty));
+                        return Ok(Outcome::FollowRefused(FollowRejection::NotEmpty));
                     }
                 }
-                pending.write(rows::TASK, rows::task_key(), None)?;
+                pending.write(rows::SYNC_TASK, rows::task_key(), None)?;
                 pending.followed = Some(None);
             }
         }
@@ -82,15 +82,22 @@ impl State {
     }
 }
 
-fn put_notes(pending: &mut Pending, notes: Vec<(Followed, Option<Note>)>) -> Result<Outcome, ApplyFault> {
+fn put_sync_records(
+    pending: &mut PendingChanges,
+    notes: Vec<(SyncKey, Option<SyncRecord>)>,
+) -> Result<Outcome, ApplyError> {
     for (about, note) in notes {
-        pending.write(rows::NOTES, rows::note_key(&about), note.as_ref().map(rows::note))?;
+        pending.write(
+            rows::SYNC_RECORDS,
+            rows::sync_record_key(&about),
+            note.as_ref().map(rows::sync_record),
+        )?;
     }
     Ok(Outcome::FollowDone)
 }
 
-fn put_task(pending: &mut Pending, task: &Task, report: &str) -> Result<Outcome, ApplyFault> {
-    pending.write(rows::TASK, rows::task_key(), Some(rows::task(task, report)))?;
+fn put_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Result<Outcome, ApplyError> {
+    pending.write(rows::SYNC_TASK, rows::task_key(), Some(rows::task(task, report)))?;
     pending.followed = Some(Some(Arc::new(task.clone())));
     Ok(Outcome::FollowDone)
 }

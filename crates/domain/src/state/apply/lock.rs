@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use raft::Index;
 
-use super::{ApplyFault, Pending};
-use crate::lock::{Edit, LOCKS_MAX, Lock, LockAnswer, LockKey, LockRefusal};
+use super::{ApplyError, PendingChanges};
+use crate::lock::{Edit, LOCKS_MAX, Lock, LockKey, LockOutcome, LockRejection};
 use crate::state::State;
 use crate::state::event::Event;
 use crate::state::rows::lock as rows;
@@ -13,10 +13,10 @@ use crate::state::rows::lock as rows;
 impl State {
     pub(super) fn edit_lock(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         edit: Edit,
         index: Index,
-    ) -> Result<LockAnswer, ApplyFault> {
+    ) -> Result<LockOutcome, ApplyError> {
         match edit {
             Edit::Acquire {
                 lock: key,
@@ -36,27 +36,27 @@ impl State {
             } => self.change_lock(pending, &key, index, |lock| lock.renew(asker, lease_ms, index.0)),
             Edit::Leave { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
                 lock.leave(&owner, index.0);
-                LockAnswer::Done
+                LockOutcome::Done
             }),
             Edit::End(ends) => {
                 for (key, since) in ends {
                     let _done = self.change_lock(pending, &key, index, |lock| {
                         lock.end(since, index.0);
-                        LockAnswer::Done
+                        LockOutcome::Done
                     })?;
                 }
-                Ok(LockAnswer::Done)
+                Ok(LockOutcome::Done)
             }
         }
     }
 
     fn change_lock(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         key: &LockKey,
         index: Index,
-        change: impl FnOnce(&mut Lock) -> LockAnswer,
-    ) -> Result<LockAnswer, ApplyFault> {
+        change: impl FnOnce(&mut Lock) -> LockOutcome,
+    ) -> Result<LockOutcome, ApplyError> {
         let row_key = rows::key(key);
         let before = pending.read(rows::LOCKS, row_key.clone())?;
         let before = before.map(rows::read_lock).transpose()?.unwrap_or_default();
@@ -66,7 +66,7 @@ impl State {
             return Ok(answer);
         }
         if before.is_unused() && self.locks >= LOCKS_MAX {
-            return Ok(LockAnswer::Refused(LockRefusal::TooMany));
+            return Ok(LockOutcome::Refused(LockRejection::TooMany));
         }
         self.locks = self.locks + usize::from(before.is_unused()) - usize::from(lock.is_unused());
         let row = (!lock.is_unused()).then(|| rows::lock(&lock));

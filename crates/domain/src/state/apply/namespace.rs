@@ -2,9 +2,9 @@
 
 use raft::Index;
 
-use super::Pending;
+use super::PendingChanges;
 use crate::model::NamespaceId;
-use crate::namespace::{NamespaceRefusal, Namespaces};
+use crate::namespace::{NamespaceError, Namespaces};
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
@@ -14,14 +14,14 @@ impl State {
     /// Creates, renames or deletes a namespace and writes the result.
     pub(super) fn change_namespace(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         id: &NamespaceId,
         index: Index,
-        change: impl FnOnce(&mut Namespaces) -> Result<(), NamespaceRefusal>,
+        change: impl FnOnce(&mut Namespaces) -> Result<(), NamespaceError>,
     ) -> Outcome {
         let namespaces = pending
             .namespaces
-            .get_or_insert_with(|| self.reader.namespaces_now().as_ref().clone());
+            .get_or_insert_with(|| self.reader.current_namespaces().as_ref().clone());
         let digest = |all: &Namespaces| all.get(id).map(|row| Digest::of_namespace(id, row));
         let before = digest(namespaces);
         if let Err(refusal) = change(namespaces) {

@@ -10,10 +10,11 @@ use bytes::Bytes;
 use raft::Index;
 use storage::{StorageError, Table, Tables};
 
-use super::{ApplyFault, Pending};
+use super::{ApplyError, PendingChanges};
 use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, InstanceOverride, OverridePatch, Persistent, Replicated, ServiceMetadata, ServiceRefusal,
+    ClusterMetadata, InstanceOverride, OverridePatch, Replicated, ServiceMetadata, ServiceRejection,
+    StoredInstance,
 };
 use crate::state::command::LEVEL_4;
 use crate::state::command::NamingCommand;
@@ -21,7 +22,7 @@ use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
 use crate::state::rows::naming as rows;
-use crate::state::{OVERRIDE_TEXT_MAX, State};
+use crate::state::{OVERRIDE_METADATA_BYTES_MAX, State};
 
 /// Naming rows that the current range has written but not yet committed, or has read, so that each row is looked up
 /// only once. `None` for rows that do not exist.
@@ -45,7 +46,7 @@ impl RowCache {
         for row in tables.scan(table, prefix) {
             keys.insert(row?.0.to_vec(), true);
         }
-        let written = self.beginning_with(table, prefix);
+        let written = self.rows_with_prefix(table, prefix);
         keys.extend(written.map(|(key, row)| (key.to_vec(), row.is_some())));
         Ok(keys
             .into_iter()
@@ -55,7 +56,7 @@ impl RowCache {
 
     /// Returns whether any key begins with `prefix`; stops at the first one.
     pub(super) fn any(&self, tables: &Tables, table: Table, prefix: &[u8]) -> Result<bool, StorageError> {
-        if self.beginning_with(table, prefix).any(|(_, row)| row.is_some()) {
+        if self.rows_with_prefix(table, prefix).any(|(_, row)| row.is_some()) {
             return Ok(true);
         }
         for row in tables.scan(table, prefix) {
@@ -68,7 +69,7 @@ impl RowCache {
         Ok(false)
     }
 
-    fn beginning_with<'a>(
+    fn rows_with_prefix<'a>(
         &'a self,
         table: Table,
         prefix: &'a [u8],
@@ -81,7 +82,7 @@ impl RowCache {
     }
 }
 
-impl Pending {
+impl PendingChanges {
     /// Reads a row, including changes made by this range.
     pub(super) fn read(&mut self, table: Table, key: Vec<u8>) -> Result<Option<Bytes>, StorageError> {
         self.naming.get(&self.tables, table, key)
@@ -116,10 +117,10 @@ impl Pending {
 impl State {
     pub(super) fn execute_naming(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         command: NamingCommand,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         match command {
             NamingCommand::InstancePut {
                 service,
@@ -137,7 +138,7 @@ impl State {
             } => self.put_switch(pending, name, value, expected, index),
             NamingCommand::ServiceCreate { service, set } => {
                 if self.has_instances(pending, &service)? || self.service(pending, &service)?.is_some() {
-                    return Ok(Outcome::NamingRefused(ServiceRefusal::Exists));
+                    return Ok(Outcome::NamingRefused(ServiceRejection::Exists));
                 }
                 write_service(pending, service, set, index)?;
                 Ok(Outcome::NamingDone)
@@ -145,10 +146,10 @@ impl State {
             NamingCommand::ServicePut { service, set } => self.put_service(pending, service, set, index),
             NamingCommand::ServiceRemove(service) => {
                 if self.has_instances(pending, &service)? {
-                    return Ok(Outcome::NamingRefused(ServiceRefusal::NotEmpty));
+                    return Ok(Outcome::NamingRefused(ServiceRejection::NotEmpty));
                 }
                 if self.service(pending, &service)?.is_none() {
-                    return Ok(Outcome::NamingRefused(ServiceRefusal::Missing));
+                    return Ok(Outcome::NamingRefused(ServiceRejection::Missing));
                 }
                 self.remove_service(pending, &service, index)?;
                 Ok(Outcome::NamingDone)
@@ -170,12 +171,12 @@ impl State {
 
     fn put_switch(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         name: Box<str>,
         value: Box<str>,
         expected: Option<Md5>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let key = name.as_bytes();
         if let Some(expected) = expected {
             let row = pending.read(rows::SWITCHES, key.to_vec())?;
@@ -203,15 +204,15 @@ impl State {
 
     fn put_instance(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         endpoint: Endpoint,
-        persistent: Persistent,
+        persistent: StoredInstance,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let settings = self.service(pending, &service)?;
         if settings.is_some_and(|(set, _)| set.ephemeral) {
-            return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
+            return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
         let before = self.instance(pending, &service, &endpoint)?;
         if before.as_ref() != Some(&persistent) {
@@ -222,11 +223,11 @@ impl State {
 
     fn remove_instance(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         endpoint: Endpoint,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let there = self.instance(pending, &service, &endpoint)?.is_some();
         if there {
             write_instance(pending, service, endpoint, None, index)?;
@@ -236,17 +237,17 @@ impl State {
 
     fn set_health(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         results: Vec<(ServiceKey, Endpoint, bool)>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, endpoint, healthy) in results {
             let before = self.instance(pending, &service, &endpoint)?;
             let Some(before) = before.filter(|before| before.healthy != healthy) else {
                 continue;
             };
-            let persistent = Persistent { healthy, ..before };
+            let persistent = StoredInstance { healthy, ..before };
             write_instance(pending, service, endpoint, Some(persistent), index)?;
             changed += 1;
         }
@@ -255,16 +256,16 @@ impl State {
 
     fn put_service(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         mut set: ServiceMetadata,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         if let Some((before, _)) = self.service(pending, &service)? {
             set.ephemeral = before.ephemeral;
             set.awaits_instances |= before.awaits_instances;
         } else if set.ephemeral && self.has_instances(pending, &service)? {
-            return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
+            return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
         write_service(pending, service, set, index)?;
         Ok(Outcome::NamingDone)
@@ -272,17 +273,17 @@ impl State {
 
     fn put_cluster(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         cluster: Arc<str>,
         set: ClusterMetadata,
         ephemeral: bool,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let settings = match self.service(pending, &service)? {
             Some((settings, _)) => settings,
             None if ephemeral && self.has_instances(pending, &service)? => {
-                return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
+                return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
             }
             None => ServiceMetadata {
                 ephemeral,
@@ -309,12 +310,12 @@ impl State {
     /// Updates all of the given overrides, or none if one is rejected.
     fn put_overrides(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         endpoints: Vec<Endpoint>,
         patch: &OverridePatch,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut patched = Vec::with_capacity(endpoints.len());
         for endpoint in endpoints {
             let before = self.instance_override(pending, service, &endpoint)?;
@@ -330,8 +331,8 @@ impl State {
             if self.level >= LEVEL_4 && is_put_back && !may_be_stored_disabled(pending, service, &endpoint)? {
                 after.enabled = None;
             }
-            if after.text_bytes() > OVERRIDE_TEXT_MAX {
-                return Ok(Outcome::NamingRefused(ServiceRefusal::TooLarge));
+            if after.text_bytes() > OVERRIDE_METADATA_BYTES_MAX {
+                return Ok(Outcome::NamingRefused(ServiceRejection::TooLarge));
             }
             patched.push((endpoint, after));
         }
@@ -344,11 +345,11 @@ impl State {
 
     fn sweep(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         services: Vec<(ServiceKey, Index)>,
         overrides: Vec<(ServiceKey, Endpoint, Index)>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, seen) in services {
             let settings = self.service(pending, &service)?;
@@ -377,11 +378,11 @@ impl State {
     /// Removes the settings of a service, its clusters and its instances.
     fn remove_service(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         index: Index,
-    ) -> Result<(), ApplyFault> {
-        let parts = rows::parts_key(service);
+    ) -> Result<(), ApplyError> {
+        let parts = rows::service_key_prefix(service);
         for key in pending.naming.keys(&self.tables, rows::OVERRIDES, &parts)? {
             let (service, endpoint) = rows::read_override_key(&key)?;
             write_override(pending, service, endpoint, None, index)?;
@@ -405,16 +406,16 @@ impl State {
         Ok(())
     }
 
-    fn has_instances(&self, pending: &Pending, service: &ServiceKey) -> Result<bool, ApplyFault> {
-        let parts = rows::parts_key(service);
+    fn has_instances(&self, pending: &PendingChanges, service: &ServiceKey) -> Result<bool, ApplyError> {
+        let parts = rows::service_key_prefix(service);
         Ok(pending.naming.any(&self.tables, rows::INSTANCES, &parts)?)
     }
 
     fn service(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
-    ) -> Result<Option<(ServiceMetadata, Index)>, ApplyFault> {
+    ) -> Result<Option<(ServiceMetadata, Index)>, ApplyError> {
         let key = service.as_bytes().to_vec();
         let row = pending.naming.get(&self.tables, rows::SERVICES, key)?;
         Ok(row.map(rows::read_service).transpose()?)
@@ -422,10 +423,10 @@ impl State {
 
     fn instance(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         endpoint: &Endpoint,
-    ) -> Result<Option<Persistent>, ApplyFault> {
+    ) -> Result<Option<StoredInstance>, ApplyError> {
         let key = rows::endpoint_key(service, endpoint);
         let row = pending.naming.get(&self.tables, rows::INSTANCES, key)?;
         Ok(row.map(rows::read_instance).transpose()?)
@@ -433,10 +434,10 @@ impl State {
 
     fn instance_override(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         endpoint: &Endpoint,
-    ) -> Result<Option<(InstanceOverride, Index)>, ApplyFault> {
+    ) -> Result<Option<(InstanceOverride, Index)>, ApplyError> {
         let key = rows::endpoint_key(service, endpoint);
         let row = pending.naming.get(&self.tables, rows::OVERRIDES, key)?;
         Ok(row.map(rows::read_instance_override).transpose()?)
@@ -444,7 +445,7 @@ impl State {
 }
 
 fn write_service(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: ServiceKey,
     set: ServiceMetadata,
     index: Index,
@@ -457,10 +458,10 @@ fn write_service(
 }
 
 fn write_instance(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
-    set: Option<Persistent>,
+    set: Option<StoredInstance>,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
@@ -477,7 +478,7 @@ fn write_instance(
 }
 
 fn write_override(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
     set: Option<InstanceOverride>,
@@ -499,10 +500,10 @@ fn write_override(
 
 /// Whether an instance could stay offline without an override. A copy from a synced registry inherits operator changes.
 fn may_be_stored_disabled(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: &ServiceKey,
     endpoint: &Endpoint,
-) -> Result<bool, ApplyFault> {
+) -> Result<bool, ApplyError> {
     let key = rows::endpoint_key(service, endpoint);
     if pending.read(crate::kinds::tables::COPIES, key.clone())?.is_some() {
         return Ok(true);

@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use raft::Index;
 
-use super::{ApplyFault, Pending};
+use super::{ApplyError, PendingChanges};
 use crate::access::{Directory, Edit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::batch::{Expected, Step, StepRefusal};
+use crate::config::batch::{BatchStepError, Expected, Step};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
-    Actor, EMERGENCY, Edit, Live, People, Phase, Proposal, ProposalRefusal, Proposed, ProposedRules, Rules,
+    Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Phase, Proposal, ProposalError, ProposedChange,
+    ProposedRules, PublishedVersion, Rules,
 };
-use crate::state::command::{Author, Command, LEVEL_4, ProposalEdit, Standing};
+use crate::state::command::{Author, AuthorType, Command, LEVEL_4, ProposalEdit};
 use crate::state::outcome::Outcome;
 use crate::state::rows::proposal as rows;
 use crate::state::{State, audit};
@@ -31,17 +32,17 @@ pub(super) enum Approval {
 
 impl Rules {
     /// Whether a command would change an object that a rule protects.
-    pub fn cover(&self, command: &Command) -> bool {
+    pub fn require_approval_for(&self, command: &Command) -> bool {
         match command {
             Command::ConfigPut(publish) => self.needed(&publish.key) > 0,
             Command::ConfigRemove(removal) => self.needed(&removal.key) > 0,
             Command::ConfigRemoveBatch { configs, .. } => configs.iter().any(|(key, _)| self.needed(key) > 0),
             Command::ConfigBatch(steps) => steps.iter().any(|step| self.needed(step.key()) > 0),
             Command::Resource(put) => self.needed_for_resource(&put.key) > 0,
-            Command::NamespaceDelete(id) => self.guards(id),
+            Command::NamespaceDelete(id) => self.requires_approval_in(id),
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(wanted) => {
-                    !self.are_kept_by(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+                    !self.are_preserved_by(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
                 }
                 _ => false,
             },
@@ -53,13 +54,13 @@ impl Rules {
 impl State {
     /// Checks whether a command requires approval. An emergency bypasses the rules, and its reason is recorded in the
     /// history.
-    pub(super) fn approval(
+    pub(super) fn check_approval(
         &self,
-        pending: &Pending,
+        pending: &PendingChanges,
         command: &mut Command,
         author: Option<&Author>,
     ) -> Approval {
-        if !self.rules.cover(command) {
+        if !self.rules.require_approval_for(command) {
             return Approval::Needless;
         }
         let Some(author) = author else {
@@ -67,11 +68,11 @@ impl State {
         };
         let is_emergency = match author.standing {
             // Changes synced from a remote registry bypass the rules, because that registry enforces its own.
-            Standing::Follower => return Approval::Needless,
-            Standing::Program => false,
-            Standing::Person => {
-                let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY);
-                !author.emergency.is_empty() && self.ask(pending, has_role)
+            AuthorType::Follower => return Approval::Needless,
+            AuthorType::Program => false,
+            AuthorType::Person => {
+                let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
+                !author.emergency.is_empty() && self.query_directory(pending, has_role)
             }
         };
         if !is_emergency {
@@ -79,15 +80,19 @@ impl State {
         }
         for authorship in authorships(command) {
             authorship.message = match &*authorship.message {
-                "" => emergency(author),
-                reason => format!("{}; {reason}", emergency(author)),
+                "" => emergency_reason(author),
+                reason => format!("{}; {reason}", emergency_reason(author)),
             };
         }
         Approval::Emergency
     }
 
     /// Queries users and permissions, including changes made by this range.
-    fn ask<Answer>(&self, pending: &Pending, question: impl FnOnce(&Directory) -> Answer) -> Answer {
+    fn query_directory<Answer>(
+        &self,
+        pending: &PendingChanges,
+        question: impl FnOnce(&Directory) -> Answer,
+    ) -> Answer {
         match &pending.access {
             Some(access) => question(access),
             None => question(&self.reader.access()),
@@ -95,15 +100,15 @@ impl State {
     }
 
     /// Queries users and permissions for the checks of a proposal, including changes made by this range.
-    fn ask_people<Answer>(
+    fn query_approvers<Answer>(
         &self,
-        pending: &Pending,
+        pending: &PendingChanges,
         now_ms: i64,
-        question: impl FnOnce(People<'_>) -> Answer,
+        question: impl FnOnce(ApprovalContext<'_>) -> Answer,
     ) -> Answer {
         let has_ids = self.level >= LEVEL_4;
-        self.ask(pending, |directory| {
-            question(People {
+        self.query_directory(pending, |directory| {
+            question(ApprovalContext {
                 directory,
                 now_ms,
                 has_ids,
@@ -113,21 +118,21 @@ impl State {
 
     pub(super) fn edit_proposal(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         edit: ProposalEdit,
         author: &Author,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
-        let (created, account) = self.ask_people(pending, author.now_ms, |people| {
+    ) -> Result<Outcome, ApplyError> {
+        let (created, account) = self.query_approvers(pending, author.now_ms, |people| {
             let user = people.directory.user(&author.user);
             (user.map(|user| user.created), people.account(&author.user))
         });
-        let login = pending.read(rows::LOGINS, author.user.clone().into_bytes())?;
+        let login = pending.read(rows::CREDENTIAL_INDEXES, author.user.clone().into_bytes())?;
         let who = Actor {
             name: &author.user,
             account,
             address: &author.address,
-            is_person: author.standing == Standing::Person && created.is_some(),
+            is_person: author.standing == AuthorType::Person && created.is_some(),
             since: created.max(login.map(rows::read_index)).unwrap_or_default(),
             now_ms: author.now_ms,
         };
@@ -142,7 +147,7 @@ impl State {
             steps,
             resource,
         } = edit;
-        let texts = rows::texts(&steps, resource.as_deref());
+        let texts = rows::contents(&steps, resource.as_deref());
         let Edit::Open {
             reason, rules, time, ..
         } = edit
@@ -152,7 +157,7 @@ impl State {
                 edit => self.change_proposal(pending, edit, (configs, texts), who, index),
             };
         };
-        if let Err(refusal) = self.proposals.check_room(who.name, account) {
+        if let Err(refusal) = self.proposals.check_open_limit(who.name, account) {
             return Ok(Outcome::ProposalRefused(refusal));
         }
         let mut proposal = Proposal::open(index.0, reason, configs, who);
@@ -162,32 +167,36 @@ impl State {
         }
         proposal.rules = rules;
         proposal.revise(index.0, time, who);
-        pending.write(rows::TEXTS, rows::key(proposal.id), Some(texts))?;
+        pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(texts))?;
         self.write_proposal(pending, &proposal)?;
         Ok(Outcome::ProposalDone(proposal.id))
     }
 
     /// Returns the current version of the config that a change targets, including changes made by this range.
-    fn live(&self, pending: &Pending, proposed: &Proposed) -> Option<Live> {
-        Live::of(&self.current(pending, &proposed.key()), &proposed.gray_name)
+    fn current_version(
+        &self,
+        pending: &PendingChanges,
+        proposed: &ProposedChange,
+    ) -> Option<PublishedVersion> {
+        PublishedVersion::of(&self.current(pending, &proposed.key()), &proposed.gray_name)
     }
 
-    fn attributes_md5(&self, pending: &Pending, proposed: &Proposed) -> String {
-        let live = self.live(pending, proposed);
+    fn attributes_md5(&self, pending: &PendingChanges, proposed: &ProposedChange) -> String {
+        let live = self.current_version(pending, proposed);
         live.map(|live| live.attributes_md5()).unwrap_or_default()
     }
 
     fn change_proposal(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         edit: Edit,
-        (configs, texts): (Vec<Proposed>, Bytes),
+        (configs, texts): (Vec<ProposedChange>, Bytes),
         who: Actor<'_>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let id = edit.of().0.unwrap_or_default();
         let Some(mut proposal) = read_proposal(pending, id)? else {
-            return Ok(Outcome::ProposalRefused(ProposalRefusal::Missing));
+            return Ok(Outcome::ProposalRefused(ProposalError::Missing));
         };
         let (due_ms, was_open) = (proposal.due_ms(), proposal.phase == Phase::Open);
         let has_texts = !configs.is_empty();
@@ -202,10 +211,10 @@ impl State {
                 }
             }
             Edit::DropTexts { .. } if !was_open => {
-                self.drop_texts(pending, id)?;
+                self.drop_contents(pending, id)?;
                 return Ok(Outcome::ProposalDone(id));
             }
-            Edit::Revise { .. } if !has_texts || proposal.rules.is_some() => Err(ProposalRefusal::Superseded),
+            Edit::Revise { .. } if !has_texts || proposal.rules.is_some() => Err(ProposalError::Superseded),
             Edit::Revise {
                 revision,
                 reason,
@@ -218,30 +227,34 @@ impl State {
                 proposal.revise(index.0, time, who);
             }),
             Edit::Approve { revision, .. } => {
-                let may_write = self.ask_people(pending, who.now_ms, |people| {
+                let may_write = self.query_approvers(pending, who.now_ms, |people| {
                     proposal.may_be_published_by(who.name, people)
                 });
                 proposal
                     .check(Some(revision))
                     .and_then(|()| proposal.approve(who, may_write))
             }
-            edit => change(&mut proposal, edit, who, index),
+            edit => apply_proposal_edit(&mut proposal, edit, who, index),
         };
         if let Err(refusal) = changed {
             return Ok(Outcome::ProposalRefused(refusal));
         }
         if has_texts {
-            pending.write(rows::TEXTS, rows::key(id), Some(texts))?;
+            pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(texts))?;
         }
-        self.keep_proposal(pending, &mut proposal, was_open)?;
+        self.store_proposal(pending, &mut proposal, was_open)?;
         if let Some(due_ms) = due_ms.filter(|_| self.level >= LEVEL_4 && proposal.schedule.is_none()) {
             proposal.configs = timed_configs;
-            self.hand_over(pending, &proposal, due_ms)?;
+            self.rebase_later_proposals(pending, &proposal, due_ms)?;
         }
         Ok(Outcome::ProposalDone(id))
     }
 
-    fn write_proposal(&mut self, pending: &mut Pending, proposal: &Proposal) -> Result<(), ApplyFault> {
+    fn write_proposal(
+        &mut self,
+        pending: &mut PendingChanges,
+        proposal: &Proposal,
+    ) -> Result<(), ApplyError> {
         pending.write(
             rows::PROPOSALS,
             rows::key(proposal.id),
@@ -254,39 +267,39 @@ impl State {
 
     /// Stores a proposal. If it has ended, an older proposal may be evicted to make space, and below feature level 4
     /// the contents of this proposal are dropped.
-    fn keep_proposal(
+    fn store_proposal(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         proposal: &mut Proposal,
         was_open: bool,
-    ) -> Result<(), ApplyFault> {
+    ) -> Result<(), ApplyError> {
         let (key, is_level_4) = (rows::key(proposal.id), self.level >= LEVEL_4);
         if proposal.phase == Phase::Open {
             return self.write_proposal(pending, proposal);
         }
         if is_level_4 && was_open {
-            let texts = pending.read(rows::TEXTS, key.clone())?;
+            let texts = pending.read(rows::PROPOSAL_CONTENTS, key.clone())?;
             proposal.kept_bytes = texts.map_or(0, |texts| texts.len() as u64);
         }
         self.write_proposal(pending, proposal)?;
         if proposal.kept_bytes == 0 {
-            pending.write(rows::TEXTS, key, None)?;
+            pending.write(rows::PROPOSAL_CONTENTS, key, None)?;
         }
-        if let Some(surplus) = self.proposals.surplus(proposal.id, is_level_4) {
+        if let Some(surplus) = self.proposals.next_to_evict(proposal.id, is_level_4) {
             if is_level_4 {
-                pending.write(rows::TEXTS, rows::key(surplus), None)?;
+                pending.write(rows::PROPOSAL_CONTENTS, rows::key(surplus), None)?;
             }
             self.proposals.remove(surplus);
             pending.write(rows::PROPOSALS, rows::key(surplus), None)?;
         }
-        while let Some(surplus) = self.proposals.surplus_texts(proposal.id) {
-            self.drop_texts(pending, surplus)?;
+        while let Some(surplus) = self.proposals.next_content_to_drop(proposal.id) {
+            self.drop_contents(pending, surplus)?;
         }
         Ok(())
     }
 
-    fn drop_texts(&mut self, pending: &mut Pending, id: u64) -> Result<(), ApplyFault> {
-        pending.write(rows::TEXTS, rows::key(id), None)?;
+    fn drop_contents(&mut self, pending: &mut PendingChanges, id: u64) -> Result<(), ApplyError> {
+        pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), None)?;
         let Some(mut proposal) = read_proposal(pending, id)? else {
             self.proposals.remove(id);
             return Ok(());
@@ -298,13 +311,13 @@ impl State {
     /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the same
     /// configs onto its contents, so they can be published if it was published, and are outdated otherwise. A proposal
     /// that was written before this one existed does not fail with it.
-    fn hand_over(
+    fn rebase_later_proposals(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         earlier: &Proposal,
         due_ms: i64,
-    ) -> Result<(), ApplyFault> {
-        let timetable = self.proposals.timetable().into_iter();
+    ) -> Result<(), ApplyError> {
+        let timetable = self.proposals.scheduled().into_iter();
         for (_, id) in timetable.filter(|later| *later > (due_ms, earlier.id)) {
             let Some(mut later) = read_proposal(pending, id)? else {
                 continue;
@@ -314,7 +327,7 @@ impl State {
                 continue;
             }
             for before in &earlier.configs {
-                for one in later.configs.iter_mut().filter(|one| one.continues(before)) {
+                for one in later.configs.iter_mut().filter(|one| one.builds_on(before)) {
                     one.old_md5.clone_from(&before.new_md5);
                     if is_published {
                         one.old_attributes = self.attributes_md5(pending, before);
@@ -332,13 +345,13 @@ impl State {
     /// Publishes and closes a proposal, or returns the reason why nothing was changed.
     fn publish_proposal(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         proposal: &mut Proposal,
         revision: u64,
         is_due: bool,
         who: Actor<'_>,
         index: Index,
-    ) -> Result<Option<Outcome>, ApplyFault> {
+    ) -> Result<Option<Outcome>, ApplyError> {
         let checked = proposal.check(Some(revision));
         if let Err(refusal) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
         {
@@ -348,7 +361,7 @@ impl State {
         let by = schedule.map_or_else(|| who.name.to_owned(), |schedule| schedule.user);
         let who = Actor { name: &by, ..who };
         let texts = pending
-            .read(rows::TEXTS, rows::key(proposal.id))?
+            .read(rows::PROPOSAL_CONTENTS, rows::key(proposal.id))?
             .unwrap_or_default();
         let outcome = match &proposal.rules {
             Some(wanted) => self.set_rules(pending, wanted)?,
@@ -360,11 +373,12 @@ impl State {
                     reason: proposal.reason.clone(),
                     ..Author::default()
                 };
-                let put = super::resource::dated(pending, rows::read_resource(texts)?, who.now_ms)?;
+                let put =
+                    super::resource::with_publish_time(pending, rows::read_resource(texts)?, who.now_ms)?;
                 let put = Command::Resource(Box::new(put));
                 self.execute_audited(pending, put, Some(author), Approval::Needless, index)?
             }
-            None => self.publish_steps(pending, proposal, rows::read_texts(texts)?, who, index)?,
+            None => self.publish_steps(pending, proposal, rows::read_contents(texts)?, who, index)?,
         };
         if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
             return Ok(Some(outcome));
@@ -375,53 +389,57 @@ impl State {
 
     fn publish_steps(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         proposal: &Proposal,
         mut steps: Vec<Step>,
         who: Actor<'_>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
-            if !proposed.has_attributes_of(self.live(pending, proposed).as_ref()) {
-                let reason = StepRefusal::Unexpected;
+            if !proposed.has_attributes_of(self.current_version(pending, proposed).as_ref()) {
+                let reason = BatchStepError::Unexpected;
                 return Ok(Outcome::BatchRefused { position, reason });
             }
             if proposed.after != 0 {
                 step.expected = Md5::from_hex(&proposed.old_md5).map_or(Expected::Nothing, Expected::Content);
             }
-            sign(step, proposal, who);
+            annotate_step(step, proposal, who);
         }
-        self.change_together(pending, &steps, index)
+        self.apply_config_batch(pending, &steps, index)
     }
 
     /// Checks that the proposal has enough approvals from other users who are still eligible, and that the user who
     /// scheduled it may still publish.
     fn check_publish(
         &self,
-        pending: &Pending,
+        pending: &PendingChanges,
         proposal: &Proposal,
         is_due: bool,
         now_ms: i64,
-    ) -> Result<(), ProposalRefusal> {
+    ) -> Result<(), ProposalError> {
         let are_rules_changed = |wanted: &ProposedRules| {
             self.rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
         };
         // A proposal whose scheduled time was cancelled has no schedule.
         if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
-            return Err(ProposalRefusal::Superseded);
+            return Err(ProposalError::Superseded);
         }
-        self.ask_people(pending, now_ms, |people| {
+        self.query_approvers(pending, now_ms, |people| {
             if !proposal.approvals_at(&self.rules, people).are_enough() {
-                return Err(ProposalRefusal::NotApproved);
+                return Err(ProposalError::NotApproved);
             }
-            match is_due && !proposal.may_be_published_in_time(people) {
-                true => Err(ProposalRefusal::NotAllowed),
+            match is_due && !proposal.scheduler_may_publish(people) {
+                true => Err(ProposalError::NotAllowed),
                 false => Ok(()),
             }
         })
     }
 
-    fn set_rules(&mut self, pending: &mut Pending, wanted: &ProposedRules) -> Result<Outcome, ApplyFault> {
+    fn set_rules(
+        &mut self,
+        pending: &mut PendingChanges,
+        wanted: &ProposedRules,
+    ) -> Result<Outcome, ApplyError> {
         let namespace = NamespaceId::new(&wanted.namespace_id);
         let stored = wanted.rules.iter().map(|rule| rule.stored(self.level >= LEVEL_4));
         let stored: Vec<_> = stored.collect();
@@ -433,13 +451,13 @@ impl State {
     }
 }
 
-fn read_proposal(pending: &mut Pending, id: u64) -> Result<Option<Proposal>, ApplyFault> {
+fn read_proposal(pending: &mut PendingChanges, id: u64) -> Result<Option<Proposal>, ApplyError> {
     let row = pending.read(rows::PROPOSALS, rows::key(id))?;
     Ok(row.map(rows::read_proposal).transpose()?)
 }
 
 /// The audit reason for creating an administrator, who could help to relax an approval rule.
-pub(super) const NEW_ADMINISTRATOR: &str = "administrator created while approval rules exist";
+pub(super) const NEW_ADMINISTRATOR_REASON: &str = "administrator created while approval rules exist";
 
 pub(super) fn creates_administrator(command: &Command) -> bool {
     let Command::Access(edit) = command else {
@@ -449,13 +467,17 @@ pub(super) fn creates_administrator(command: &Command) -> bool {
 }
 
 /// Returns the reason recorded for an unapproved emergency change.
-pub(super) fn emergency(author: &Author) -> String {
-    format!("{}{}", audit::EMERGENCY_MARK, author.emergency)
+pub(super) fn emergency_reason(author: &Author) -> String {
+    format!("{}{}", audit::EMERGENCY_PREFIX, author.emergency)
 }
 
 /// Records the log index at which an account's credentials changed, because a different person may control it from then
 /// on.
-pub(super) fn note_login(pending: &mut Pending, edit: &AccessEdit, index: Index) -> Result<(), ApplyFault> {
+pub(super) fn record_credential_change(
+    pending: &mut PendingChanges,
+    edit: &AccessEdit,
+    index: Index,
+) -> Result<(), ApplyError> {
     let (user, row) = match edit {
         AccessEdit::SetPassword { user, .. } | AccessEdit::Link { user, .. } => {
             (user, Some(rows::index(index.0)))
@@ -463,15 +485,15 @@ pub(super) fn note_login(pending: &mut Pending, edit: &AccessEdit, index: Index)
         AccessEdit::DeleteUser(user) => (user, None),
         _ => return Ok(()),
     };
-    Ok(pending.write(rows::LOGINS, user.as_bytes().to_vec(), row)?)
+    Ok(pending.write(rows::CREDENTIAL_INDEXES, user.as_bytes().to_vec(), row)?)
 }
 
 /// Adds the config names and the reason of a proposal to an audit row.
-pub(super) fn name_proposal(
-    pending: &mut Pending,
+pub(super) fn add_proposal_to_audit_row(
+    pending: &mut PendingChanges,
     id: u64,
     record: &mut audit::Record,
-) -> Result<(), ApplyFault> {
+) -> Result<(), ApplyError> {
     if let Some(proposal) = read_proposal(pending, id)? {
         record.target = proposal.to_string();
         record.reason = match (proposal.phase, proposal.comments.last()) {
@@ -484,7 +506,12 @@ pub(super) fn name_proposal(
 }
 
 /// Applies an edit that affects only the proposal itself.
-fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> Result<(), ProposalRefusal> {
+fn apply_proposal_edit(
+    proposal: &mut Proposal,
+    edit: Edit,
+    who: Actor<'_>,
+    index: Index,
+) -> Result<(), ProposalError> {
     match edit {
         Edit::Schedule { revision, time, .. } => {
             proposal.check(Some(revision))?;
@@ -509,7 +536,7 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
             proposal.close(who);
         }
         // The proposal is still open.
-        Edit::DropTexts { .. } => return Err(ProposalRefusal::Superseded),
+        Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
         // Handled by the caller.
         Edit::Open { .. }
         | Edit::Revise { .. }
@@ -521,7 +548,7 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
 }
 
 /// Annotates a step with the publish time and publisher, and with the reason, proposer and approvers of the proposal.
-fn sign(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
+fn annotate_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     let authorship = step.authorship_mut();
     authorship.now_ms = who.now_ms;
     who.name.clone_into(&mut authorship.user);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use raft::Index;
 
-use super::{ApplyFault, Pending};
+use super::{ApplyError, PendingChanges};
 use crate::ai::resource::{Put, Resource};
 use crate::state::State;
 use crate::state::event::Event;
@@ -16,10 +16,10 @@ impl State {
     /// changes; see [`crate::ai::resource`].
     pub(super) fn put_resource(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         put: Put,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let Put {
             key,
             expected,
@@ -64,7 +64,11 @@ impl State {
 }
 
 /// Sets the version timestamps of a proposed change to the publish time instead of the proposal time.
-pub(super) fn dated(pending: &mut Pending, mut put: Put, now_ms: i64) -> Result<Put, ApplyFault> {
+pub(super) fn with_publish_time(
+    pending: &mut PendingChanges,
+    mut put: Put,
+    now_ms: i64,
+) -> Result<Put, ApplyError> {
     let before = pending.read(rows::RESOURCES, rows::key(&put.key))?;
     let before = before.map(rows::read_resource).transpose()?.unwrap_or_default();
     for stored in put.resource.iter_mut().flat_map(|after| &mut after.versions) {

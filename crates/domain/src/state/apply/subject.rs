@@ -1,8 +1,8 @@
 //! Looks up audit row details that are in the state but not in the command.
 
-use super::{ApplyFault, Pending};
+use super::{ApplyError, PendingChanges};
 use crate::ai::change::VersionChange;
-use crate::follow::Edit;
+use crate::follow::SyncEdit;
 use crate::kinds::StoredKind;
 use crate::state::audit::{Record, limit_name, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
@@ -10,7 +10,10 @@ use crate::state::rows::{follow, naming, resource};
 
 /// Returns the audit target of a command if only the state can name it: a webhook or limit that is removed, or the
 /// synced registry. Must be called before the command is executed, because a removed object has no name afterwards.
-pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option<String>, ApplyFault> {
+pub(super) fn audit_target(
+    pending: &mut PendingChanges,
+    command: &Command,
+) -> Result<Option<String>, ApplyError> {
     Ok(match command {
         Command::Naming(NamingCommand::SwitchPut { name, value, .. }) if value.is_empty() => {
             let key = name.as_bytes();
@@ -22,8 +25,8 @@ pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option
                 _ => None,
             })
         }
-        Command::Follow(edit) if matches!(**edit, Edit::Turn(_) | Edit::Confirm) => {
-            let row = pending.read(follow::TASK, follow::task_key())?;
+        Command::Follow(edit) if matches!(**edit, SyncEdit::Turn(_) | SyncEdit::Confirm) => {
+            let row = pending.read(follow::SYNC_TASK, follow::task_key())?;
             let stored = row.map(follow::read_task).transpose()?;
             stored.map(|(task, _)| task.address())
         }
@@ -33,11 +36,11 @@ pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option
 
 /// Adds the audit details that are recorded since feature level 4. Must be called before the command is executed.
 pub(super) fn add_detail(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     command: &Command,
     author: &Author,
     record: &mut Record,
-) -> Result<(), ApplyFault> {
+) -> Result<(), ApplyError> {
     match command {
         Command::Naming(NamingCommand::SwitchPut { name, value, .. })
             if !value.is_empty() && StoredKind::of_switch(name) == StoredKind::Webhook =>

@@ -1,9 +1,9 @@
 //! Removes expired history and audit log rows.
 
-use super::{ApplyFault, Pending, day_of};
+use super::{ApplyError, PendingChanges, day_of};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
-use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_lone, rows};
+use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_sole_voter, rows};
 
 /// A key below which the history days table has no rows. Without it, each trim would scan the tombstones of all earlier
 /// trims.
@@ -22,31 +22,31 @@ impl TrimCursor {
 impl State {
     pub(super) fn trim_history(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
         retained: Option<RetainedRow>,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let removed = self.remove_history(pending, before_ms, rows_max, retained);
-        removed.or_else(|fault| self.end_at_damage(fault))
+        removed.or_else(|fault| self.stop_trim_on_corruption(fault))
     }
 
     pub(super) fn trim_audit(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let removed = self.remove_audit(pending, before_ms, rows_max);
-        removed.or_else(|fault| self.end_at_damage(fault))
+        removed.or_else(|fault| self.stop_trim_on_corruption(fault))
     }
 
     /// The sole voter stops a trim at a damaged table, because it would otherwise fail on this entry at every start. A
     /// member of a larger cluster must remove the same rows as its peers, and can be repaired from them.
-    fn end_at_damage(&self, fault: ApplyFault) -> Result<Outcome, ApplyFault> {
-        if is_lone(self.membership.as_ref())
-            && matches!(fault, ApplyFault::Storage(_))
-            && !self.tables.verifier().confirm().state.is_empty()
+    fn stop_trim_on_corruption(&self, fault: ApplyError) -> Result<Outcome, ApplyError> {
+        if is_sole_voter(self.membership.as_ref())
+            && matches!(fault, ApplyError::Storage(_))
+            && !self.tables.verifier().verify_now().state.is_empty()
         {
             return Ok(Outcome::HistoryTrimmed { rows: 0, more: false });
         }
@@ -57,11 +57,11 @@ impl State {
     /// previously applied changes.
     fn remove_history(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
         retained: Option<RetainedRow>,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let end_day = day_of(before_ms);
         let steps_max = rows_max.min(TRIM_ROWS_MAX);
         // A day without rows counts as a step as well, so that the work stays bounded.
@@ -97,7 +97,7 @@ impl State {
                 (rows, steps) = (rows + 1, steps + 1);
             }
             let unsure = steps >= steps_max && !head.is_empty();
-            *head = head.normal();
+            *head = head.normalized();
             pending.heads.insert(key, change);
             if unsure {
                 more = true;
@@ -112,10 +112,10 @@ impl State {
     /// Removes audit rows, oldest first. The tables must contain all previously applied changes.
     fn remove_audit(
         &mut self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut rows = 0;
         let head = self.audit.head();
         for number in head.oldest..head.next {
@@ -133,7 +133,7 @@ impl State {
         Ok(Outcome::HistoryTrimmed { rows, more: false })
     }
 
-    fn history_position(&self, key: &ConfigKey, sequence: u64) -> Result<RetainedRow, ApplyFault> {
+    fn history_position(&self, key: &ConfigKey, sequence: u64) -> Result<RetainedRow, ApplyError> {
         let row = self
             .tables
             .get(rows::HISTORY, &rows::history_key(key, sequence))?;

@@ -5,13 +5,13 @@ use proto::command::access_edit::Edit as Wire;
 
 use super::CommandError;
 use crate::access::{
-    Account, Actions, ApiToken, CompanyLogin, CompanyUser, Edit, MAPPED_ROLES_MAX, NAME_BYTES_MAX,
-    PasswordHash, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenHash,
+    Account, Actions, ApiToken, CONFIGURED_SECRETS_MAX, Edit, ExternalLogin, ExternalUser, MAPPED_ROLES_MAX,
+    NAME_BYTES_MAX, PasswordHash, SECRET_TEXT_MAX, SecretsChange, TokenHash,
 };
 use crate::kinds::StoredKind;
 
 /// Returns whether the change requires feature level 3.
-pub(super) fn is_of_level_3(edit: &Edit) -> bool {
+pub(super) fn requires_level_3(edit: &Edit) -> bool {
     matches!(
         edit,
         Edit::ChangeSecrets(_)
@@ -24,7 +24,7 @@ pub(super) fn is_of_level_3(edit: &Edit) -> bool {
 }
 
 /// Returns the kind of object that an edit deletes or revokes. Locking a user counts as deleting the user.
-pub(super) fn taken_away(edit: &Edit) -> Option<StoredKind> {
+pub(super) fn removed_kind(edit: &Edit) -> Option<StoredKind> {
     match edit {
         Edit::DeleteUser(_)
         | Edit::LockUser { locked: true, .. }
@@ -101,7 +101,7 @@ pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
     wire::AccessEdit { edit: Some(edit) }
 }
 
-fn login_to_wire(login: &CompanyLogin) -> wire::CompanyLogin {
+fn login_to_wire(login: &ExternalLogin) -> wire::CompanyLogin {
     wire::CompanyLogin {
         account: Some(account_to_wire(&login.company.account)),
         user: login.user.to_string(),
@@ -153,14 +153,14 @@ pub(in crate::state) fn account_from_wire(
     })
 }
 
-fn company_login(login: wire::CompanyLogin) -> Result<CompanyLogin, CommandError> {
+fn external_login_from_wire(login: wire::CompanyLogin) -> Result<ExternalLogin, CommandError> {
     if login.roles.len() > MAPPED_ROLES_MAX {
         return Err(CommandError::Malformed("too many roles in a login"));
     }
     let roles = login.roles.into_iter().map(|role| Ok(name(role)?.into()));
-    Ok(CompanyLogin {
+    Ok(ExternalLogin {
         user: name(login.user)?,
-        company: CompanyUser {
+        company: ExternalUser {
             account: account_from_wire(login.account)?,
             roles: roles.collect::<Result<_, CommandError>>()?,
             lacks_groups: login.lacks_groups,
@@ -210,7 +210,7 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<Edit, CommandError> {
         Wire::RequireLogins(required) => Edit::RequireLogins(required),
         Wire::CreateToken(token) => create_token(token)?,
         Wire::RevokeToken(token) => Edit::RevokeToken(name(token)?),
-        Wire::ChangeSecrets(change) if change.set.len() > SET_MAX => {
+        Wire::ChangeSecrets(change) if change.set.len() > CONFIGURED_SECRETS_MAX => {
             return Err(CommandError::Malformed("too many token secrets"));
         }
         Wire::ChangeSecrets(change) => Edit::ChangeSecrets(SecretsChange {
@@ -220,7 +220,7 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<Edit, CommandError> {
             until_s: change.until_s,
         }),
         Wire::ForgetSecrets(now_s) => Edit::ForgetSecrets(now_s),
-        Wire::CompanyLogin(login) => Edit::CompanyLogin(company_login(login)?),
+        Wire::CompanyLogin(login) => Edit::CompanyLogin(external_login_from_wire(login)?),
         Wire::CompanyAnswer(answer) => Edit::CompanyAnswer {
             account: account_from_wire(answer.account)?,
             login_ms: answer.login_ms,
@@ -334,9 +334,9 @@ mod tests {
                 until_s: 10,
             }),
             Edit::ForgetSecrets(11),
-            Edit::CompanyLogin(CompanyLogin {
+            Edit::CompanyLogin(ExternalLogin {
                 user: user.into(),
-                company: CompanyUser {
+                company: ExternalUser {
                     account: account(),
                     roles: [role.into()].into(),
                     lacks_groups: true,
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn edits_come_back_with_their_author_at_their_level() {
+    fn edits_round_trip_with_author_and_level() {
         let operation = OperationId {
             node: NodeId(1),
             incarnation: Incarnation(2),
@@ -384,9 +384,9 @@ mod tests {
             ..Author::default()
         };
         for edit in all() {
-            let is_new = is_of_level_3(&edit);
+            let is_new = requires_level_3(&edit);
             let command = Command::Access(Box::new(edit));
-            let bytes = command.encode_by(Some(&author), operation, 1);
+            let bytes = command.encode_with_author(Some(&author), operation, 1);
             let envelope = Envelope::decode(&bytes).expect("an envelope");
             assert_eq!(envelope.level, if is_new { LEVEL_3 } else { ACCESS_LEVEL });
             assert_eq!(
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_are_no_part_of_a_key_are_malformed() {
+    fn names_invalid_in_keys_are_malformed() {
         for name in [String::new(), "a\0b".to_owned(), "a".repeat(NAME_BYTES_MAX + 1)] {
             let edit = wire::AccessEdit {
                 edit: Some(Wire::DeleteUser(name)),

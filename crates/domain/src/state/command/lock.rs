@@ -4,7 +4,7 @@ use proto::command as wire;
 use proto::command::lock_edit::Edit as Wire;
 
 use super::CommandError;
-use crate::lock::{Asker, Edit, Kind, LockKey, NAME_BYTES_MAX};
+use crate::lock::{Edit, Kind, LockKey, LockRequester, NAME_BYTES_MAX};
 use crate::state::LOCK_ENDS_MAX;
 
 pub(super) fn to_wire(edit: &Edit) -> wire::LockEdit {
@@ -53,7 +53,7 @@ pub(super) fn from_wire(edit: wire::LockEdit) -> Result<Edit, CommandError> {
             lock: key_from_wire(ask.lock)?,
             lease_ms: ask.lease_ms,
             wait_ms: ask.wait_ms,
-            asker: asker(ask.owner, ask.connection)?,
+            asker: requester_from_wire(ask.owner, ask.connection)?,
         },
         Wire::Release(ask) => Edit::Release {
             lock: key_from_wire(ask.lock)?,
@@ -62,7 +62,7 @@ pub(super) fn from_wire(edit: wire::LockEdit) -> Result<Edit, CommandError> {
         Wire::Renew(ask) => Edit::Renew {
             lock: key_from_wire(ask.lock)?,
             lease_ms: ask.lease_ms,
-            asker: asker(ask.owner, ask.connection)?,
+            asker: requester_from_wire(ask.owner, ask.connection)?,
         },
         Wire::Leave(ask) => Edit::Leave {
             lock: key_from_wire(ask.lock)?,
@@ -79,8 +79,8 @@ pub(super) fn from_wire(edit: wire::LockEdit) -> Result<Edit, CommandError> {
     })
 }
 
-fn asker(owner: String, connection: String) -> Result<Asker, CommandError> {
-    Ok(Asker {
+fn requester_from_wire(owner: String, connection: String) -> Result<LockRequester, CommandError> {
+    Ok(LockRequester {
         owner: name(owner)?,
         connection: name(connection)?,
     })
@@ -113,12 +113,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn edits_come_back() {
+    fn edits_round_trip() {
         let lock = LockKey {
             kind: Kind::Reentrant,
             name: "k".into(),
         };
-        let asker = || Asker {
+        let asker = || LockRequester {
             owner: "o".into(),
             connection: "c".into(),
         };

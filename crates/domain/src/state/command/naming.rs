@@ -9,7 +9,7 @@ use raft::Index;
 use super::{CommandError, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX};
 use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, Persistent, ServiceMetadata,
+    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
 };
 use crate::state::KEY_BYTES_MAX;
 
@@ -26,7 +26,7 @@ pub enum NamingCommand {
         /// IP address, port and cluster of the instance.
         endpoint: Endpoint,
         /// Settings of the instance.
-        persistent: Persistent,
+        persistent: StoredInstance,
     },
     /// Deregisters a persistent instance.
     InstanceRemove {
@@ -174,7 +174,9 @@ impl NamingCommand {
                 service: service_key_from_wire(remove.service)?,
                 endpoint: endpoint_from_wire(remove.endpoint)?,
             },
-            Wire::NamingHealth(health) => NamingCommand::Health(each(health.results, health_from_wire)?),
+            Wire::NamingHealth(health) => {
+                NamingCommand::Health(convert_each(health.results, health_from_wire)?)
+            }
             Wire::NamingServiceCreate(create) => NamingCommand::ServiceCreate {
                 service: service_key_from_wire(create.service)?,
                 set: service_from_wire(create.settings)?,
@@ -188,16 +190,16 @@ impl NamingCommand {
             }
             Wire::NamingClusterPut(put) => NamingCommand::ClusterPut {
                 service: service_key_from_wire(put.service)?,
-                cluster: storable(&put.cluster)?.into(),
+                cluster: check_key_part(&put.cluster)?.into(),
                 set: cluster_from_wire(put.settings)?,
                 ephemeral: put.ephemeral,
             },
             Wire::NamingOverridePut(put) => override_put_from_wire(put)?,
             Wire::NamingSweep(sweep) => NamingCommand::Sweep {
-                services: each(sweep.services, |one| {
+                services: convert_each(sweep.services, |one| {
                     Ok((service_key_from_wire(one.service)?, Index(one.index)))
                 })?,
-                overrides: each(sweep.overrides, |one| {
+                overrides: convert_each(sweep.overrides, |one| {
                     let service = service_key_from_wire(one.service)?;
                     Ok((service, endpoint_from_wire(one.endpoint)?, Index(one.index)))
                 })?,
@@ -206,7 +208,7 @@ impl NamingCommand {
                 return Err(CommandError::Malformed("the switch value is too long"));
             }
             Wire::NamingSwitchPut(put) => NamingCommand::SwitchPut {
-                name: storable(&put.name)?.into(),
+                name: check_key_part(&put.name)?.into(),
                 value: put.value.into(),
                 expected: put
                     .expected_md5
@@ -220,7 +222,10 @@ impl NamingCommand {
 }
 
 /// Converts each item of a list, which must not exceed the limit of a batch.
-fn each<W, T>(list: Vec<W>, one: impl Fn(W) -> Result<T, CommandError>) -> Result<Vec<T>, CommandError> {
+fn convert_each<W, T>(
+    list: Vec<W>,
+    one: impl Fn(W) -> Result<T, CommandError>,
+) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
         return Err(CommandError::Malformed("too many naming items in a batch"));
     }
@@ -267,7 +272,7 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
     };
     Ok(NamingCommand::OverridePut {
         service: service_key_from_wire(put.service)?,
-        endpoints: each(put.endpoints, |endpoint| endpoint_from_wire(Some(endpoint)))?,
+        endpoints: convert_each(put.endpoints, |endpoint| endpoint_from_wire(Some(endpoint)))?,
         patch: OverridePatch {
             weight,
             enabled: put.enabled,
@@ -341,14 +346,14 @@ pub(super) fn endpoint_to_wire(endpoint: &Endpoint) -> wire::Endpoint {
 pub(super) fn endpoint_from_wire(endpoint: Option<wire::Endpoint>) -> Result<Endpoint, CommandError> {
     let endpoint = endpoint.ok_or(CommandError::Malformed("an endpoint is missing"))?;
     Ok(Endpoint {
-        ip: storable(&endpoint.ip)?.into(),
+        ip: check_key_part(&endpoint.ip)?.into(),
         port: port_from_wire(endpoint.port)?,
-        cluster: storable(&endpoint.cluster)?.into(),
+        cluster: check_key_part(&endpoint.cluster)?.into(),
     })
 }
 
 /// Checks that a string is valid as part of a row key.
-fn storable(text: &str) -> Result<&str, CommandError> {
+fn check_key_part(text: &str) -> Result<&str, CommandError> {
     let possible = !text.is_empty() && !text.contains('\0') && text.len() <= KEY_BYTES_MAX;
     possible
         .then_some(text)
@@ -379,7 +384,7 @@ pub(in crate::state) fn metadata_from_wire(pairs: Pairs) -> Metadata {
     pairs.into_iter().collect()
 }
 
-pub(in crate::state) fn instance_to_wire(persistent: &Persistent) -> wire::Instance {
+pub(in crate::state) fn instance_to_wire(persistent: &StoredInstance) -> wire::Instance {
     let instance = &persistent.instance;
     wire::Instance {
         weight: instance.weight,
@@ -391,9 +396,9 @@ pub(in crate::state) fn instance_to_wire(persistent: &Persistent) -> wire::Insta
 
 pub(in crate::state) fn instance_from_wire(
     instance: Option<wire::Instance>,
-) -> Result<Persistent, CommandError> {
+) -> Result<StoredInstance, CommandError> {
     let instance = instance.ok_or(CommandError::Malformed("the instance is missing"))?;
-    Ok(Persistent {
+    Ok(StoredInstance {
         instance: Arc::new(Instance {
             weight: weight_from_wire(instance.weight)?,
             enabled: instance.enabled,

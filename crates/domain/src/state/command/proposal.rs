@@ -5,7 +5,7 @@ use proto::command as wire;
 use super::{CommandError, batch, resource};
 use crate::ai::resource::Put;
 use crate::config::batch::{Step, StepChange};
-use crate::proposal::{Edit, Proposed};
+use crate::proposal::{Edit, ProposedChange};
 
 /// A change to a proposal, with its contents.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,13 +31,13 @@ impl From<Edit> for ProposalEdit {
 
 impl ProposalEdit {
     /// Returns the targets of the proposed changes.
-    pub fn proposed(&self) -> Vec<Proposed> {
+    pub fn proposed(&self) -> Vec<ProposedChange> {
         match &self.resource {
-            Some(put) => vec![Proposed::of_resource(put)],
+            Some(put) => vec![ProposedChange::of_resource(put)],
             None => {
-                let of_step = |step| Proposed {
+                let of_step = |step| ProposedChange {
                     subject: self.subject().map(str::to_owned),
-                    ..Proposed::of_step(step)
+                    ..ProposedChange::of_step(step)
                 };
                 self.steps.iter().map(of_step).collect()
             }
@@ -51,7 +51,7 @@ impl ProposalEdit {
         }
     }
 
-    pub(super) fn is_of_level_4(&self) -> bool {
+    pub(super) fn requires_level_4(&self) -> bool {
         self.resource.is_some()
             || self.subject().is_some()
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use proto::command as wire;
 
 use super::{CommandError, md5_from_wire, namespace_from_wire};
-use crate::ai::resource::{Key, Kind, Put, Resource, State, Stored, VERSIONS_MAX};
+use crate::ai::resource::{Key, Kind, Put, Resource, State, StoredVersion, VERSIONS_MAX};
 
 /// Maximum length in bytes of a name or a version.
 const NAME_BYTES_MAX: usize = 1_024;
@@ -98,7 +98,7 @@ pub(in crate::state) fn resource_from_wire(resource: wire::Resource) -> Result<R
     })
 }
 
-fn version_to_wire(stored: &Stored) -> wire::ResourceVersion {
+fn version_to_wire(stored: &StoredVersion) -> wire::ResourceVersion {
     wire::ResourceVersion {
         version: stored.version.to_string(),
         state: match stored.state {
@@ -115,8 +115,8 @@ fn version_to_wire(stored: &Stored) -> wire::ResourceVersion {
     }
 }
 
-fn version_from_wire(stored: wire::ResourceVersion) -> Result<Stored, CommandError> {
-    Ok(Stored {
+fn version_from_wire(stored: wire::ResourceVersion) -> Result<StoredVersion, CommandError> {
+    Ok(StoredVersion {
         version: name(stored.version)?,
         state: match stored.state {
             0 => State::Draft,

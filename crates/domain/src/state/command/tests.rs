@@ -8,11 +8,11 @@ use super::*;
 use crate::config::GrayError;
 use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, Persistent, ServiceMetadata,
+    ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
 };
 
 /// Every kind of command with every field set, by name.
-fn all() -> Vec<(&'static str, Command)> {
+fn all_commands() -> Vec<(&'static str, Command)> {
     let key = ConfigKey::new(&NamespaceId::new("dev"), "DEFAULT_GROUP", "app.yaml");
     let authorship = Authorship {
         now_ms: 1_763_802_000_123,
@@ -61,7 +61,7 @@ fn all() -> Vec<(&'static str, Command)> {
         (
             "put-beta",
             Command::ConfigPut(Box::new(Publish {
-                variant: Variant::beta("10.0.0.1,10.0.0.2"),
+                variant: VersionSelector::beta("10.0.0.1,10.0.0.2"),
                 ..full
             })),
         ),
@@ -97,12 +97,12 @@ fn all() -> Vec<(&'static str, Command)> {
         ("raise-feature-level", Command::RaiseFeatureLevel(1)),
     ]
     .into_iter()
-    .chain(of_naming())
+    .chain(naming_commands())
     .collect()
 }
 
 /// All naming commands.
-fn of_naming() -> Vec<(&'static str, Command)> {
+fn naming_commands() -> Vec<(&'static str, Command)> {
     let service = ServiceKey::new(&NamespaceId::new("dev"), "DEFAULT_GROUP", "orders");
     let endpoint = Endpoint::new("10.0.0.7", 8_080, "c1");
     let metadata: Metadata = [("a", "1"), ("b", "")].into_iter().collect();
@@ -131,7 +131,7 @@ fn of_naming() -> Vec<(&'static str, Command)> {
             Command::Naming(NamingCommand::InstancePut {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
-                persistent: Persistent {
+                persistent: StoredInstance {
                     instance: Arc::new(Instance {
                         weight: 3.0,
                         enabled: true,
@@ -236,8 +236,8 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn commands_come_back() {
-    for (name, command) in all() {
+fn commands_round_trip() {
+    for (name, command) in all_commands() {
         let bytes = command.encode(operation(), 69_000);
         let envelope = Envelope::decode(&bytes).expect(name);
         let expected = Envelope {
@@ -253,7 +253,7 @@ fn commands_come_back() {
 }
 
 #[test]
-fn an_empty_text_is_told_from_a_missing_one_since_level_3() {
+fn empty_string_differs_from_missing_since_level_3() {
     let key = ConfigKey::new(&NamespaceId::new("dev"), "g", "d");
     let missing = Publish::new(key, "x", Authorship::default());
     let empty = Publish {
@@ -270,9 +270,9 @@ fn an_empty_text_is_told_from_a_missing_one_since_level_3() {
 /// Logs and peers of earlier versions must remain readable, so the bytes in this fixture never change. Run with
 /// `REWRITE=1` to append a new kind of command; existing lines must not differ afterwards.
 #[test]
-fn bytes_are_those_that_were_checked_in() {
+fn encoding_matches_fixture() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/state/command/fixtures/v1.txt");
-    let fresh: String = all()
+    let fresh: String = all_commands()
         .iter()
         .map(|(name, command)| format!("{name} {}\n", hex(&command.encode(operation(), 69_000))))
         .collect();
@@ -284,8 +284,8 @@ fn bytes_are_those_that_were_checked_in() {
 }
 
 #[test]
-fn every_cut_and_every_flipped_bit_is_an_answer_and_no_panic() {
-    for (name, command) in all() {
+fn truncation_and_bit_flips_do_not_panic() {
+    for (name, command) in all_commands() {
         let bytes = command.encode(operation(), 69_000);
         for end in 0..bytes.len() {
             // Bytes truncated at a field boundary may still decode, but to a different command.
@@ -306,7 +306,7 @@ fn every_cut_and_every_flipped_bit_is_an_answer_and_no_panic() {
 }
 
 #[test]
-fn impossible_values_are_malformed() {
+fn invalid_values_are_malformed() {
     let origin = Some(wire::Origin::default());
     let key = |data_id: &str| {
         Some(wire::ConfigKey {
@@ -384,7 +384,7 @@ fn impossible_values_are_malformed() {
 }
 
 #[test]
-fn impossible_values_of_naming_are_malformed() {
+fn invalid_naming_values_are_malformed() {
     use wire::envelope::Command as Wire;
     let service = wire::ServiceKey {
         namespace: String::new(),
@@ -491,8 +491,8 @@ fn impossible_values_of_naming_are_malformed() {
 
 /// Servers that did not support this kind of rule also wrote such commands, and rejected them during apply.
 #[test]
-fn rules_of_nacos_3_2_are_unknown_in_an_old_log() {
-    let variant = Variant::Gray {
+fn nacos_3_2_rules_are_unknown_in_old_log() {
+    let variant = VersionSelector::Gray {
         name: "v".into(),
         rule: GrayRule {
             kind: RuleKind::LabelTerms,
@@ -513,8 +513,8 @@ fn rules_of_nacos_3_2_are_unknown_in_an_old_log() {
             .into();
         match Envelope::decode(&bytes).expect("an envelope").command {
             Ok(Command::ConfigPut(publish)) => match publish.variant {
-                Variant::Gray { rule, .. } => rule.check(),
-                Variant::Formal => panic!("a variant"),
+                VersionSelector::Gray { rule, .. } => rule.check(),
+                VersionSelector::Formal => panic!("a variant"),
             },
             other => panic!("{other:?}"),
         }

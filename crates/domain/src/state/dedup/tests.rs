@@ -40,13 +40,13 @@ fn members(of: &[(u64, u64)]) -> Configuration {
 }
 
 #[test]
-fn the_window_moves_with_the_newest_counter() {
+fn window_advances_with_newest_counter() {
     let mut sessions = opened();
     for counter in [1, 2, 100] {
         assert_eq!(sessions.check(operation(1, 5, 1, counter), 1), DedupResult::Fresh);
         sessions.record(operation(1, 5, 1, counter), OUTCOME);
     }
-    let newest = operation(1, 5, 1, WINDOW + 1);
+    let newest = operation(1, 5, 1, DEDUP_WINDOW + 1);
     assert_eq!(sessions.check(newest, 1), DedupResult::Fresh);
     sessions.record(newest, OUTCOME);
     assert_eq!(
@@ -90,14 +90,14 @@ fn extreme_counters_and_watermarks_are_harmless() {
         sessions
             .get(NodeId(1))
             .expect("a session")
-            .block(u64::MAX / BLOCK)
+            .block(u64::MAX / OUTCOME_BLOCK_SIZE)
             .count(),
         1
     );
 }
 
 #[test]
-fn only_a_newer_start_of_a_member_opens_a_session() {
+fn only_newer_boot_of_member_opens_session() {
     let mut sessions = opened();
     sessions.record(operation(1, 5, 1, 9), OUTCOME);
     let present = sessions.clone();
@@ -112,9 +112,9 @@ fn only_a_newer_start_of_a_member_opens_a_session() {
 }
 
 #[test]
-fn another_incarnation_opens_after_the_removal_whatever_its_number() {
+fn any_new_incarnation_opens_session_after_removal() {
     let mut sessions = opened();
-    sessions.close_strangers(&members(&[(2, 1)]));
+    sessions.close_non_member_sessions(&members(&[(2, 1)]));
     assert_eq!(sessions.check(operation(1, 5, 1, 1), 1), DedupResult::Unknown);
     let back = members(&[(1, 3)]);
     sessions.open(operation(1, 5, 9, 1), Some(&back));
@@ -128,7 +128,7 @@ fn another_incarnation_opens_after_the_removal_whatever_its_number() {
 }
 
 #[test]
-fn changes_name_every_row_that_differs() {
+fn changes_include_every_dirty_row() {
     let mut sessions = opened();
     for counter in [1, 2, 64, 200] {
         assert_eq!(sessions.check(operation(1, 5, 1, counter), 1), DedupResult::Fresh);
@@ -146,5 +146,5 @@ fn changes_name_every_row_that_differs() {
     assert_eq!(changes.sessions, BTreeSet::from([NodeId(1)]));
     assert_eq!(changes.blocks, BTreeSet::from([(NodeId(1), 0)]));
     assert_eq!(sessions.get(NodeId(1)).expect("a session").block(0).count(), 0);
-    assert_eq!(sessions.take_changes(), Changes::default());
+    assert_eq!(sessions.take_changes(), DirtyRows::default());
 }

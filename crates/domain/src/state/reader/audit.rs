@@ -34,7 +34,7 @@ impl Reader {
         let numbers = (from.max(oldest)..next).take(rows_max);
         let rows = numbers.map(|number| Ok((number, record(&tables, number)?)));
         let rows = rows.collect::<Result<_, ReadError>>()?;
-        self.whole(AuditRows { rows, oldest, next })
+        self.check_not_reloading(AuditRows { rows, oldest, next })
     }
 
     /// Calls `found` with the number and record of each audit row, newest first, until it returns `Break`. With
@@ -57,12 +57,12 @@ impl Reader {
             let scanned = tables.scan_range(rows::audit::AUDIT, &keys.0..&keys.1);
             for (key, row) in scanned.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
                 if found(rows::audit::read_key(&key)?, rows::audit::read_record(row)?).is_break() {
-                    return self.whole(());
+                    return self.check_not_reloading(());
                 }
             }
             end = start;
         }
-        self.whole(())
+        self.check_not_reloading(())
     }
 
     /// Time of the oldest change in the audit log.
@@ -73,14 +73,14 @@ impl Reader {
         let tables = self.tables()?;
         let head = head(&tables)?;
         if head.oldest == head.next {
-            return self.whole(None);
+            return self.check_not_reloading(None);
         }
-        self.whole(Some(record(&tables, head.oldest)?.at_ms))
+        self.check_not_reloading(Some(record(&tables, head.oldest)?.at_ms))
     }
 }
 
 fn head(tables: &TablesView) -> Result<Head, ReadError> {
-    let row = tables.get(rows::audit::HEAD, rows::ONLY)?;
+    let row = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
     Ok(row.map(rows::audit::read_head).transpose()?.unwrap_or_default())
 }
 

@@ -1,7 +1,7 @@
 //! Reads the sync task and its records.
 
 use super::{ReadError, Reader};
-use crate::follow::{Followed, Note, Report, Task};
+use crate::follow::{Report, SyncKey, SyncRecord, SyncTask};
 use crate::model::ConfigKey;
 use crate::state::rows::follow as rows;
 
@@ -10,9 +10,9 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn followed(&self) -> Result<Option<(Task, Report)>, ReadError> {
-        let row = self.tables.get(rows::TASK, &rows::task_key())?;
-        self.whole(row.map(rows::read_task).transpose()?)
+    pub fn sync_task_with_report(&self) -> Result<Option<(SyncTask, Report)>, ReadError> {
+        let row = self.tables.get(rows::SYNC_TASK, &rows::task_key())?;
+        self.check_not_reloading(row.map(rows::read_task).transpose()?)
     }
 
     /// Returns the keys of the configs that have gray versions.
@@ -24,20 +24,22 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn follow_note(&self, about: &Followed) -> Result<Option<Note>, ReadError> {
-        let row = self.tables.get(rows::NOTES, &rows::note_key(about))?;
-        self.whole(row.map(rows::read_note).transpose()?)
+    pub fn sync_record(&self, about: &SyncKey) -> Result<Option<SyncRecord>, ReadError> {
+        let row = self
+            .tables
+            .get(rows::SYNC_RECORDS, &rows::sync_record_key(about))?;
+        self.check_not_reloading(row.map(rows::read_sync_record).transpose()?)
     }
 
     /// Calls `found` for each sync record.
     ///
     /// # Errors
     /// See [`ReadError`]; `found` may already have been called for some records.
-    pub fn for_each_followed(&self, mut found: impl FnMut(Followed, Note)) -> Result<(), ReadError> {
-        for row in self.tables()?.scan(rows::NOTES, &[]) {
+    pub fn for_each_sync_record(&self, mut found: impl FnMut(SyncKey, SyncRecord)) -> Result<(), ReadError> {
+        for row in self.tables()?.scan(rows::SYNC_RECORDS, &[]) {
             let (key, row) = row?;
-            found(rows::read_note_key(&key)?, rows::read_note(row)?);
+            found(rows::read_sync_record_key(&key)?, rows::read_sync_record(row)?);
         }
-        self.whole(())
+        self.check_not_reloading(())
     }
 }

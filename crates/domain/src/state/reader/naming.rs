@@ -7,12 +7,12 @@ use raft::Index;
 
 use super::{ReadError, Reader};
 use crate::model::{Endpoint, ServiceKey};
-use crate::naming::{InstanceOverride, Persistent, Replicated, ServiceMetadata};
+use crate::naming::{InstanceOverride, Replicated, ServiceMetadata, StoredInstance};
 use crate::state::rows::{follow, naming as rows};
 
 /// An instance override, with the data that the leader needs to maintain it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Overridden {
+pub struct OverrideInfo {
     /// The service of the instance.
     pub service: ServiceKey,
     /// The address of the instance.
@@ -33,7 +33,7 @@ impl Reader {
         service: &ServiceKey,
     ) -> Result<Option<(ServiceMetadata, Index)>, ReadError> {
         let row = self.tables.get(rows::SERVICES, service.as_bytes())?;
-        self.whole(row.map(rows::read_service).transpose()?)
+        self.check_not_reloading(row.map(rows::read_service).transpose()?)
     }
 
     /// A persistent instance.
@@ -44,10 +44,10 @@ impl Reader {
         &self,
         service: &ServiceKey,
         endpoint: &Endpoint,
-    ) -> Result<Option<Persistent>, ReadError> {
+    ) -> Result<Option<StoredInstance>, ReadError> {
         let key = rows::endpoint_key(service, endpoint);
         let row = self.tables.get(rows::INSTANCES, &key)?;
-        self.whole(row.map(rows::read_instance).transpose()?)
+        self.check_not_reloading(row.map(rows::read_instance).transpose()?)
     }
 
     /// The override of an instance, and the log index of its newest change.
@@ -61,7 +61,7 @@ impl Reader {
     ) -> Result<Option<(InstanceOverride, Index)>, ReadError> {
         let key = rows::endpoint_key(service, endpoint);
         let row = self.tables.get(rows::OVERRIDES, &key)?;
-        self.whole(row.map(rows::read_instance_override).transpose()?)
+        self.check_not_reloading(row.map(rows::read_instance_override).transpose()?)
     }
 
     /// Calls `found` for all replicated naming data in a consistent view, and returns the log index of that view. To
@@ -70,7 +70,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`]; `found` may have been called for some items before.
-    pub fn for_each_of_naming(&self, mut found: impl FnMut(Replicated)) -> Result<Index, ReadError> {
+    pub fn for_each_naming_item(&self, mut found: impl FnMut(Replicated)) -> Result<Index, ReadError> {
         let tables = self.tables()?;
         for row in tables.scan(rows::SERVICES, &[]) {
             let (key, row) = row?;
@@ -118,7 +118,7 @@ impl Reader {
                 set: Some(rows::read_instance(row)?),
             });
         }
-        self.whole(tables.applied().id.index)
+        self.check_not_reloading(tables.applied().id.index)
     }
 
     /// Names and values of the naming switches that were set for all nodes.
@@ -131,7 +131,7 @@ impl Reader {
             let (key, row) = row?;
             found.push(rows::read_switch(&key, row)?);
         }
-        self.whole(found)
+        self.check_not_reloading(found)
     }
 
     /// Services that have settings, each with the log index of its newest change, and whether it awaits instances.
@@ -145,26 +145,26 @@ impl Reader {
             let (set, changed) = rows::read_service(row)?;
             found.push((rows::read_service_key(&key)?, changed, set.awaits_instances));
         }
-        self.whole(found)
+        self.check_not_reloading(found)
     }
 
     /// Instances that have an override, whether they are registered or not, with the log index of its newest change.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn naming_overrides(&self) -> Result<Vec<Overridden>, ReadError> {
+    pub fn naming_overrides(&self) -> Result<Vec<OverrideInfo>, ReadError> {
         let mut found = Vec::new();
         for row in self.tables()?.scan(rows::OVERRIDES, &[]) {
             let (key, row) = row?;
             let (service, endpoint) = rows::read_override_key(&key)?;
             let (set, changed) = rows::read_instance_override(row)?;
-            found.push(Overridden {
+            found.push(OverrideInfo {
                 service,
                 endpoint,
                 changed,
                 until_ms: set.until_ms,
             });
         }
-        self.whole(found)
+        self.check_not_reloading(found)
     }
 }

@@ -9,15 +9,16 @@ use super::{ReadError, Reader};
 use crate::access::Directory;
 use crate::ai::resource::{Key, Resource};
 use crate::config::Publish;
-use crate::config::batch::{Step, StepChange, Stored};
+use crate::config::batch::{Step, StepChange, StoredConfigVersions};
 use crate::model::{Md5, NamespaceId};
-use crate::proposal::resource::ShownResource;
-use crate::proposal::review::{Earlier, ProposedText, ShownProposal, Warning, lossy_text};
+use crate::proposal::resource::ResourceView;
+use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
 use crate::proposal::{
-    Actor, Approvals, Edit, KEPT_MS, Ledger, Live, People, Phase, Proposal, Proposed, Rules,
+    Actor, ApprovalContext, Approvals, Edit, PROPOSAL_RETENTION_MS, Phase, Proposal, ProposalIndex,
+    ProposedChange, PublishedVersion, Rules,
 };
 use crate::state::rows::{proposal as rows, resource};
-use crate::state::{Author, LEVEL_4, ProposalEdit, Standing};
+use crate::state::{Author, AuthorType, LEVEL_4, ProposalEdit};
 
 impl Reader {
     /// All proposals, oldest first.
@@ -29,7 +30,7 @@ impl Reader {
         for row in self.tables()?.scan(rows::PROPOSALS, &[]) {
             found.push(rows::read_proposal(row?.1)?);
         }
-        self.whole(found)
+        self.check_not_reloading(found)
     }
 
     /// A proposal by its number.
@@ -38,21 +39,21 @@ impl Reader {
     /// See [`ReadError`].
     pub fn proposal(&self, id: u64) -> Result<Option<Proposal>, ReadError> {
         let row = self.tables.get(rows::PROPOSALS, &rows::key(id))?;
-        self.whole(row.map(rows::read_proposal).transpose()?)
+        self.check_not_reloading(row.map(rows::read_proposal).transpose()?)
     }
 
     /// Returns the config changes in a proposal; empty if its contents were dropped.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn proposal_texts(&self, id: u64) -> Result<Vec<Step>, ReadError> {
-        let row = self.tables.get(rows::TEXTS, &rows::key(id))?;
-        self.whole(row.map(rows::read_texts).transpose()?.unwrap_or_default())
+    pub fn proposal_contents(&self, id: u64) -> Result<Vec<Step>, ReadError> {
+        let row = self.tables.get(rows::PROPOSAL_CONTENTS, &rows::key(id))?;
+        self.check_not_reloading(row.map(rows::read_contents).transpose()?.unwrap_or_default())
     }
 
     /// Returns a view of the users at `now_ms` for approval checks, according to the feature level of the cluster.
-    pub fn people<'a>(&self, directory: &'a Directory, now_ms: i64) -> People<'a> {
-        People {
+    pub fn people<'a>(&self, directory: &'a Directory, now_ms: i64) -> ApprovalContext<'a> {
+        ApprovalContext {
             directory,
             now_ms,
             has_ids: self.feature_level() >= LEVEL_4,
@@ -63,8 +64,8 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn timed_proposals(&self) -> Result<Vec<Proposal>, ReadError> {
-        let timetable = self.ledger().timetable().into_iter();
+    pub fn scheduled_proposals(&self) -> Result<Vec<Proposal>, ReadError> {
+        let timetable = self.ledger().scheduled().into_iter();
         timetable
             .filter_map(|(_, id)| self.proposal(id).transpose())
             .collect()
@@ -74,15 +75,15 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn show_proposals(
+    pub fn proposal_views(
         &self,
         proposals: Vec<Proposal>,
         now_ms: i64,
-    ) -> Result<Vec<ShownProposal>, ReadError> {
-        let (rules, directory, timed) = (self.approval_rules(), self.access(), self.timed_proposals()?);
-        let show = |proposal: Proposal| -> Result<ShownProposal, ReadError> {
+    ) -> Result<Vec<ProposalView>, ReadError> {
+        let (rules, directory, timed) = (self.approval_rules(), self.access(), self.scheduled_proposals()?);
+        let show = |proposal: Proposal| -> Result<ProposalView, ReadError> {
             // Rules and permissions may have changed since the proposal ended.
-            let (mut approvals, mut is_outdated) = (Approvals::of_ended(&proposal), false);
+            let (mut approvals, mut is_outdated) = (Approvals::of_finished(&proposal), false);
             if proposal.phase == Phase::Open {
                 approvals = proposal.approvals_at(&rules, self.people(&directory, now_ms));
                 for one in &proposal.configs {
@@ -92,7 +93,7 @@ impl Reader {
                     rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
                 });
             }
-            Ok(ShownProposal {
+            Ok(ProposalView {
                 needed: approvals.needed,
                 given: approvals.given,
                 is_approved: approvals.are_enough(),
@@ -108,10 +109,12 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn old_proposals(&self, now_ms: i64) -> Result<Vec<Edit>, ReadError> {
+    pub fn proposal_cleanup_edits(&self, now_ms: i64) -> Result<Vec<Edit>, ReadError> {
         let mut old = self.proposals()?;
-        old.retain(|one| one.opened_ms.max(one.revised_ms).max(one.ended_ms) < now_ms - KEPT_MS);
-        let edits = self.show_proposals(old, now_ms)?.into_iter().filter_map(|shown| {
+        old.retain(|one| {
+            one.opened_ms.max(one.revised_ms).max(one.ended_ms) < now_ms - PROPOSAL_RETENTION_MS
+        });
+        let edits = self.proposal_views(old, now_ms)?.into_iter().filter_map(|shown| {
             let Proposal {
                 id,
                 revision,
@@ -127,102 +130,110 @@ impl Reader {
     }
 
     /// Returns the current version of the config that a change targets.
-    pub fn live(&self, proposed: &Proposed) -> Option<Live> {
+    pub fn current_version(&self, proposed: &ProposedChange) -> Option<PublishedVersion> {
         let key = proposed.key();
         let (formal, grays) = (self.get(&key), self.grays(&key));
-        Live::of(&Stored { formal, grays }, &proposed.gray_name)
+        PublishedVersion::of(&StoredConfigVersions { formal, grays }, &proposed.gray_name)
     }
 
     /// Whether the base of a change has been modified, or will never be published.
     fn is_outdated(
         &self,
         proposal: &Proposal,
-        one: &Proposed,
+        one: &ProposedChange,
         timed: &[Proposal],
     ) -> Result<bool, ReadError> {
         if let Some(key) = one.resource() {
-            let revision = self.live_resource(&key)?.map_or(0, |resource| resource.revision);
+            let revision = self
+                .current_resource(&key)?
+                .map_or(0, |resource| resource.revision);
             return Ok(one.resource_revision != Some(revision));
         }
-        let live = self.live(one);
-        let is_awaited = |(_, before): (u64, &Proposed)| before.is_made_from(live.as_ref());
-        Ok(!one.is_made_from(live.as_ref()) && !self.earlier(proposal, one, timed).any(is_awaited))
+        let live = self.current_version(one);
+        let is_awaited = |(_, before): (u64, &ProposedChange)| before.is_based_on(live.as_ref());
+        Ok(
+            !one.is_based_on(live.as_ref())
+                && !self.predecessor_changes(proposal, one, timed).any(is_awaited),
+        )
     }
 
     /// Returns the earlier scheduled changes that a change builds on, with their proposal numbers, earliest first.
-    fn earlier<'a>(
+    fn predecessor_changes<'a>(
         &self,
         proposal: &'a Proposal,
-        one: &'a Proposed,
+        one: &'a ProposedChange,
         timed: &'a [Proposal],
-    ) -> impl Iterator<Item = (u64, &'a Proposed)> + use<'a> {
+    ) -> impl Iterator<Item = (u64, &'a ProposedChange)> + use<'a> {
         let is_level_4 = self.feature_level() >= LEVEL_4;
         let before = timed
             .iter()
             .filter(move |other| is_level_4 && other.is_before(proposal));
         let changes = before.flat_map(|other| other.configs.iter().map(move |change| (other.id, change)));
-        changes.filter(move |(_, change)| one.continues(change))
+        changes.filter(move |(_, change)| one.builds_on(change))
     }
 
-    fn live_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
+    fn current_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
         let row = self.tables.get(resource::RESOURCES, &resource::key(key))?;
-        self.whole(row.map(resource::read_resource).transpose()?)
+        self.check_not_reloading(row.map(resource::read_resource).transpose()?)
     }
 
     /// Returns the contents of a proposal in the order of its configs, together with the currently published contents.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn review(&self, proposal: &Proposal) -> Result<Vec<ProposedText>, ReadError> {
-        let Some(row) = self.tables.get(rows::TEXTS, &rows::key(proposal.id))? else {
-            return self.whole(Vec::new());
+    pub fn review(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
+        let Some(row) = self
+            .tables
+            .get(rows::PROPOSAL_CONTENTS, &rows::key(proposal.id))?
+        else {
+            return self.check_not_reloading(Vec::new());
         };
         if proposal.has_resource() {
             return self.review_resource(row, proposal).map(Vec::from_iter);
         }
-        let (steps, timed) = (rows::read_texts(row)?, self.timed_proposals()?);
+        let (steps, timed) = (rows::read_contents(row)?, self.scheduled_proposals()?);
         let mut texts = Vec::new();
         for (step, one) in steps.iter().zip(&proposal.configs) {
             // Permissions were checked for the configs of `proposal`, and it may have been revised since.
-            if !Proposed::of_step(step).has_target_of(one) {
+            if !ProposedChange::of_step(step).has_same_target(one) {
                 break;
             }
-            let live = self.live(one);
-            let mut text = ProposedText::of_config(one, published(step), live.as_ref());
+            let live = self.current_version(one);
+            let mut text = ProposedContent::of_config(one, publish_of_step(step), live.as_ref());
             text.is_outdated = self.is_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
                     // Only the attributes may have changed.
                     Some(live) => Some(live.content).filter(|_| text.is_outdated),
-                    None => self.history_text(step.key(), md5)?,
+                    None => self.history_content(step.key(), md5)?,
                 };
                 text.base = base.map(|content| lossy_text(&content));
             }
-            if let Some((id, _)) = self.earlier(proposal, one, &timed).last() {
-                let steps = self.proposal_texts(id)?;
+            if let Some((id, _)) = self.predecessor_changes(proposal, one, &timed).last() {
+                let steps = self.proposal_contents(id)?;
                 let same = steps
                     .iter()
-                    .rfind(|other| Proposed::of_step(other).has_target_of(one));
+                    .rfind(|other| ProposedChange::of_step(other).has_same_target(one));
                 let content = same
-                    .and_then(published)
+                    .and_then(publish_of_step)
                     .map(|publish| lossy_text(&publish.content));
-                text.earlier = Some(Earlier { id, content });
+                text.earlier = Some(EarlierScheduledChange { id, content });
             }
             texts.push(text);
         }
-        self.whole(texts)
+        self.check_not_reloading(texts)
     }
 
-    fn review_resource(&self, row: Bytes, proposal: &Proposal) -> Result<Option<ProposedText>, ReadError> {
+    fn review_resource(&self, row: Bytes, proposal: &Proposal) -> Result<Option<ProposedContent>, ReadError> {
         let put = rows::read_resource(row)?;
         if !proposal
             .configs
             .iter()
-            .all(|one| Proposed::of_resource(&put).has_target_of(one))
+            .all(|one| ProposedChange::of_resource(&put).has_same_target(one))
         {
             return Ok(None);
         }
-        let (kind, live) = (put.key.kind, self.live_resource(&put.key)?);
+        let (kind, live) = (put.key.kind, self.current_resource(&put.key)?);
         let stored = |version: &str| self.resource_content(&put.key, version);
         let proposed = |version: &str| match put.contents.iter().rfind(|(name, _)| **name == *version) {
             Some((_, content)) => Ok(content.clone()),
@@ -230,18 +241,18 @@ impl Reader {
         };
         let (before, after) = (live.as_ref(), put.resource.as_ref());
         let shown = after
-            .map(|after| ShownResource::of(kind, after, before, proposed))
+            .map(|after| ResourceView::of(kind, after, before, proposed))
             .transpose()?;
         let live_resource = before
-            .map(|before| ShownResource::of(kind, before, after, stored))
+            .map(|before| ResourceView::of(kind, before, after, stored))
             .transpose()?;
-        Ok(Some(ProposedText {
+        Ok(Some(ProposedContent {
             content: shown.as_ref().map(ToString::to_string),
             live: live_resource.as_ref().map(ToString::to_string),
             resource: shown,
             live_resource,
             is_outdated: before.map_or(0, |before| before.revision) != put.expected,
-            ..ProposedText::default()
+            ..ProposedContent::default()
         }))
     }
 
@@ -249,7 +260,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn proposal_warnings(&self, shown: &ShownProposal, now_ms: i64) -> Result<Vec<String>, ReadError> {
+    pub fn proposal_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
         let (proposal, directory) = (&shown.proposal, self.access());
         if proposal.phase != Phase::Open {
             return Ok(Vec::new());
@@ -258,7 +269,7 @@ impl Reader {
         if shown.is_outdated {
             warnings.push(Warning::Outdated);
         }
-        if self.waits_for_nobody(shown, now_ms)? {
+        if self.has_too_few_approvers(shown, now_ms)? {
             warnings.push(match proposal.rules {
                 Some(_) => Warning::NoAdministrator,
                 None => Warning::Nobody,
@@ -267,14 +278,14 @@ impl Reader {
         if let Some(due_ms) = proposal.due_ms() {
             let then = self.people(&directory, due_ms);
             let given = proposal.approvals_at(&self.approval_rules(), then).given;
-            if !proposal.may_be_published_in_time(then) || given < shown.given.min(shown.needed) {
+            if !proposal.scheduler_may_publish(then) || given < shown.given.min(shown.needed) {
                 warnings.push(Warning::RightsEnd);
             }
-            let timed = self.timed_proposals()?;
+            let timed = self.scheduled_proposals()?;
             let earlier = proposal
                 .configs
                 .iter()
-                .filter_map(|one| self.earlier(proposal, one, &timed).last());
+                .filter_map(|one| self.predecessor_changes(proposal, one, &timed).last());
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
             warnings.extend(ids.into_iter().map(Warning::After));
         }
@@ -285,13 +296,13 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn foreseen_warnings(&self, change: ProposalEdit, author: &Author) -> Result<Vec<String>, ReadError> {
+    pub fn preview_warnings(&self, change: ProposalEdit, author: &Author) -> Result<Vec<String>, ReadError> {
         let (directory, index, configs) = (self.access(), self.applied().0 + 1, change.proposed());
         let who = Actor {
             name: &author.user,
             account: self.people(&directory, author.now_ms).account(&author.user),
             address: &author.address,
-            is_person: author.standing == Standing::Person && directory.user(&author.user).is_some(),
+            is_person: author.standing == AuthorType::Person && directory.user(&author.user).is_some(),
             since: 0,
             now_ms: author.now_ms,
         };
@@ -319,14 +330,14 @@ impl Reader {
         };
         proposal.add_editor(who);
         proposal.revise(index, time, who);
-        let shown = self.show_proposals(vec![proposal], author.now_ms)?;
+        let shown = self.proposal_views(vec![proposal], author.now_ms)?;
         shown.first().map_or(Ok(Vec::new()), |shown| {
             self.proposal_warnings(shown, author.now_ms)
         })
     }
 
     /// Whether an open proposal has too few eligible approvers to ever be approved.
-    fn waits_for_nobody(&self, shown: &ShownProposal, now_ms: i64) -> Result<bool, ReadError> {
+    fn has_too_few_approvers(&self, shown: &ProposalView, now_ms: i64) -> Result<bool, ReadError> {
         let (proposal, directory) = (&shown.proposal, self.access());
         let (people, mut missing) = (self.people(&directory, now_ms), shown.needed);
         for (name, user) in directory.users() {
@@ -341,29 +352,29 @@ impl Reader {
             }
             let since = self
                 .tables
-                .get(rows::LOGINS, name.as_bytes())?
+                .get(rows::CREDENTIAL_INDEXES, name.as_bytes())?
                 .map(rows::read_index);
             missing -= u32::from(
                 since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
             );
         }
-        self.whole(missing > 0)
+        self.check_not_reloading(missing > 0)
     }
 
     /// Makes the approval rules and the proposal index visible to readers.
-    pub(in crate::state) fn set_guarded(&self, rules: &Rules, proposals: &Ledger) {
+    pub(in crate::state) fn set_rules_and_proposals(&self, rules: &Rules, proposals: &ProposalIndex) {
         self.ledger.store(Arc::new(proposals.clone()));
         self.rules.store(Arc::new(rules.clone()));
     }
 
     /// Authors and times of all proposals, from memory.
-    pub fn ledger(&self) -> Arc<Ledger> {
+    pub fn ledger(&self) -> Arc<ProposalIndex> {
         self.ledger.load_full()
     }
 
     /// Returns the next scheduled publish time, as Unix time in milliseconds; `None` if no proposal is scheduled.
     pub fn next_due_ms(&self) -> Option<i64> {
-        self.ledger().timetable().first().map(|(due_ms, _)| *due_ms)
+        self.ledger().scheduled().first().map(|(due_ms, _)| *due_ms)
     }
 
     /// Returns the approval rules, from memory.
@@ -373,12 +384,12 @@ impl Reader {
 
     /// Whether any approval rule exists.
     pub fn has_approval_rules(&self) -> bool {
-        self.rules.load().is_guarding()
+        self.rules.load().any_requires_approval()
     }
 }
 
 /// Returns the publish in a step; `None` for a removal.
-fn published(step: &Step) -> Option<&Publish> {
+fn publish_of_step(step: &Step) -> Option<&Publish> {
     match &step.change {
         StepChange::Publish(publish) => Some(publish),
         StepChange::Remove(_) => None,

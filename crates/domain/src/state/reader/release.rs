@@ -4,9 +4,9 @@ use std::ops::ControlFlow;
 
 use super::{ReadError, Reader, history_error, stored_rows};
 use crate::config::History;
-use crate::config::batch::{self, Expected, Step, StepRefusal, Stored};
+use crate::config::batch::{self, BatchStepError, Expected, Step, StoredConfigVersions};
 use crate::model::{ConfigKey, NamespaceId};
-use crate::state::apply::numbers;
+use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
 use crate::state::outcome::Outcome;
 use crate::state::rows;
@@ -38,25 +38,28 @@ impl Reader {
                 }
             }
         }
-        self.whole(())
+        self.check_not_reloading(())
     }
 
     /// Returns the outcome with which the current state would reject a config change; `None` if the change would be
     /// applied.
-    pub fn unexpected_by(&self, command: &Command) -> Option<Outcome> {
+    pub fn predict_rejection(&self, command: &Command) -> Option<Outcome> {
         let decide = |steps: &[Step]| {
-            let stored = |key: &ConfigKey| Stored {
+            let stored = |key: &ConfigKey| StoredConfigVersions {
                 formal: self.get(key),
                 grays: self.grays(key),
             };
-            batch::decide(steps, stored, |position| numbers(self.applied(), position as u64)).err()
+            batch::decide(steps, stored, |position| {
+                allocate_ids(self.applied(), position as u64)
+            })
+            .err()
         };
         match command {
             Command::ConfigPut(publish) => {
                 let step = Step::publish((**publish).clone(), Expected::Anything);
                 decide(&[step]).map(|(_, reason)| match reason {
-                    StepRefusal::Gray(error) => Outcome::GrayRefused(error),
-                    StepRefusal::Unexpected => Outcome::CasMismatch,
+                    BatchStepError::Gray(error) => Outcome::GrayRefused(error),
+                    BatchStepError::Unexpected => Outcome::CasMismatch,
                 })
             }
             Command::ConfigBatch(steps) => decide(steps).map(|(position, reason)| Outcome::BatchRefused {

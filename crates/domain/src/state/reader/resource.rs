@@ -16,7 +16,7 @@ impl Reader {
             let (key, row) = row?;
             found(rows::read_key(&key)?, rows::read_resource(row)?);
         }
-        self.whole(())
+        self.check_not_reloading(())
     }
 
     /// The content of a version; `None` if there is none.
@@ -27,6 +27,6 @@ impl Reader {
         let content = self
             .tables
             .get(rows::CONTENTS, &rows::content_key(key, version))?;
-        self.whole(content)
+        self.check_not_reloading(content)
     }
 }

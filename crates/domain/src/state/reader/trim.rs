@@ -28,7 +28,7 @@ impl Reader {
         let day = oldest
             .map(|(day_key, _)| rows::read_day_key(&day_key))
             .transpose()?;
-        self.whole(day.map(|(day, _)| day_end_ms(day)))
+        self.check_not_reloading(day.map(|(day, _)| day_end_ms(day)))
     }
 
     /// Returns the earliest written row of the first day that has not expired by `before_ms`.
@@ -56,7 +56,7 @@ impl Reader {
                 }
             }
         }
-        self.whole(first)
+        self.check_not_reloading(first)
     }
 
     /// Returns the oldest rows that together occupy `bytes` in the tables; `None` if the entire history is smaller.
@@ -92,9 +92,9 @@ impl Reader {
                 }
             }
             let before_ms = day_end_ms(day);
-            return self.whole(Some(OldestHistory { rows, before_ms }));
+            return self.check_not_reloading(Some(OldestHistory { rows, before_ms }));
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 }
 

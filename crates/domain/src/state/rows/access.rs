@@ -9,7 +9,7 @@ use storage::Table;
 
 use super::{RowError, row_error};
 use crate::access::{
-    Actions, ApiToken, CompanyUser, DirectoryChange, FormerSecret, PasswordHash, TokenHash, TokenSecrets,
+    Actions, ApiToken, DirectoryChange, ExternalUser, FormerSecret, PasswordHash, TokenHash, TokenSecrets,
     User,
 };
 use crate::state::command::{account_from_wire, account_to_wire};
@@ -19,11 +19,11 @@ pub(in crate::state) use crate::kinds::tables::{PERMISSIONS, ROLES, SETTINGS, TO
 /// All tables of this module.
 pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, SETTINGS, TOKENS];
 
-const BEGUN: &str = "begun";
+const INITIALIZED_KEY: &str = "begun";
 const SECRET: &str = "secret";
 /// Token signing secrets other than the cluster secret. Since feature level 3.
 const SECRETS: &str = "secrets";
-const LOGINS_REQUIRED: &str = "logins";
+const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the access revision. Since feature level 5.
 const REVISION: &str = "revision";
 
@@ -40,7 +40,7 @@ pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option
             role,
             user,
             there: is,
-        } => (ROLES, joined(&[role, user]), there(is)),
+        } => (ROLES, join_key_parts(&[role, user]), there(is)),
         DirectoryChange::Permission {
             role,
             resource,
@@ -48,10 +48,10 @@ pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option
             there: is,
         } => (
             PERMISSIONS,
-            joined(&[role, resource, actions.as_str()]),
+            join_key_parts(&[role, resource, actions.as_str()]),
             there(is),
         ),
-        DirectoryChange::Begun => (SETTINGS, BEGUN.into(), setting("")),
+        DirectoryChange::Begun => (SETTINGS, INITIALIZED_KEY.into(), setting("")),
         DirectoryChange::Secret(secret) => (SETTINGS, SECRET.into(), setting(secret)),
         DirectoryChange::Revision(index) => (SETTINGS, REVISION.into(), setting(&index.to_string())),
         DirectoryChange::Secrets(secrets) => {
@@ -69,7 +69,7 @@ pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option
         }
         DirectoryChange::LoginsRequired(required) => {
             let row = if *required { setting("") } else { None };
-            (SETTINGS, LOGINS_REQUIRED.into(), row)
+            (SETTINGS, AUTH_REQUIRED_KEY.into(), row)
         }
         DirectoryChange::Token(name, token) => {
             let row = token.as_ref().map(|token| {
@@ -108,7 +108,7 @@ fn user_row(user: &User) -> Bytes {
 fn read_user(row: Bytes) -> Result<User, RowError> {
     let row = wire::UserRow::decode(row).map_err(row_error("users"))?;
     let company = match row.company {
-        Some(company) => Some(Arc::new(CompanyUser {
+        Some(company) => Some(Arc::new(ExternalUser {
             account: account_from_wire(company.account).map_err(row_error("users"))?,
             roles: company.roles.into_iter().map(Arc::from).collect(),
             lacks_groups: company.lacks_groups,
@@ -180,12 +180,12 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
         _ => {
             let row = wire::AccessSettingRow::decode(row).map_err(row_error("access settings"))?;
             match key {
-                BEGUN => DirectoryChange::Begun,
+                INITIALIZED_KEY => DirectoryChange::Begun,
                 SECRET => DirectoryChange::Secret(row.value.into()),
                 REVISION => {
                     DirectoryChange::Revision(row.value.parse().map_err(row_error("access settings"))?)
                 }
-                LOGINS_REQUIRED => DirectoryChange::LoginsRequired(true),
+                AUTH_REQUIRED_KEY => DirectoryChange::LoginsRequired(true),
                 _ => {
                     return Err(row_error("access settings")(
                         "this version does not support the setting",
@@ -197,6 +197,6 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
 }
 
 /// Joins names with a zero byte, which no name contains.
-fn joined(names: &[&str]) -> Vec<u8> {
+fn join_key_parts(names: &[&str]) -> Vec<u8> {
     names.join("\0").into_bytes()
 }

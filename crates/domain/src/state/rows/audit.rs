@@ -7,7 +7,7 @@ use prost::Message;
 use proto::tables as wire;
 
 use super::{RowError, row_error};
-use crate::follow::reason_without_login;
+use crate::follow::reason_without_credentials;
 use crate::model::Md5;
 use crate::state::audit::{Head, Record};
 
@@ -66,7 +66,7 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
         address: row.address,
         action: row.action,
         target: row.target,
-        reason: reason_without_login(&row.reason).into_owned(),
+        reason: reason_without_credentials(&row.reason).into_owned(),
         old_md5: Md5::from_bytes(&row.old_md5),
         new_md5: Md5::from_bytes(&row.new_md5),
         source: row.source,
@@ -76,9 +76,9 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
 }
 
 /// Strips the credentials of a synced registry from the reason in an audit row.
-pub(in crate::state) fn without_login(stored: Bytes) -> Result<Bytes, RowError> {
+pub(in crate::state) fn without_credentials(stored: Bytes) -> Result<Bytes, RowError> {
     let mut row = wire::AuditRow::decode(stored.clone()).map_err(row_error("audit"))?;
-    let Cow::Owned(reason) = reason_without_login(&row.reason) else {
+    let Cow::Owned(reason) = reason_without_credentials(&row.reason) else {
         return Ok(stored);
     };
     row.reason = reason;

@@ -6,18 +6,18 @@ use proto::tables as wire;
 use storage::Table;
 
 use super::naming::endpoint_key;
-use super::{ONLY, RowError, row_error};
-use crate::follow::{Followed, Note, Phase, Report, Task};
+use super::{RowError, SINGLETON_KEY, row_error};
+use crate::follow::{Report, SyncKey, SyncPhase, SyncRecord, SyncTask};
 use crate::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
-use crate::state::command::{memory_from_wire, memory_to_wire, task_from_wire, task_to_wire};
+use crate::state::command::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{COPIES, NOTES, TASK};
+pub(in crate::state) use crate::kinds::tables::{COPIES, SYNC_RECORDS, SYNC_TASK};
 
 /// All tables of this module.
-pub(in crate::state) const TABLES: [Table; 3] = [TASK, NOTES, COPIES];
+pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, COPIES];
 
-const IN_TASK: &str = "synced registry";
-const IN_NOTES: &str = "sync records";
+const TASK_TABLE_NAME: &str = "synced registry";
+const RECORDS_TABLE_NAME: &str = "sync records";
 
 /// Key prefix bytes of sync records.
 const CONFIG: u8 = b'c';
@@ -25,7 +25,7 @@ const PERSISTENT: u8 = b'p';
 const COPY: u8 = b'm';
 const NAMESPACE: u8 = b'n';
 
-pub(in crate::state) fn task(task: &Task, report: &str) -> Bytes {
+pub(in crate::state) fn task(task: &SyncTask, report: &str) -> Bytes {
     let row = wire::FollowTaskRow {
         task: Some(task_to_wire(task)),
         report: report.to_owned(),
@@ -33,10 +33,12 @@ pub(in crate::state) fn task(task: &Task, report: &str) -> Bytes {
     row.encode_to_vec().into()
 }
 
-pub(in crate::state) fn read_task(row: Bytes) -> Result<(Task, Report), RowError> {
-    let row = wire::FollowTaskRow::decode(row).map_err(row_error(IN_TASK))?;
-    let task = row.task.ok_or_else(|| row_error(IN_TASK)("the row is empty"))?;
-    let task = task_from_wire(task).map_err(row_error(IN_TASK))?;
+pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, Report), RowError> {
+    let row = wire::FollowTaskRow::decode(row).map_err(row_error(TASK_TABLE_NAME))?;
+    let task = row
+        .task
+        .ok_or_else(|| row_error(TASK_TABLE_NAME)("the row is empty"))?;
+    let task = task_from_wire(task).map_err(row_error(TASK_TABLE_NAME))?;
     Ok((task, row.report.into()))
 }
 
@@ -50,10 +52,10 @@ pub(in crate::state) fn without_password(row: Bytes) -> Result<Bytes, RowError> 
 
 /// Returns the task row for a restored cluster. The sync is paused until an operator resumes it, because the original
 /// cluster may still be syncing.
-pub(in crate::state) fn at_rest(row: &Bytes) -> Bytes {
+pub(in crate::state) fn paused_after_restore(row: &Bytes) -> Bytes {
     match read_task(row.clone()) {
         Ok((mut followed, report)) => {
-            followed.phase = Phase::Paused;
+            followed.phase = SyncPhase::Paused;
             task(&followed, &report)
         }
         // A backup is read completely before it is restored, so this row is known to be valid.
@@ -61,12 +63,12 @@ pub(in crate::state) fn at_rest(row: &Bytes) -> Bytes {
     }
 }
 
-pub(in crate::state) fn note_key(about: &Followed) -> Vec<u8> {
+pub(in crate::state) fn sync_record_key(about: &SyncKey) -> Vec<u8> {
     let (kind, rest) = match about {
-        Followed::Config(key) => (CONFIG, key.as_bytes().to_vec()),
-        Followed::Persistent(service, endpoint) => (PERSISTENT, endpoint_key(service, endpoint)),
-        Followed::Copy(service, endpoint) => (COPY, endpoint_key(service, endpoint)),
-        Followed::Namespace(id) => (NAMESPACE, id.as_str().as_bytes().to_vec()),
+        SyncKey::Config(key) => (CONFIG, key.as_bytes().to_vec()),
+        SyncKey::Persistent(service, endpoint) => (PERSISTENT, endpoint_key(service, endpoint)),
+        SyncKey::Copy(service, endpoint) => (COPY, endpoint_key(service, endpoint)),
+        SyncKey::Namespace(id) => (NAMESPACE, id.as_str().as_bytes().to_vec()),
     };
     let mut key = Vec::with_capacity(rest.len() + 1);
     key.put_u8(kind);
@@ -74,40 +76,40 @@ pub(in crate::state) fn note_key(about: &Followed) -> Vec<u8> {
     key
 }
 
-pub(in crate::state) fn read_note_key(key: &[u8]) -> Result<Followed, RowError> {
-    let malformed = || row_error(IN_NOTES)("the key is malformed");
+pub(in crate::state) fn read_sync_record_key(key: &[u8]) -> Result<SyncKey, RowError> {
+    let malformed = || row_error(RECORDS_TABLE_NAME)("the key is malformed");
     let (kind, rest) = key.split_first().ok_or_else(malformed)?;
     let place = |rest| -> Result<(ServiceKey, Endpoint), RowError> { super::naming::read_instance_key(rest) };
     Ok(match *kind {
-        CONFIG => Followed::Config(ConfigKey::from_bytes(rest).ok_or_else(malformed)?),
+        CONFIG => SyncKey::Config(ConfigKey::from_bytes(rest).ok_or_else(malformed)?),
         PERSISTENT => {
             let (service, endpoint) = place(rest)?;
-            Followed::Persistent(service, endpoint)
+            SyncKey::Persistent(service, endpoint)
         }
         COPY => {
             let (service, endpoint) = place(rest)?;
-            Followed::Copy(service, endpoint)
+            SyncKey::Copy(service, endpoint)
         }
-        NAMESPACE => Followed::Namespace(NamespaceId::new(
-            str::from_utf8(rest).map_err(row_error(IN_NOTES))?,
+        NAMESPACE => SyncKey::Namespace(NamespaceId::new(
+            str::from_utf8(rest).map_err(row_error(RECORDS_TABLE_NAME))?,
         )),
         _ => return Err(malformed()),
     })
 }
 
-pub(in crate::state) fn note(note: &Note) -> Bytes {
+pub(in crate::state) fn sync_record(note: &SyncRecord) -> Bytes {
     let row = wire::FollowNoteRow {
-        memory: Some(memory_to_wire(note)),
+        memory: Some(sync_record_to_wire(note)),
     };
     row.encode_to_vec().into()
 }
 
-pub(in crate::state) fn read_note(row: Bytes) -> Result<Note, RowError> {
-    let row = wire::FollowNoteRow::decode(row).map_err(row_error(IN_NOTES))?;
-    memory_from_wire(row.memory.unwrap_or_default()).map_err(row_error(IN_NOTES))
+pub(in crate::state) fn read_sync_record(row: Bytes) -> Result<SyncRecord, RowError> {
+    let row = wire::FollowNoteRow::decode(row).map_err(row_error(RECORDS_TABLE_NAME))?;
+    sync_record_from_wire(row.memory.unwrap_or_default()).map_err(row_error(RECORDS_TABLE_NAME))
 }
 
 /// Key of the only row of the task.
 pub(in crate::state) fn task_key() -> Vec<u8> {
-    ONLY.to_vec()
+    SINGLETON_KEY.to_vec()
 }

@@ -8,7 +8,7 @@ use storage::Table;
 
 use super::{RowError, row_error};
 use crate::model::{Endpoint, ServiceKey};
-use crate::naming::{ClusterMetadata, InstanceOverride, Persistent, ServiceMetadata};
+use crate::naming::{ClusterMetadata, InstanceOverride, ServiceMetadata, StoredInstance};
 use crate::state::command::{
     cluster_from_wire, cluster_to_wire, instance_from_wire, instance_to_wire, metadata_from_wire,
     metadata_to_wire, service_from_wire, service_to_wire,
@@ -19,14 +19,14 @@ pub(in crate::state) use crate::kinds::tables::{CLUSTERS, INSTANCES, OVERRIDES, 
 /// All tables of this module.
 pub(in crate::state) const TABLES: [Table; 5] = [SERVICES, CLUSTERS, INSTANCES, OVERRIDES, SWITCHES];
 
-const IN_SERVICES: &str = "naming services";
-const IN_CLUSTERS: &str = "naming clusters";
-const IN_INSTANCES: &str = "naming instances";
-const IN_OVERRIDES: &str = "naming overrides";
-const IN_SWITCHES: &str = "naming switches";
+const SERVICES_TABLE_NAME: &str = "naming services";
+const CLUSTERS_TABLE_NAME: &str = "naming clusters";
+const INSTANCES_TABLE_NAME: &str = "naming instances";
+const OVERRIDES_TABLE_NAME: &str = "naming overrides";
+const SWITCHES_TABLE_NAME: &str = "naming switches";
 
 /// Common prefix of the keys of everything that belongs to a service. No key of another service begins with it.
-pub(in crate::state) fn parts_key(service: &ServiceKey) -> Vec<u8> {
+pub(in crate::state) fn service_key_prefix(service: &ServiceKey) -> Vec<u8> {
     let mut key = Vec::with_capacity(service.as_bytes().len() + 32);
     key.put_slice(service.as_bytes());
     key.put_u8(0);
@@ -34,13 +34,13 @@ pub(in crate::state) fn parts_key(service: &ServiceKey) -> Vec<u8> {
 }
 
 pub(in crate::state) fn cluster_key(service: &ServiceKey, cluster: &str) -> Vec<u8> {
-    let mut key = parts_key(service);
+    let mut key = service_key_prefix(service);
     key.put_slice(cluster.as_bytes());
     key
 }
 
 pub(in crate::state) fn endpoint_key(service: &ServiceKey, endpoint: &Endpoint) -> Vec<u8> {
-    let mut key = parts_key(service);
+    let mut key = service_key_prefix(service);
     key.put_slice(endpoint.ip.as_bytes());
     key.put_u8(0);
     key.put_u16(endpoint.port);
@@ -49,21 +49,21 @@ pub(in crate::state) fn endpoint_key(service: &ServiceKey, endpoint: &Endpoint) 
 }
 
 pub(in crate::state) fn read_service_key(key: &[u8]) -> Result<ServiceKey, RowError> {
-    ServiceKey::from_bytes(key).ok_or_else(|| row_error(IN_SERVICES)("the key is malformed"))
+    ServiceKey::from_bytes(key).ok_or_else(|| row_error(SERVICES_TABLE_NAME)("the key is malformed"))
 }
 
 pub(in crate::state) fn read_cluster_key(key: &[u8]) -> Result<(ServiceKey, &str), RowError> {
-    let (service, cluster) = split(key, IN_CLUSTERS)?;
-    let cluster = std::str::from_utf8(cluster).map_err(row_error(IN_CLUSTERS))?;
+    let (service, cluster) = split(key, CLUSTERS_TABLE_NAME)?;
+    let cluster = std::str::from_utf8(cluster).map_err(row_error(CLUSTERS_TABLE_NAME))?;
     Ok((service, cluster))
 }
 
 pub(in crate::state) fn read_instance_key(key: &[u8]) -> Result<(ServiceKey, Endpoint), RowError> {
-    read_endpoint_key(key, IN_INSTANCES)
+    read_endpoint_key(key, INSTANCES_TABLE_NAME)
 }
 
 pub(in crate::state) fn read_override_key(key: &[u8]) -> Result<(ServiceKey, Endpoint), RowError> {
-    read_endpoint_key(key, IN_OVERRIDES)
+    read_endpoint_key(key, OVERRIDES_TABLE_NAME)
 }
 
 fn read_endpoint_key(key: &[u8], table: &'static str) -> Result<(ServiceKey, Endpoint), RowError> {
@@ -104,8 +104,8 @@ pub(in crate::state) fn service(set: &ServiceMetadata, changed: Index) -> Bytes 
 }
 
 pub(in crate::state) fn read_service(row: Bytes) -> Result<(ServiceMetadata, Index), RowError> {
-    let row = wire::NamingServiceRow::decode(row).map_err(row_error(IN_SERVICES))?;
-    let set = service_from_wire(row.settings).map_err(row_error(IN_SERVICES))?;
+    let row = wire::NamingServiceRow::decode(row).map_err(row_error(SERVICES_TABLE_NAME))?;
+    let set = service_from_wire(row.settings).map_err(row_error(SERVICES_TABLE_NAME))?;
     Ok((set, Index(row.changed_index)))
 }
 
@@ -117,20 +117,20 @@ pub(in crate::state) fn cluster(set: &ClusterMetadata) -> Bytes {
 }
 
 pub(in crate::state) fn read_cluster(row: Bytes) -> Result<ClusterMetadata, RowError> {
-    let row = wire::NamingClusterRow::decode(row).map_err(row_error(IN_CLUSTERS))?;
-    cluster_from_wire(row.settings).map_err(row_error(IN_CLUSTERS))
+    let row = wire::NamingClusterRow::decode(row).map_err(row_error(CLUSTERS_TABLE_NAME))?;
+    cluster_from_wire(row.settings).map_err(row_error(CLUSTERS_TABLE_NAME))
 }
 
-pub(in crate::state) fn instance(persistent: &Persistent) -> Bytes {
+pub(in crate::state) fn instance(persistent: &StoredInstance) -> Bytes {
     let row = wire::NamingInstanceRow {
         instance: Some(instance_to_wire(persistent)),
     };
     row.encode_to_vec().into()
 }
 
-pub(in crate::state) fn read_instance(row: Bytes) -> Result<Persistent, RowError> {
-    let row = wire::NamingInstanceRow::decode(row).map_err(row_error(IN_INSTANCES))?;
-    instance_from_wire(row.instance).map_err(row_error(IN_INSTANCES))
+pub(in crate::state) fn read_instance(row: Bytes) -> Result<StoredInstance, RowError> {
+    let row = wire::NamingInstanceRow::decode(row).map_err(row_error(INSTANCES_TABLE_NAME))?;
+    instance_from_wire(row.instance).map_err(row_error(INSTANCES_TABLE_NAME))
 }
 
 pub(in crate::state) fn instance_override(set: &InstanceOverride, changed: Index) -> Bytes {
@@ -157,14 +157,14 @@ pub(in crate::state) fn switch(value: &str) -> Bytes {
 }
 
 pub(in crate::state) fn read_switch(key: &[u8], row: Bytes) -> Result<NamingSwitch, RowError> {
-    let name = std::str::from_utf8(key).map_err(row_error(IN_SWITCHES))?;
-    let row = wire::NamingSwitchRow::decode(row).map_err(row_error(IN_SWITCHES))?;
+    let name = std::str::from_utf8(key).map_err(row_error(SWITCHES_TABLE_NAME))?;
+    let row = wire::NamingSwitchRow::decode(row).map_err(row_error(SWITCHES_TABLE_NAME))?;
     Ok((name.into(), row.value.into()))
 }
 
 /// Returns the row of a webhook for a restored cluster. Webhooks are disabled until an administrator enables them,
 /// because the original cluster may still use them.
-pub(in crate::state) fn at_rest(key: &[u8], row: &Bytes) -> Bytes {
+pub(in crate::state) fn disabled_after_restore(key: &[u8], row: &Bytes) -> Bytes {
     let stored = read_switch(key, row.clone()).ok();
     let hook = stored.and_then(|(_, value)| serde_json::from_str::<serde_json::Value>(&value).ok());
     match hook {
@@ -177,7 +177,7 @@ pub(in crate::state) fn at_rest(key: &[u8], row: &Bytes) -> Bytes {
 }
 
 pub(in crate::state) fn read_instance_override(row: Bytes) -> Result<(InstanceOverride, Index), RowError> {
-    let row = wire::NamingOverrideRow::decode(row).map_err(row_error(IN_OVERRIDES))?;
+    let row = wire::NamingOverrideRow::decode(row).map_err(row_error(OVERRIDES_TABLE_NAME))?;
     let set = InstanceOverride {
         weight: row.weight,
         enabled: row.enabled,
@@ -194,7 +194,7 @@ mod tests {
     use crate::model::NamespaceId;
 
     #[test]
-    fn keys_come_back_and_stand_in_the_order_of_what_they_name() {
+    fn keys_round_trip_and_preserve_order() {
         let public = ServiceKey::new(&NamespaceId::default(), "g", "s");
         let dev = ServiceKey::new(&NamespaceId::new("dev"), "g", "s");
         let longer = ServiceKey::new(&NamespaceId::new("dev"), "g", "s2");
@@ -216,15 +216,15 @@ mod tests {
         assert!(places.is_sorted() && keys.is_sorted());
         for (key, place) in keys.iter().zip(&places) {
             assert_eq!(read_instance_key(key).as_ref(), Ok(place));
-            assert!(key.starts_with(&parts_key(&place.0)));
+            assert!(key.starts_with(&service_key_prefix(&place.0)));
         }
-        assert!(!parts_key(&longer).starts_with(&parts_key(&dev)));
+        assert!(!service_key_prefix(&longer).starts_with(&service_key_prefix(&dev)));
         let key = cluster_key(&dev, "c1");
         assert_eq!(read_cluster_key(&key), Ok((dev, "c1")));
     }
 
     #[test]
-    fn every_cut_of_a_key_or_a_row_is_an_answer_and_no_panic() {
+    fn truncated_keys_and_rows_do_not_panic() {
         let service_key = ServiceKey::new(&NamespaceId::new("dev"), "g", "s");
         let key = endpoint_key(&service_key, &Endpoint::new("10.0.0.1", 80, "c"));
         for end in 0..key.len() {

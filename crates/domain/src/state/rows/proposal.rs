@@ -11,12 +11,12 @@ use crate::config::batch::Step;
 use crate::proposal::{Proposal, Rule};
 use crate::state::command::{batch_from_wire, batch_to_wire, put_from_wire, put_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{LOGINS, PROPOSALS, RULES, TEXTS};
+pub(in crate::state) use crate::kinds::tables::{CREDENTIAL_INDEXES, PROPOSAL_CONTENTS, PROPOSALS, RULES};
 
 /// All tables of this module.
-pub(in crate::state) const TABLES: [Table; 4] = [PROPOSALS, TEXTS, RULES, LOGINS];
+pub(in crate::state) const TABLES: [Table; 4] = [PROPOSALS, PROPOSAL_CONTENTS, RULES, CREDENTIAL_INDEXES];
 
-const IN_PROPOSALS: &str = "proposals";
+const PROPOSALS_TABLE_NAME: &str = "proposals";
 
 pub(in crate::state) fn key(id: u64) -> Vec<u8> {
     id.to_be_bytes().to_vec()
@@ -28,10 +28,10 @@ pub(in crate::state) fn proposal(proposal: &Proposal) -> Bytes {
 }
 
 pub(in crate::state) fn read_proposal(row: Bytes) -> Result<Proposal, RowError> {
-    serde_json::from_slice(&row).map_err(row_error(IN_PROPOSALS))
+    serde_json::from_slice(&row).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
-pub(in crate::state) fn texts(steps: &[Step], resource: Option<&Put>) -> Bytes {
+pub(in crate::state) fn contents(steps: &[Step], resource: Option<&Put>) -> Bytes {
     let Some(put) = resource else {
         return batch_to_wire(steps).encode_to_vec().into();
     };
@@ -45,13 +45,13 @@ pub(in crate::state) fn texts(steps: &[Step], resource: Option<&Put>) -> Bytes {
 
 /// Decodes the contents of a proposal that changes a prompt or a skill.
 pub(in crate::state) fn read_resource(row: Bytes) -> Result<Put, RowError> {
-    let row = wire::ProposalEdit::decode(row).map_err(row_error(IN_PROPOSALS))?;
-    put_from_wire(row.resource.unwrap_or_default()).map_err(row_error(IN_PROPOSALS))
+    let row = wire::ProposalEdit::decode(row).map_err(row_error(PROPOSALS_TABLE_NAME))?;
+    put_from_wire(row.resource.unwrap_or_default()).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
-pub(in crate::state) fn read_texts(row: Bytes) -> Result<Vec<Step>, RowError> {
-    let batch = wire::ConfigBatch::decode(row).map_err(row_error(IN_PROPOSALS))?;
-    batch_from_wire(batch).map_err(row_error(IN_PROPOSALS))
+pub(in crate::state) fn read_contents(row: Bytes) -> Result<Vec<Step>, RowError> {
+    let batch = wire::ConfigBatch::decode(row).map_err(row_error(PROPOSALS_TABLE_NAME))?;
+    batch_from_wire(batch).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
 pub(in crate::state) fn rules(rules: &[Rule]) -> Bytes {
@@ -71,7 +71,7 @@ pub(in crate::state) fn read_index(row: Bytes) -> u64 {
 }
 
 /// Returns the row for a restored cluster, in which no proposal is published automatically.
-pub(in crate::state) fn at_rest(row: &Bytes) -> Bytes {
+pub(in crate::state) fn unscheduled_after_restore(row: &Bytes) -> Bytes {
     match read_proposal(row.clone()) {
         Ok(mut stored) if stored.schedule.is_some() => {
             stored.schedule = None;

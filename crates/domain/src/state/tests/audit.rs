@@ -8,7 +8,7 @@ use super::run;
 use super::support::{Log, Node, authorship, key, put};
 use crate::access::{Edit, PasswordHash};
 use crate::config::Removal;
-use crate::follow::{Edit as FollowEdit, Phase, Task};
+use crate::follow::{SyncEdit as FollowEdit, SyncPhase, SyncTask};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::namespace::NamespaceData;
 use crate::naming::{Metadata, MetadataPatch, OverridePatch};
@@ -35,13 +35,13 @@ fn run_by(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command: &Com
         address: "10.0.0.7".to_owned(),
         ..Author::default()
     };
-    let payload = command.encode_by(Some(&author), log.session, log.low_watermark);
+    let payload = command.encode_with_author(Some(&author), log.session, log.low_watermark);
     let entry = log.entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
 #[test]
-fn changes_are_told_from_their_level_on_and_trimmed_by_age() {
+fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     let (mut node, mut log) = Node::with_session();
     let _early = run(&mut node, &mut log, put("a", "1", 1));
     assert_eq!(rows(&node), [], "older versions write no such rows");
@@ -100,7 +100,7 @@ fn changes_are_told_from_their_level_on_and_trimmed_by_age() {
 }
 
 #[test]
-fn a_changed_instance_tells_what_was_changed() {
+fn instance_audit_row_describes_change() {
     let target = |level, patch| {
         let command = Command::Naming(NamingCommand::OverridePut {
             service: ServiceKey::new(&NamespaceId::default(), "g", "s"),
@@ -135,7 +135,7 @@ fn a_changed_instance_tells_what_was_changed() {
 
 /// Only the state knows the targets of these commands.
 #[test]
-fn rows_name_webhooks_and_the_followed_registry() {
+fn rows_name_webhooks_and_synced_registry() {
     let (mut node, mut log) = Node::with_session();
     let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(LEVEL_3));
     let set = |value: &str| {
@@ -146,15 +146,15 @@ fn rows_name_webhooks_and_the_followed_registry() {
         })
     };
     let follow = |edit| Command::Follow(Box::new(edit));
-    let task = Task {
+    let task = SyncTask {
         url: "http://ann:secret@10.0.0.1:8848".into(),
-        ..Task::default()
+        ..SyncTask::default()
     };
     let commands = [
         set(r#"{"name":"Chat","url":"http://10.0.0.2/token"}"#),
         set(""),
         follow(FollowEdit::Begin(task)),
-        follow(FollowEdit::Turn(Phase::Paused)),
+        follow(FollowEdit::Turn(SyncPhase::Paused)),
     ];
     for (at_ms, command) in (1..).zip(&commands) {
         let _done = run_by(&mut node, &mut log, "ann", at_ms, command);

@@ -5,12 +5,12 @@ use std::ops::ControlFlow;
 use super::support::{Node, key, put};
 use super::{page, run};
 use crate::access::{ApiToken, Edit, PasswordHash, TokenHash};
-use crate::follow::{Edit as FollowEdit, Task};
+use crate::follow::{SyncEdit as FollowEdit, SyncTask};
 use crate::state::backup::{BackupScope, has_secret};
 use crate::state::{ACCESS_LEVEL, Command, LEVEL_3};
 
 #[test]
-fn the_secret_of_tokens_is_in_backups_from_level_3_on() {
+fn backups_include_token_secret_since_level_3() {
     let (mut node, mut log) = Node::with_session();
     let folder = tempfile::tempdir().expect("a folder");
     let secrets = |node: &Node| {
@@ -36,16 +36,16 @@ fn the_secret_of_tokens_is_in_backups_from_level_3_on() {
 
 /// Version 0.3 stored the address of a synced registry verbatim, including in change reasons.
 #[test]
-fn a_stored_login_is_neither_read_nor_given_to_others() {
+fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
     const URL: &str = "http://ann:in-the-url@main:8848";
     let (mut node, mut log) = Node::with_session();
     let mut copied = put("a", "1", 1);
     if let Command::ConfigPut(publish) = &mut copied {
         publish.authorship.message = format!("copied from {URL}");
     }
-    let task = Task {
+    let task = SyncTask {
         url: URL.into(),
-        ..Task::default()
+        ..SyncTask::default()
     };
     let administrator = Edit::Begin {
         user: "nacos".into(),

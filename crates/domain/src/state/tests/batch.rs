@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::support::{Log, Node, Random, authorship, key};
 use super::{page, run};
-use crate::config::batch::{Expected, Step, StepChange, StepRefusal};
-use crate::config::{Expectation, GrayError, Publish, Removal, Variant};
+use crate::config::batch::{BatchStepError, Expected, Step, StepChange};
+use crate::config::{Expectation, GrayError, Publish, Removal, VersionSelector};
 use crate::model::{ConfigKey, Md5};
 use crate::state::{BATCH_STEPS_MAX, Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
 
@@ -39,7 +39,7 @@ fn content_of(node: &Node, key: &ConfigKey) -> Option<String> {
 }
 
 #[test]
-fn all_changes_of_a_batch_are_made_by_one_entry() {
+fn batch_is_applied_in_one_entry() {
     let (mut node, mut log) = node();
     let first = vec![
         publish("a", "one", Expected::Nothing),
@@ -81,17 +81,17 @@ fn all_changes_of_a_batch_are_made_by_one_entry() {
 }
 
 #[test]
-fn a_refused_change_keeps_all_others_of_its_batch_from_being_made() {
+fn rejected_step_aborts_entire_batch() {
     let (mut node, mut log) = node();
-    run_done(&mut node, &mut log, vec![publish("a", "one", Expected::Anything)]);
+    run_batch_ok(&mut node, &mut log, vec![publish("a", "one", Expected::Anything)]);
     let eleven = (0..11).map(|number| {
         let gray = Publish {
-            variant: Variant::tag(&format!("t{number}")),
+            variant: VersionSelector::tag(&format!("t{number}")),
             ..Publish::new(key("gray"), "gray", authorship(1))
         };
         Step::publish(gray, Expected::Nothing)
     });
-    let unexpected = StepRefusal::Unexpected;
+    let unexpected = BatchStepError::Unexpected;
     let refused = [
         (
             vec![
@@ -117,7 +117,7 @@ fn a_refused_change_keeps_all_others_of_its_batch_from_being_made() {
             1,
             unexpected,
         ),
-        (eleven.collect(), 10, StepRefusal::Gray(GrayError::TooMany)),
+        (eleven.collect(), 10, BatchStepError::Gray(GrayError::TooMany)),
     ];
     for (steps, position, reason) in refused {
         let before = (node.state().digest, node.state().audit.head().next);
@@ -129,13 +129,13 @@ fn a_refused_change_keeps_all_others_of_its_batch_from_being_made() {
     assert_eq!(content_of(&node, &key("b")), None);
 }
 
-fn run_done(node: &mut Node, log: &mut Log, steps: Vec<Step>) {
+fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<Step>) {
     let outcome = run(node, log, Command::ConfigBatch(steps));
     assert!(matches!(outcome, Outcome::ConfigsChanged(_)), "{outcome:?}");
 }
 
 #[test]
-fn a_batch_needs_its_feature_level_and_has_a_limit() {
+fn batch_requires_feature_level_and_has_size_limit() {
     let (mut old, mut old_log) = Node::with_session();
     let one = || vec![publish("a", "one", Expected::Anything)];
     assert_eq!(
@@ -172,7 +172,7 @@ fn a_batch_needs_its_feature_level_and_has_a_limit() {
 type Model = BTreeMap<(ConfigKey, String), String>;
 
 /// Applies a batch to the model. Returns `None` if the batch must be rejected.
-fn carried_out(model: &Model, steps: &[Step]) -> Option<Model> {
+fn apply_to_model(model: &Model, steps: &[Step]) -> Option<Model> {
     let mut model = model.clone();
     for step in steps {
         let variant = match &step.change {
@@ -217,7 +217,11 @@ fn random_step(random: &mut Random) -> Step {
         };
         return Step::remove(removal, expected);
     }
-    let variant = if gray { Variant::tag("t") } else { Variant::Formal };
+    let variant = if gray {
+        VersionSelector::tag("t")
+    } else {
+        VersionSelector::Formal
+    };
     let publish = Publish {
         variant,
         ..Publish::new(key(data_id), random.word(&contents), authorship(1))
@@ -228,7 +232,7 @@ fn random_step(random: &mut Random) -> Step {
 /// A random batch, which may contain a config several times, either has the same effect as its steps in sequence or has
 /// no effect. The tables are the same regardless of how the log is split.
 #[test]
-fn random_batches_are_carried_out_whole_or_not_at_all() {
+fn random_batches_are_atomic() {
     for seed in 0..6 {
         let mut random = Random(seed);
         let ((mut node, mut log), (mut other, _)) = (node(), node());
@@ -242,7 +246,7 @@ fn random_batches_are_carried_out_whole_or_not_at_all() {
                 .expect("applies");
             entries.push(entry);
             let outcome = done.applied[0].outcome;
-            match carried_out(&model, &steps) {
+            match apply_to_model(&model, &steps) {
                 Some(after) => {
                     assert!(
                         matches!(outcome, Outcome::ConfigsChanged(_)),

@@ -50,7 +50,7 @@ fn damage_heads(node: &Node) {
         any.as_bytes().strip_suffix(b"x").expect("a name"),
     ]
     .concat();
-    for file in fs::read_dir(node.folder().join("state/keyspaces/1/tables")).expect("tables") {
+    for file in fs::read_dir(node.data_dir().join("state/keyspaces/1/tables")).expect("tables") {
         let path = file.expect("a table").path();
         let mut bytes = fs::read(&path).expect("readable");
         let places: Vec<usize> = (0..bytes.len())
@@ -66,7 +66,7 @@ fn damage_heads(node: &Node) {
 }
 
 #[test]
-fn the_only_voter_loads_and_continues_every_history_as_without_damage() {
+fn sole_voter_rebuilds_corrupted_heads() {
     let [intact, damaged] = [false, true].map(|is_damaged| {
         let (mut node, mut log) = sample(&[1]);
         if is_damaged {
@@ -84,7 +84,7 @@ fn the_only_voter_loads_and_continues_every_history_as_without_damage() {
 }
 
 #[test]
-fn a_member_does_not_load() {
+fn cluster_member_fails_to_load_corrupted_heads() {
     let (mut node, _log) = sample(&[1, 2, 3]);
     damage_heads(&node);
     assert!(matches!(node.state_mut().reload(), Err(OpenError::Storage(_))));

@@ -30,7 +30,7 @@ fn as_operation(log: &mut Log, node: u64, boot: u64, counter: u64, command: Comm
 }
 
 #[test]
-fn a_repeated_operation_is_answered_and_not_applied_again() {
+fn repeated_operation_returns_outcome_without_reapplying() {
     let (mut node, mut log) = Node::with_session();
     let first = apply(&mut node, as_operation(&mut log, 1, 1, 2, put("d", "one", 1)));
     let second = apply(&mut node, as_operation(&mut log, 1, 1, 3, put("d", "two", 2)));
@@ -54,7 +54,7 @@ fn a_repeated_operation_is_answered_and_not_applied_again() {
 }
 
 #[test]
-fn a_new_start_is_not_swallowed_by_the_counters_of_the_one_before() {
+fn new_boot_is_not_deduplicated_against_previous_boot() {
     let (mut node, mut log) = Node::with_session();
     let before = apply(&mut node, as_operation(&mut log, 1, 1, 2, put("d", "one", 1)));
     assert!(matches!(before, Outcome::ConfigInserted(_)));
@@ -74,7 +74,7 @@ fn a_new_start_is_not_swallowed_by_the_counters_of_the_one_before() {
 }
 
 #[test]
-fn late_copies_of_a_closed_session_are_never_applied() {
+fn late_operations_of_closed_session_are_never_applied() {
     let (mut node, mut log) = Node::with_session();
     apply_quietly(&mut node, as_operation(&mut log, 1, 2, 1, Command::OpenSession));
     apply_quietly(&mut node, as_operation(&mut log, 1, 2, 2, put("d", "new", 2)));
@@ -137,7 +137,7 @@ fn reordered_operations_are_each_applied_once() {
 }
 
 #[test]
-fn below_the_watermark_nothing_is_applied_and_the_answer_is_unknown() {
+fn operation_below_watermark_is_skipped_with_unknown_outcome() {
     let (mut node, mut log) = Node::with_session();
     apply_quietly(&mut node, as_operation(&mut log, 1, 1, 2, put("d", "one", 1)));
     let operation = OperationId {
@@ -165,7 +165,7 @@ fn below_the_watermark_nothing_is_applied_and_the_answer_is_unknown() {
 }
 
 #[test]
-fn removing_a_member_closes_its_session_for_good() {
+fn member_removal_closes_session_permanently() {
     let (mut node, mut log) = Node::with_session();
     let configure = |log: &mut Log, ids: &[u64]| log.entry(EntryKind::Configuration, members(ids).encode());
     let entries = [

@@ -7,7 +7,7 @@ use storage::Table;
 
 use super::support::{Node, Random};
 use super::workload;
-use crate::access::Visible;
+use crate::access::VisibilityFilter;
 use crate::model::ConfigKey;
 use crate::state::{Applied, Event, heads, rows};
 
@@ -15,7 +15,7 @@ const SEEDS: u64 = 12;
 const ENTRIES: usize = 400;
 
 /// Applies all entries in ranges of random length; with `restart_once_in`, the node is restarted after some of them.
-fn apply_cut(
+fn apply_in_random_ranges(
     seed: u64,
     cut_seed: u64,
     longest: u64,
@@ -41,11 +41,11 @@ fn apply_cut(
 }
 
 #[test]
-fn however_the_log_is_cut_tables_and_outcomes_are_the_same() {
+fn tables_and_outcomes_are_independent_of_batching() {
     for seed in 0..SEEDS {
-        let (one, applied, events) = apply_cut(seed, seed, 1, None);
+        let (one, applied, events) = apply_in_random_ranges(seed, seed, 1, None);
         for longest in [7, ENTRIES as u64] {
-            let (other, other_applied, other_events) = apply_cut(seed, seed + 1, longest, None);
+            let (other, other_applied, other_events) = apply_in_random_ranges(seed, seed + 1, longest, None);
             assert_eq!(
                 applied, other_applied,
                 "outcomes differ: seed {seed}, ranges of up to {longest}"
@@ -65,10 +65,10 @@ fn however_the_log_is_cut_tables_and_outcomes_are_the_same() {
 /// The history heads in memory equal those in the tables after any sequence of changes, and a key without a history
 /// never gets a head.
 #[test]
-fn heads_in_memory_are_those_of_the_tables() {
+fn cached_heads_match_tables() {
     let mut orphans_seen = 0;
     for seed in 0..SEEDS {
-        let (node, _, _) = apply_cut(seed, seed, 9, (seed % 3 == 0).then_some(5));
+        let (node, _, _) = apply_in_random_ranges(seed, seed, 9, (seed % 3 == 0).then_some(5));
         let rows = node.rows();
         let of_table = |table: Table| rows.iter().filter(move |((number, _), _)| *number == table.0);
         let mut heads: HashMap<_, _> = of_table(rows::HISTORY_HEADS)
@@ -88,17 +88,17 @@ fn heads_in_memory_are_those_of_the_tables() {
         orphans_seen += heads.len();
         assert_eq!(orphans.len(), heads.len(), "seed {seed}");
         for key in heads.keys() {
-            assert!(orphans.may_hold(&ConfigKey::from_bytes(key).expect("a key")));
+            assert!(orphans.may_contain(&ConfigKey::from_bytes(key).expect("a key")));
         }
     }
     assert!(orphans_seen > 0, "no config was removed");
 }
 
 #[test]
-fn a_restart_after_any_range_changes_nothing() {
+fn restart_after_any_range_preserves_state() {
     for seed in 0..3 {
-        let (one, applied, events) = apply_cut(seed, seed, 20, None);
-        let (other, other_applied, other_events) = apply_cut(seed, seed, 20, Some(4));
+        let (one, applied, events) = apply_in_random_ranges(seed, seed, 20, None);
+        let (other, other_applied, other_events) = apply_in_random_ranges(seed, seed, 20, Some(4));
         assert_eq!(applied, other_applied, "outcomes differ: seed {seed}");
         assert_eq!(events, other_events, "events differ: seed {seed}");
         assert!(one.rows() == other.rows(), "tables differ: seed {seed}");
@@ -106,8 +106,10 @@ fn a_restart_after_any_range_changes_nothing() {
         let query = crate::config::Query::all(crate::model::NamespaceId::new("dev"));
         let page = crate::model::PageRequest::new(1, 1_000).expect("a page");
         assert_eq!(
-            one.reader().search(&query, &Visible::everything(), page),
-            other.reader().search(&query, &Visible::everything(), page)
+            one.reader().search(&query, &VisibilityFilter::everything(), page),
+            other
+                .reader()
+                .search(&query, &VisibilityFilter::everything(), page)
         );
         assert_eq!(one.reader().namespaces(), other.reader().namespaces());
     }

@@ -8,20 +8,20 @@ use bytes::Bytes;
 use raft::{Entry, Index};
 
 use super::support::{Node, Random, key, put};
-use super::{Loaded, workload};
-use crate::config::Detail;
+use super::{LoadedState, workload};
+use crate::config::EntryWithAuthor;
 use crate::model::Attributes;
 use crate::state::{DIGEST_DEFINITION, Digest, FEATURE_LEVEL_MAX, rows};
 
 const ENTRIES: usize = 400;
 
 fn from_scratch(node: &Node) -> Digest {
-    let loaded = Loaded::read(node.state().tables(), FEATURE_LEVEL_MAX).expect("reads");
+    let loaded = LoadedState::read(node.state().tables(), FEATURE_LEVEL_MAX).expect("reads");
     loaded.digest
 }
 
 /// Returns the rows included in the digest, without the excluded fields.
-fn counted(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
+fn digested_rows(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
     let uncounted = [
         rows::SESSIONS,
         rows::OUTCOMES,
@@ -42,7 +42,7 @@ fn counted(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
                 schema: None,
                 ..known
             });
-            let detail = Detail {
+            let detail = EntryWithAuthor {
                 entry,
                 user: String::new(),
                 ip: String::new(),
@@ -54,7 +54,7 @@ fn counted(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
 }
 
 #[test]
-fn it_equals_the_one_from_scratch_however_the_log_is_cut_and_after_restarts() {
+fn incremental_digest_matches_full_recomputation() {
     for seed in 0..10 {
         let mut trails = Vec::new();
         for longest in [1, 9, ENTRIES as u64] {
@@ -97,14 +97,14 @@ fn it_equals_the_one_from_scratch_however_the_log_is_cut_and_after_restarts() {
 }
 
 #[test]
-fn it_changes_with_what_counts_and_with_nothing_else() {
+fn digest_changes_only_with_included_data() {
     let (mut node, mut log) = Node::founder();
     let entries: Vec<Entry> = workload::entries(&mut log, 77, 600);
-    let (mut digest, mut rows) = (node.state().digest, counted(&node));
+    let (mut digest, mut rows) = (node.state().digest, digested_rows(&node));
     let mut changes = 0;
     for entry in entries {
         node.state_mut().apply(&[entry]).map(drop).expect("applies");
-        let (next_digest, next_rows) = (node.state().digest, counted(&node));
+        let (next_digest, next_rows) = (node.state().digest, digested_rows(&node));
         assert_eq!(
             next_digest != digest,
             next_rows != rows,
@@ -118,13 +118,13 @@ fn it_changes_with_what_counts_and_with_nothing_else() {
 }
 
 #[test]
-fn a_snapshot_carries_it() {
+fn snapshot_preserves_digest() {
     let (mut node, mut log) = Node::with_session();
     workload::run(&mut node, &mut log, 5, 300);
     let view = node.state().tables().view();
     let meta = node
         .snapshots()
-        .make(&view, &node.state().configuration())
+        .create_from_view(&view, &node.state().configuration())
         .expect("a snapshot");
     let mut other = Node::joining(2);
     assert_eq!(other.reader().newest_point(), None);
@@ -139,10 +139,10 @@ fn a_snapshot_carries_it() {
     assert_eq!(other.reader().point(Index(5)), None, "of another history");
 }
 
-/// Nodes of different versions compare digests with the same `DEFINITION`. If this test fails because the hashed fields
-/// or the hash function changed, increment `DEFINITION` and update the expected value.
+/// Nodes of different versions compare digests with the same `DIGEST_VERSION`. If this test fails because the hashed fields
+/// or the hash function changed, increment `DIGEST_VERSION` and update the expected value.
 #[test]
-fn this_definition_gives_this_number() {
+fn digest_matches_golden_value() {
     let (mut node, mut log) = Node::founder();
     let entries = workload::entries(&mut log, 1, 300);
     node.state_mut().apply(&entries).map(drop).expect("applies");
@@ -155,7 +155,7 @@ fn this_definition_gives_this_number() {
 
 /// Prints the measured cost: `cargo test --release -p domain --lib a_publish_pays_little_for_it -- --nocapture`.
 #[test]
-fn a_publish_pays_little_for_it() {
+fn digest_overhead_per_publish_is_small() {
     const PUBLISHES: u32 = 1_000;
     let (mut node, mut log) = Node::with_session();
     let (mut hashing, mut applying) = (Duration::MAX, Duration::MAX);

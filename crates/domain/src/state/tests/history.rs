@@ -4,13 +4,13 @@ use bytes::Bytes;
 
 use super::support::{Log, Node, authorship, key, put};
 use super::{page, run};
-use crate::config::{Authorship, EarlierChange, HistoryId, Operation, Publish, Removal, Variant};
+use crate::config::{Authorship, HistoryId, ImportedChange, Operation, Publish, Removal, VersionSelector};
 use crate::model::Attributes;
 use crate::state::{Command, InvalidCommand, LEVEL_3, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
 
-fn put_keeping(content: &str, now_ms: i64, history_max: u32) -> Command {
+fn put_with_history_limit(content: &str, now_ms: i64, history_max: u32) -> Command {
     let authorship = Authorship {
         history_max,
         message: format!("to {content}"),
@@ -48,12 +48,12 @@ fn trim(node: &mut Node, log: &mut Log, before_ms: i64, rows_max: u32) -> Outcom
 }
 
 #[test]
-fn rows_hold_what_was_before_and_outlive_the_config() {
+fn rows_store_previous_content_and_outlive_config() {
     let (mut node, mut log) = Node::with_session();
-    let _inserted = run(&mut node, &mut log, put_keeping("one", 1, 100));
-    let _updated = run(&mut node, &mut log, put_keeping("two", 2, 100));
+    let _inserted = run(&mut node, &mut log, put_with_history_limit("one", 1, 100));
+    let _updated = run(&mut node, &mut log, put_with_history_limit("two", 2, 100));
     let beta = Publish {
-        variant: Variant::beta("10.0.0.1"),
+        variant: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(3))
     };
     let _gray = run(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
@@ -83,7 +83,7 @@ fn rows_hold_what_was_before_and_outlive_the_config() {
         .expect("reads")
         .items
         .remove(1);
-    assert_eq!(gray.variant, Variant::beta("10.0.0.1"));
+    assert_eq!(gray.variant, VersionSelector::beta("10.0.0.1"));
     assert_eq!(
         node.reader().history_row(&key("d"), gray.id).expect("reads"),
         Some(gray.clone())
@@ -107,7 +107,7 @@ fn rows_hold_what_was_before_and_outlive_the_config() {
 
 /// The first content of a config is stored once, and its history row shows it at every later stage.
 #[test]
-fn the_row_of_an_insert_holds_no_content_and_shows_it() {
+fn insert_row_resolves_content_without_storing_it() {
     let (mut node, mut log) = Node::with_session();
     let inserted = "inserted ".repeat(100);
     let insert_shows = |node: &Node, content: &str| {
@@ -123,12 +123,12 @@ fn the_row_of_an_insert_holds_no_content_and_shows_it() {
     assert_eq!(stored.values().filter(holds).count(), 1);
     insert_shows(&node, &inserted);
     let beta = Publish {
-        variant: Variant::beta("10.0.0.1"),
+        variant: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(2))
     };
     let _gray = run(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
     insert_shows(&node, &inserted);
-    let _updated = run(&mut node, &mut log, put_keeping("two", 3, 100));
+    let _updated = run(&mut node, &mut log, put_with_history_limit("two", 3, 100));
     insert_shows(&node, &inserted);
     let removal = Removal {
         key: key("d"),
@@ -145,26 +145,30 @@ fn the_row_of_an_insert_holds_no_content_and_shows_it() {
 fn each_config_keeps_its_newest_rows() {
     let (mut node, mut log) = Node::with_session();
     for number in 0..20 {
-        let _outcome = run(&mut node, &mut log, put_keeping(&number.to_string(), number, 5));
+        let _outcome = run(
+            &mut node,
+            &mut log,
+            put_with_history_limit(&number.to_string(), number, 5),
+        );
     }
     assert_eq!(contents(&node), ["18", "17", "16", "15", "14"]);
     // A lower limit takes effect with the next publish; a limit of 0 keeps no rows.
-    let _outcome = run(&mut node, &mut log, put_keeping("20", 20, 2));
+    let _outcome = run(&mut node, &mut log, put_with_history_limit("20", 20, 2));
     assert_eq!(contents(&node), ["19", "18"]);
-    let _outcome = run(&mut node, &mut log, put_keeping("21", 21, 0));
+    let _outcome = run(&mut node, &mut log, put_with_history_limit("21", 21, 0));
     assert_eq!(contents(&node), [""; 0]);
-    let _outcome = run(&mut node, &mut log, put_keeping("22", 22, 100));
+    let _outcome = run(&mut node, &mut log, put_with_history_limit("22", 22, 100));
     assert_eq!(contents(&node), ["21"]);
 }
 
 #[test]
-fn rows_go_by_age_in_days_and_in_bounded_steps() {
+fn rows_expire_by_day_in_bounded_steps() {
     let (mut node, mut log) = Node::with_session();
     for day in 0..6 {
         let _outcome = run(
             &mut node,
             &mut log,
-            put_keeping(&day.to_string(), day * DAY_MS + 5, 100),
+            put_with_history_limit(&day.to_string(), day * DAY_MS + 5, 100),
         );
         let _outcome = run(
             &mut node,
@@ -217,22 +221,26 @@ fn rows_go_by_age_in_days_and_in_bounded_steps() {
         !rows.keys().any(|(table, _)| (8..=10).contains(table)),
         "nothing of a history is left"
     );
-    let _outcome = run(&mut node, &mut log, put_keeping("new", 10 * DAY_MS, 100));
+    let _outcome = run(
+        &mut node,
+        &mut log,
+        put_with_history_limit("new", 10 * DAY_MS, 100),
+    );
     assert_eq!(contents(&node), ["5"]);
 }
 
 #[test]
-fn a_trim_sees_what_stands_before_it_in_the_same_range() {
+fn trim_sees_earlier_entries_of_same_range() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
-        log.command(put_keeping("one", 1, 100)),
-        log.command(put_keeping("two", 2, 100)),
+        log.command(put_with_history_limit("one", 1, 100)),
+        log.command(put_with_history_limit("two", 2, 100)),
         log.command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
             retained: None,
         }),
-        log.command(put_keeping("three", 3, 100)),
+        log.command(put_with_history_limit("three", 3, 100)),
         log.command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
@@ -253,8 +261,8 @@ fn a_trim_sees_what_stands_before_it_in_the_same_range() {
 }
 
 #[test]
-fn a_new_config_brings_its_history_from_another_registry() {
-    let earlier = |operation, content: &'static str, at_ms, user: &str| EarlierChange {
+fn new_config_imports_history_from_another_registry() {
+    let earlier = |operation, content: &'static str, at_ms, user: &str| ImportedChange {
         operation,
         content: content.into(),
         attributes: Attributes::default(),
@@ -307,7 +315,7 @@ fn a_new_config_brings_its_history_from_another_registry() {
 }
 
 #[test]
-fn a_trim_finds_rows_that_were_written_behind_an_earlier_trim() {
+fn trim_finds_rows_written_behind_cursor() {
     let (mut node, mut log) = Node::with_session();
     for (name, day) in [("m", 5), ("z", 5), ("a", 5), ("b", 2)] {
         let _outcome = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
@@ -321,7 +329,7 @@ fn a_trim_finds_rows_that_were_written_behind_an_earlier_trim() {
 }
 
 #[test]
-fn no_more_history_is_chosen_than_frees_the_wanted_space() {
+fn oldest_history_selects_only_requested_size() {
     let (mut node, mut log) = Node::with_session();
     let mut dice = super::support::Random(7);
     for day in 0..6 {
@@ -340,14 +348,14 @@ fn no_more_history_is_chosen_than_frees_the_wanted_space() {
 }
 
 #[test]
-fn rows_that_an_operator_has_given_up_are_left_out_and_stop_no_trim() {
+fn discarded_rows_are_skipped_and_do_not_block_trim() {
     use crate::state::rows;
     let (mut node, mut log) = Node::with_session();
     for day in 0..5 {
         let _outcome = run(
             &mut node,
             &mut log,
-            put_keeping(&day.to_string(), day * DAY_MS, 100),
+            put_with_history_limit(&day.to_string(), day * DAY_MS, 100),
         );
     }
     let ids: Vec<HistoryId> = node

@@ -31,7 +31,7 @@ fn mode(node: &Node) -> Option<Mode> {
 }
 
 #[test]
-fn a_document_is_replaced_only_if_it_is_the_expected_one() {
+fn document_write_requires_expected_md5() {
     let (mut node, mut log) = at_level(LEVEL_4);
     for (value, expected, outcome, after) in [
         (WARN, "", Outcome::NamingDone, Some(Mode::Warn)),
@@ -52,7 +52,7 @@ fn a_document_is_replaced_only_if_it_is_the_expected_one() {
 }
 
 #[test]
-fn at_level_3_documents_have_no_condition_and_keep_their_rows() {
+fn level_3_documents_are_unconditional_and_keep_rows() {
     let (mut node, mut log) = at_level(LEVEL_3);
     let refused = run(&mut node, &mut log, write("syntax:dev", WARN, Some("")));
     assert_eq!(refused, Outcome::Refused(InvalidCommand::FeatureLevel));
@@ -70,7 +70,7 @@ fn at_level_3_documents_have_no_condition_and_keep_their_rows() {
 }
 
 #[test]
-fn from_level_4_on_a_publish_that_changes_nothing_gets_no_row_in_the_audit_log() {
+fn noop_publish_is_not_audited_since_level_4() {
     for (level, expected) in [(LEVEL_3, [1, 2, 3, 4]), (LEVEL_4, [1, 1, 2, 3])] {
         let (mut node, mut log) = at_level(level);
         let mut described = put("a", "1", 3);
@@ -86,7 +86,7 @@ fn from_level_4_on_a_publish_that_changes_nothing_gets_no_row_in_the_audit_log()
 }
 
 #[test]
-fn whoever_fills_the_disk_can_be_stopped_while_it_is_full() {
+fn access_can_be_revoked_while_disk_is_full() {
     let lock = |locked| {
         Command::Access(Box::new(Edit::LockUser {
             user: "job".into(),

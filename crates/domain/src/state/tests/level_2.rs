@@ -4,8 +4,8 @@ use raft::{Entry, EntryKind};
 
 use super::support::{Log, Random, authorship, key};
 use crate::access::{Actions, ApiToken, Edit, PasswordHash, SecretsChange, TokenHash};
-use crate::config::{GrayRule, Publish, RULE_VERSION, RuleKind, Variant};
-use crate::lock::{self, Asker, Kind};
+use crate::config::{GrayRule, Publish, RULE_VERSION, RuleKind, VersionSelector};
+use crate::lock::{self, Kind, LockRequester};
 use crate::state::{Author, Command};
 
 /// Generates the next entry. Most commands have an author, as all client commands do on a level 2 server.
@@ -13,7 +13,7 @@ pub(super) fn entry(random: &mut Random, log: &mut Log, other: Command) -> Entry
     let command = match random.below(10) {
         0..=3 => Command::Access(Box::new(access(random))),
         4..=5 => Command::Lock(Box::new(lock(random, log.last_index().0))),
-        6 => Command::ConfigPut(Box::new(variant_by_label(random))),
+        6 => Command::ConfigPut(Box::new(gray_version_by_label(random))),
         7 => Command::TrimAudit {
             before_ms: random.below(5_000) as i64,
             rows_max: random.below(9) as u32,
@@ -28,7 +28,7 @@ pub(super) fn entry(random: &mut Random, log: &mut Log, other: Command) -> Entry
     };
     let author = (!random.once_in(4)).then_some(author);
     log.session.counter += 1;
-    let payload = command.encode_by(author.as_ref(), log.session, log.low_watermark);
+    let payload = command.encode_with_author(author.as_ref(), log.session, log.low_watermark);
     log.entry(EntryKind::Command, payload)
 }
 
@@ -102,7 +102,7 @@ fn lock(random: &mut Random, index: u64) -> lock::Edit {
         name: random.word(&["one", "two"]).into(),
     };
     let owner = random.word(&["a", "b", "c"]);
-    let asker = Asker {
+    let asker = LockRequester {
         owner: owner.into(),
         connection: random.word(&["first", "second"]).into(),
     };
@@ -135,7 +135,7 @@ fn lock(random: &mut Random, index: u64) -> lock::Edit {
 }
 
 /// Generates a gray version with attributes that are stored only since level 3.
-fn variant_by_label(random: &mut Random) -> Publish {
+fn gray_version_by_label(random: &mut Random) -> Publish {
     // Level 2 servers propose the last kind as an unknown one, and reject it during apply.
     let kinds = [
         RuleKind::Label,
@@ -161,8 +161,8 @@ fn variant_by_label(random: &mut Random) -> Publish {
         effect: text(random),
         schema: text(random),
         variant: match random.once_in(3) {
-            true => Variant::Formal,
-            false => Variant::Gray {
+            true => VersionSelector::Formal,
+            false => VersionSelector::Gray {
                 name: random.word(&["label_one", "label_two"]).into(),
                 rule,
             },

@@ -8,16 +8,16 @@ use crate::access::{self, Account, Actions, PasswordHash};
 use crate::ai::resource::{Content, Key, Kind, Put, Resource};
 use crate::config::batch::{Expected, Step};
 use crate::config::{Publish, Removal};
-use crate::follow::{self, Agreed, Followed, Note, Phase, Registered, Task};
+use crate::follow::{self, BaseMd5s, Registered, SyncKey, SyncPhase, SyncRecord, SyncTask};
 use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
-use crate::proposal::{self, EMERGENCY, ProposedRules, Rule, Time};
-use crate::state::{Author, Command, NamingCommand, ProposalEdit, Standing};
+use crate::proposal::{self, EMERGENCY_ROLE, ProposedRules, Rule, ScheduledTime};
+use crate::state::{Author, AuthorType, Command, NamingCommand, ProposalEdit};
 
 const USERS: [&str; 3] = ["ann", "bob", "eve"];
-const TEXTS: [&str; 3] = ["one", "two", "three"];
+const SAMPLE_CONTENTS: [&str; 3] = ["one", "two", "three"];
 
 /// A time in the year 2096, so that no proposal becomes due while a server applies the log.
-const LATER_MS: i64 = 4_000_000_000_000;
+const FAR_FUTURE_MS: i64 = 4_000_000_000_000;
 
 /// The next entry. It refers to the proposals and resources of `node`, so that most commands succeed.
 pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
@@ -40,14 +40,14 @@ pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
         user: random.word(&USERS).into(),
         address: "10.0.0.1".into(),
         standing: match random.once_in(4) {
-            true => *random.pick(&[Standing::Program, Standing::Follower]),
-            false => Standing::Person,
+            true => *random.pick(&[AuthorType::Program, AuthorType::Follower]),
+            false => AuthorType::Person,
         },
         emergency: if random.once_in(10) { "outage" } else { "" }.into(),
         ..Author::default()
     };
     log.session.counter += 1;
-    let payload = command.encode_by(Some(&author), log.session, log.low_watermark);
+    let payload = command.encode_with_author(Some(&author), log.session, log.low_watermark);
     log.entry(EntryKind::Command, payload)
 }
 
@@ -60,7 +60,7 @@ fn access(random: &mut Random) -> access::Edit {
             password: PasswordHash::stored("$2a$10$one"),
         },
         2..=5 => access::Edit::Bind {
-            role: random.word(&["dev", "dev", EMERGENCY]).into(),
+            role: random.word(&["dev", "dev", EMERGENCY_ROLE]).into(),
             user,
         },
         6 => access::Edit::Grant {
@@ -98,13 +98,16 @@ fn steps(random: &mut Random) -> Vec<Step> {
             };
             return Step::remove(removal, expected);
         }
-        Step::publish(Publish::new(key(name), random.word(&TEXTS), authorship), expected)
+        Step::publish(
+            Publish::new(key(name), random.word(&SAMPLE_CONTENTS), authorship),
+            expected,
+        )
     };
     names.iter().map(step).collect()
 }
 
 fn md5(random: &mut Random) -> Md5 {
-    Md5::of(random.word(&TEXTS).as_bytes())
+    Md5::of(random.word(&SAMPLE_CONTENTS).as_bytes())
 }
 
 fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
@@ -113,9 +116,9 @@ fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
     open.retain(|proposal| proposal.phase == proposal::Phase::Open);
     let chosen = (!open.is_empty()).then(|| random.pick(&open));
     let (id, revision) = chosen.map_or((1, 1), |proposal| (proposal.id, proposal.revision));
-    let text = random.word(&TEXTS).to_owned();
-    let time = random.once_in(3).then(|| Time {
-        at_ms: LATER_MS,
+    let text = random.word(&SAMPLE_CONTENTS).to_owned();
+    let time = random.once_in(3).then(|| ScheduledTime {
+        at_ms: FAR_FUTURE_MS,
         is_guarded: random.once_in(2),
     });
     let rules = ProposedRules {
@@ -179,7 +182,7 @@ fn resource(random: &mut Random, node: &Node) -> Put {
     });
     read.expect("reads");
     let expected = resource.revision + u64::from(random.once_in(6));
-    let text = random.word(&TEXTS).as_bytes();
+    let text = random.word(&SAMPLE_CONTENTS).as_bytes();
     let content = Content {
         bytes: Bytes::from_static(text),
         md5: Md5::of(text),
@@ -187,7 +190,7 @@ fn resource(random: &mut Random, node: &Node) -> Put {
         message: "why".into(),
         now_ms: 7,
     };
-    let (_, contents) = resource.make_draft(None, true, content).expect("a draft");
+    let (_, contents) = resource.create_draft(None, true, content).expect("a draft");
     resource.submit(None, 8).expect("a draft");
     let stays = !random.once_in(5);
     Put {
@@ -198,33 +201,38 @@ fn resource(random: &mut Random, node: &Node) -> Put {
     }
 }
 
-fn follow(random: &mut Random) -> follow::Edit {
-    use follow::Edit;
+fn follow(random: &mut Random) -> follow::SyncEdit {
+    use follow::SyncEdit;
     let service = ServiceKey::new(&NamespaceId::new("followed"), "g", "a");
     let endpoint = Endpoint::new("127.0.0.1", 1, "c1");
     match random.below(10) {
-        0..=1 => Edit::Begin(Task {
+        0..=1 => SyncEdit::Begin(SyncTask {
             url: random.word(&["http://127.0.0.1:1", "http://127.0.0.2:1"]).into(),
             namespaces: vec![NamespaceId::new("followed")],
             is_read_only: random.once_in(3),
-            ..Task::default()
+            ..SyncTask::default()
         }),
-        2 => Edit::Turn(*random.pick(&[Phase::Running, Phase::Paused, Phase::Ending, Phase::Dropping])),
-        3 => Edit::Confirm,
+        2 => SyncEdit::Turn(*random.pick(&[
+            SyncPhase::Running,
+            SyncPhase::Paused,
+            SyncPhase::Ending,
+            SyncPhase::Dropping,
+        ])),
+        3 => SyncEdit::Confirm,
         4..=5 => {
-            let note = Note::Agreed {
+            let note = SyncRecord::Agreed {
                 registry: follow::RegistryId::FOLLOWED,
-                agreed: Agreed {
+                agreed: BaseMd5s {
                     theirs: md5(random),
                     ours: md5(random),
                 },
                 lost: random.once_in(3).then(|| md5(random)),
             };
             let about = [
-                Followed::Config(key("free")),
-                Followed::Persistent(service, endpoint),
+                SyncKey::Config(key("free")),
+                SyncKey::Persistent(service, endpoint),
             ];
-            Edit::Note(vec![(
+            SyncEdit::Note(vec![(
                 random.pick(&about).clone(),
                 random.once_in(2).then_some(note),
             )])
@@ -234,9 +242,9 @@ fn follow(random: &mut Random) -> follow::Edit {
                 instance: std::sync::Arc::default(),
                 healthy: random.once_in(2),
             };
-            Edit::Copy(vec![(service, endpoint, random.once_in(2).then_some(copy))])
+            SyncEdit::Copy(vec![(service, endpoint, random.once_in(2).then_some(copy))])
         }
-        8 => Edit::Report(random.word(&TEXTS).into()),
-        _ => Edit::End,
+        8 => SyncEdit::Report(random.word(&SAMPLE_CONTENTS).into()),
+        _ => SyncEdit::End,
     }
 }

@@ -24,12 +24,13 @@ fn create_user(name: &str) -> Command {
 
 fn checked_put(log: &mut Log, revision: u64) -> raft::Entry {
     log.session.counter += 1;
-    let payload = put("a", "text", 1).encode_checked(None, Some(revision), log.session, log.low_watermark);
+    let payload =
+        put("a", "text", 1).encode_with_access_revision(None, Some(revision), log.session, log.low_watermark);
     log.entry(EntryKind::Command, payload)
 }
 
 #[test]
-fn a_command_with_an_outdated_access_revision_changes_nothing() {
+fn stale_access_revision_is_rejected() {
     let (mut node, mut log) = at_level(LEVEL_5);
     let before = node.reader().access_revision();
     // Use one batch, so that the user change is not yet visible to readers.
@@ -49,14 +50,14 @@ fn a_command_with_an_outdated_access_revision_changes_nothing() {
 }
 
 #[test]
-fn the_access_revision_is_not_stored_below_level_5() {
+fn access_revision_is_not_stored_below_level_5() {
     let (mut node, mut log) = at_level(LEVEL_4);
     let _created = run(&mut node, &mut log, create_user("ann"));
     assert_eq!(node.reader().access_revision(), 0);
 }
 
 #[test]
-fn retention_keeps_a_later_row_that_has_an_old_time() {
+fn retention_keeps_later_row_with_old_timestamp() {
     let (mut node, mut log) = at_level(LEVEL_5);
     for (name, day) in [("expired", 10), ("recent", 400), ("wrong-clock", 5)] {
         let _published = run(&mut node, &mut log, put(name, "text", day * DAY_MS));

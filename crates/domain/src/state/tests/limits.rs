@@ -5,26 +5,26 @@
 use bytes::Bytes;
 
 use super::support::{Node, authorship, key, put};
-use crate::config::gray::{EXPRESSION_MAX, NAME_MAX, RULE_VERSION, VARIANTS_MAX};
-use crate::config::{Authorship, ConfigId, GrayError, GrayRule, Publish, Variant};
+use crate::config::gray::{EXPRESSION_MAX, GRAY_VERSIONS_MAX, NAME_MAX, RULE_VERSION};
+use crate::config::{Authorship, ConfigId, GrayError, GrayRule, Publish, VersionSelector};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::namespace::NAMESPACES_MAX;
-use crate::naming::{MetadataPatch, OverridePatch, ServiceRefusal};
+use crate::naming::{MetadataPatch, OverridePatch, ServiceRejection};
 use crate::state::apply::{DAY_MS, POSITION_BITS};
 use crate::state::{
     AUDIT_ROWS_MAX, Command, FEATURE_LEVEL_MIN, HISTORY_SURPLUS_MAX, InvalidCommand, KEY_BYTES_MAX,
-    NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, OVERRIDE_TEXT_MAX, Outcome, REMOVE_BATCH_MAX,
-    SESSION_WINDOW, TRIM_ROWS_MAX, dedup,
+    NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome,
+    REMOVE_BATCH_MAX, SESSION_WINDOW, TRIM_ROWS_MAX, dedup,
 };
 use Expected::{Is, Stored};
 
 #[test]
-fn the_limits_of_feature_level_1_are_these() {
+fn level_1_limits_are_unchanged() {
     let limits = [
         ("feature level of a new state", u64::from(FEATURE_LEVEL_MIN), 1),
         ("bytes of a key", KEY_BYTES_MAX as u64, 4_096),
         ("bytes of a row's key", storage::KEY_BYTES_MAX as u64, 60_000),
-        ("variants of a config", VARIANTS_MAX as u64, 10),
+        ("variants of a config", GRAY_VERSIONS_MAX as u64, 10),
         ("bytes of a variant's name", NAME_MAX as u64, 128),
         ("bytes of a rule's expression", EXPRESSION_MAX as u64, 32_768),
         ("namespaces", NAMESPACES_MAX as u64, 10_000),
@@ -35,9 +35,13 @@ fn the_limits_of_feature_level_1_are_these() {
         ("bits of an id below the index", u64::from(POSITION_BITS), 12),
         ("instances of a batch", NAMING_BATCH_MAX as u64, 1_024),
         ("bytes of a switch", NAMING_SWITCH_BYTES_MAX as u64, 16_384),
-        ("bytes set for an instance", OVERRIDE_TEXT_MAX as u64, 65_536),
+        (
+            "bytes set for an instance",
+            OVERRIDE_METADATA_BYTES_MAX as u64,
+            65_536,
+        ),
         ("operations remembered of a session", SESSION_WINDOW, 65_536),
-        ("operations of a row of outcomes", dedup::BLOCK, 64),
+        ("operations of a row of outcomes", dedup::OUTCOME_BLOCK_SIZE, 64),
         ("members", raft::MEMBERS_MAX as u64, 64),
         ("bytes of a member's address", raft::ADDRESS_BYTES_MAX as u64, 512),
     ];
@@ -52,9 +56,9 @@ fn the_limits_of_feature_level_1_are_these() {
 }
 
 #[test]
-fn commands_at_a_limit_are_carried_out_and_those_beyond_it_refused() {
+fn commands_succeed_at_limit_and_are_rejected_beyond() {
     let (mut node, mut log) = Node::with_session();
-    for (number, (command, expected)) in at_and_beyond().into_iter().enumerate() {
+    for (number, (command, expected)) in boundary_cases().into_iter().enumerate() {
         let done = node.state_mut().apply(&[log.command(command)]).expect("applies");
         let outcome = done.applied[0].outcome;
         let is_stored = matches!(outcome, Outcome::ConfigInserted(_) | Outcome::ConfigUpdated(_));
@@ -84,16 +88,16 @@ pub(super) enum Expected {
 const MALFORMED: Expected = Is(Outcome::Refused(InvalidCommand::Malformed));
 
 /// Pairs of commands: one at a limit, one beyond it.
-pub(super) fn at_and_beyond() -> Vec<(Command, Expected)> {
-    let mut commands = of_history();
-    commands.extend(of_variants());
-    commands.extend(of_keys_and_batches());
-    commands.extend(of_naming());
+pub(super) fn boundary_cases() -> Vec<(Command, Expected)> {
+    let mut commands = history_cases();
+    commands.extend(gray_version_cases());
+    commands.extend(key_and_batch_cases());
+    commands.extend(naming_cases());
     commands
 }
 
 /// A day with more rows than one command removes, and a config whose history limit was lowered.
-fn of_history() -> Vec<(Command, Expected)> {
+fn history_cases() -> Vec<(Command, Expected)> {
     let publish = |data_id: &str, number: u32, history_max: u32| {
         let authorship = Authorship {
             history_max,
@@ -118,11 +122,11 @@ fn of_history() -> Vec<(Command, Expected)> {
     commands
 }
 
-fn of_variants() -> Vec<(Command, Expected)> {
+fn gray_version_cases() -> Vec<(Command, Expected)> {
     let variant = |data_id: &str, name: &str, rule: GrayRule| {
         let name = name.into();
         Command::ConfigPut(Box::new(Publish {
-            variant: Variant::Gray { name, rule },
+            variant: VersionSelector::Gray { name, rule },
             ..Publish::new(key(data_id), "gray", authorship(1))
         }))
     };
@@ -148,7 +152,7 @@ fn of_variants() -> Vec<(Command, Expected)> {
     commands
 }
 
-fn of_keys_and_batches() -> Vec<(Command, Expected)> {
+fn key_and_batch_cases() -> Vec<(Command, Expected)> {
     let rest = 4_096 - key("").as_bytes().len();
     let batch = |count| Command::ConfigRemoveBatch {
         configs: (0..count).map(|id| (key("none"), ConfigId(id))).collect(),
@@ -162,7 +166,7 @@ fn of_keys_and_batches() -> Vec<(Command, Expected)> {
     ]
 }
 
-fn of_naming() -> Vec<(Command, Expected)> {
+fn naming_cases() -> Vec<(Command, Expected)> {
     let service = ServiceKey::new(&NamespaceId::default(), "g", "limits");
     let endpoint = Endpoint::new("10.0.0.1", 1, "c");
     let health = |count| {
@@ -198,6 +202,9 @@ fn of_naming() -> Vec<(Command, Expected)> {
         (switch(16_384), Is(Outcome::NamingDone)),
         (switch(16_385), MALFORMED),
         (set(65_536), Is(Outcome::NamingDone)),
-        (set(65_537), Is(Outcome::NamingRefused(ServiceRefusal::TooLarge))),
+        (
+            set(65_537),
+            Is(Outcome::NamingRefused(ServiceRejection::TooLarge)),
+        ),
     ]
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use super::support::Node;
 use super::workload::Workload;
 use super::{page, support::Log};
-use crate::access::Visible;
+use crate::access::VisibilityFilter;
 use crate::config::{
-    Authorship, ConfigId, Expectation, GrayError, HistoryId, Operation, Publish, Query, Variant,
+    Authorship, ConfigId, Expectation, GrayError, HistoryId, Operation, Publish, Query, VersionSelector,
 };
 use crate::model::{ConfigKey, Md5, NamespaceId};
-use crate::namespace::NamespaceRefusal;
+use crate::namespace::NamespaceError;
 use crate::state::{Command, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
@@ -26,7 +26,7 @@ struct Stored {
     encrypted_data_key: String,
     created_ms: i64,
     modified_ms: i64,
-    variant: Variant,
+    variant: VersionSelector,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,8 +70,8 @@ impl Model {
             }
             Command::NamespaceCreate(wanted) => {
                 match self.namespaces.iter().any(|(id, _)| *id == wanted.id) {
-                    _ if wanted.id.is_default() => Outcome::NamespaceRefused(NamespaceRefusal::BuiltIn),
-                    true => Outcome::NamespaceRefused(NamespaceRefusal::Exists),
+                    _ if wanted.id.is_default() => Outcome::NamespaceRefused(NamespaceError::BuiltIn),
+                    true => Outcome::NamespaceRefused(NamespaceError::Exists),
                     false => {
                         self.namespaces.push((wanted.id.clone(), wanted.name.clone()));
                         Outcome::NamespaceDone
@@ -80,8 +80,8 @@ impl Model {
             }
             Command::NamespaceUpdate(wanted) => {
                 match self.namespaces.iter_mut().find(|(id, _)| *id == wanted.id) {
-                    _ if wanted.id.is_default() => Outcome::NamespaceRefused(NamespaceRefusal::BuiltIn),
-                    None => Outcome::NamespaceRefused(NamespaceRefusal::Missing),
+                    _ if wanted.id.is_default() => Outcome::NamespaceRefused(NamespaceError::BuiltIn),
+                    None => Outcome::NamespaceRefused(NamespaceError::Missing),
                     Some((_, name)) => {
                         name.clone_from(&wanted.name);
                         Outcome::NamespaceDone
@@ -92,9 +92,9 @@ impl Model {
                 let before = self.namespaces.len();
                 self.namespaces.retain(|(other, _)| other != id);
                 match self.namespaces.len() < before {
-                    _ if id.is_default() => Outcome::NamespaceRefused(NamespaceRefusal::BuiltIn),
+                    _ if id.is_default() => Outcome::NamespaceRefused(NamespaceError::BuiltIn),
                     true => Outcome::NamespaceDone,
-                    false => Outcome::NamespaceRefused(NamespaceRefusal::Missing),
+                    false => Outcome::NamespaceRefused(NamespaceError::Missing),
                 }
             }
             Command::RaiseFeatureLevel(_) => Outcome::FeatureLevel(1),
@@ -104,7 +104,7 @@ impl Model {
 
     fn put(&mut self, publish: &Publish, index: u64) -> Outcome {
         let name = (publish.key.clone(), publish.variant.gray_name().to_owned());
-        if let Variant::Gray { rule, .. } = &publish.variant
+        if let VersionSelector::Gray { rule, .. } = &publish.variant
             && rule.expression.trim().is_empty()
         {
             return Outcome::GrayRefused(GrayError::RuleFormat);
@@ -115,7 +115,7 @@ impl Model {
         {
             return Outcome::CasMismatch;
         }
-        let formal = publish.variant == Variant::Formal;
+        let formal = publish.variant == VersionSelector::Formal;
         let tags = publish
             .tags
             .as_ref()
@@ -149,7 +149,7 @@ impl Model {
             Operation::Update
         };
         let told = old.unwrap_or_else(|| new.clone());
-        self.tell(&name, operation, &told, &publish.authorship, index << 12);
+        self.append_history_row(&name, operation, &told, &publish.authorship, index << 12);
         self.stored.insert(name, new);
         outcome
     }
@@ -158,11 +158,11 @@ impl Model {
         let Some(old) = self.stored.remove(name) else {
             return false;
         };
-        self.tell(name, Operation::Delete, &old, authorship, nid);
+        self.append_history_row(name, Operation::Delete, &old, authorship, nid);
         true
     }
 
-    fn tell(
+    fn append_history_row(
         &mut self,
         (key, gray): &Name,
         operation: Operation,
@@ -206,7 +206,7 @@ fn compare(node: &Node, model: &Model, seed: u64) {
     let everything = page(1, 10_000);
     for namespace in ["", "dev", "test"] {
         let query = Query::all(NamespaceId::new(namespace));
-        let found = reader.search(&query, &Visible::everything(), everything);
+        let found = reader.search(&query, &VisibilityFilter::everything(), everything);
         let formal = |(key, gray): &Name| gray.is_empty() && key.namespace() == namespace;
         let mut expected: Vec<_> = model.stored.iter().filter(|(name, _)| formal(name)).collect();
         expected.sort_by_key(|(_, stored)| stored.id);
@@ -223,7 +223,7 @@ fn compare(node: &Node, model: &Model, seed: u64) {
                 encrypted_data_key: entry.attributes.encrypted_data_key.to_string(),
                 created_ms: entry.created_ms,
                 modified_ms: entry.modified_ms,
-                variant: Variant::Formal,
+                variant: VersionSelector::Formal,
             };
             assert_eq!(&got, stored, "seed {seed}");
             assert_eq!(
@@ -237,7 +237,7 @@ fn compare(node: &Node, model: &Model, seed: u64) {
         let gray = reader
             .gray(key, name)
             .unwrap_or_else(|| panic!("{key} {name} is missing, seed {seed}"));
-        let variant = Variant::Gray {
+        let variant = VersionSelector::Gray {
             name: gray.name.clone(),
             rule: gray.rule.clone(),
         };
@@ -312,7 +312,7 @@ fn trim(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed:
 }
 
 #[test]
-fn random_commands_do_what_the_contract_says() {
+fn random_commands_match_model() {
     for seed in 100..110 {
         let (mut node, mut log) = Node::with_session();
         let (mut model, mut workload) = (Model::default(), Workload::new(seed));

@@ -10,10 +10,12 @@ use super::{run, workload};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Filter, Instance, InstanceOverride, Metadata, MetadataPatch, Origin, OverridePatch,
-    Persistent, Registry, Replicated, ServiceMetadata, ServiceRefusal, StampClock, View,
+    Registry, Replicated, ServiceMetadata, ServiceRejection, StampClock, StoredInstance, View,
 };
-use crate::state::reader::Overridden;
-use crate::state::{Applied, Command, Event, LEVEL_4, NamingCommand, OVERRIDE_TEXT_MAX, Outcome, ReadError};
+use crate::state::reader::OverrideInfo;
+use crate::state::{
+    Applied, Command, Event, LEVEL_4, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome, ReadError,
+};
 
 fn service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new("dev"), "g", name)
@@ -23,12 +25,12 @@ fn at(port: u16) -> Endpoint {
     Endpoint::new("10.0.0.1", port, "c1")
 }
 
-fn some_service(random: &mut Random) -> ServiceKey {
+fn random_service(random: &mut Random) -> ServiceKey {
     let namespace = NamespaceId::new(random.word(&["", "dev"]));
     ServiceKey::new(&namespace, "g", random.word(&["a", "ab"]))
 }
 
-fn some_endpoint(random: &mut Random) -> Endpoint {
+fn random_endpoint(random: &mut Random) -> Endpoint {
     let (ip, cluster) = (
         random.word(&["10.0.0.1", "10.0.0.11"]),
         random.word(&["c1", "c2"]),
@@ -36,33 +38,33 @@ fn some_endpoint(random: &mut Random) -> Endpoint {
     Endpoint::new(ip, random.below(2) as u16, cluster)
 }
 
-fn some_metadata(random: &mut Random) -> Metadata {
+fn random_metadata(random: &mut Random) -> Metadata {
     let pairs = (0..random.below(3)).map(|_| (random.word(&["x", "y", "z"]), random.word(&["1", "2"])));
     pairs.collect()
 }
 
-fn some_settings(random: &mut Random) -> ServiceMetadata {
+fn random_settings(random: &mut Random) -> ServiceMetadata {
     ServiceMetadata {
         ephemeral: random.once_in(3),
         protect_threshold: *random.pick(&[0.0, 0.5]),
         selector: random.word(&["", "{}"]).into(),
         awaits_instances: false,
-        metadata: some_metadata(random),
+        metadata: random_metadata(random),
     }
 }
 
-fn some_persistent(random: &mut Random) -> Persistent {
-    Persistent {
+fn random_persistent(random: &mut Random) -> StoredInstance {
+    StoredInstance {
         instance: Arc::new(Instance {
             weight: *random.pick(&[0.0, 1.0, 2.5]),
             enabled: !random.once_in(5),
-            metadata: some_metadata(random),
+            metadata: random_metadata(random),
         }),
         healthy: !random.once_in(4),
     }
 }
 
-fn some_patch(random: &mut Random) -> OverridePatch {
+fn random_patch(random: &mut Random) -> OverridePatch {
     OverridePatch {
         weight: random.once_in(2).then_some(7.0),
         enabled: random.once_in(2).then_some(false),
@@ -70,15 +72,15 @@ fn some_patch(random: &mut Random) -> OverridePatch {
         over_ms: None,
         metadata: match random.below(4) {
             0 => MetadataPatch::Keep,
-            1 => MetadataPatch::Set(some_metadata(random)),
-            2 => MetadataPatch::Merge(some_metadata(random)),
+            1 => MetadataPatch::Set(random_metadata(random)),
+            2 => MetadataPatch::Merge(random_metadata(random)),
             _ => MetadataPatch::Remove([Box::from(random.word(&["x", "y"]))].into()),
         },
     }
 }
 
 /// Adds an expiry time to some overrides. Requires feature level 2.
-fn timed(mut command: Command, random: &mut Random) -> Command {
+fn with_random_expiry(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
         patch.until_ms = random.once_in(3).then(|| random.below(9) as i64);
         patch.over_ms = random.once_in(4).then(|| random.below(9) as i64);
@@ -96,36 +98,36 @@ pub(super) fn command(random: &mut Random, index: Index) -> Command {
     let seen = |random: &mut Random| Index(index.0.saturating_sub(random.below(30)));
     match random.below(15) {
         0..=3 => Command::Naming(NamingCommand::InstancePut {
-            service: some_service(random),
-            endpoint: some_endpoint(random),
-            persistent: some_persistent(random),
+            service: random_service(random),
+            endpoint: random_endpoint(random),
+            persistent: random_persistent(random),
         }),
         4..=5 => Command::Naming(NamingCommand::InstanceRemove {
-            service: some_service(random),
-            endpoint: some_endpoint(random),
+            service: random_service(random),
+            endpoint: random_endpoint(random),
         }),
         6 => Command::Naming(NamingCommand::Health(
             (0..random.below(5))
-                .map(|_| (some_service(random), some_endpoint(random), random.once_in(2)))
+                .map(|_| (random_service(random), random_endpoint(random), random.once_in(2)))
                 .collect(),
         )),
         7 => Command::Naming(NamingCommand::ServiceCreate {
-            service: some_service(random),
-            set: some_settings(random),
+            service: random_service(random),
+            set: random_settings(random),
         }),
         8 => Command::Naming(NamingCommand::ServicePut {
-            service: some_service(random),
-            set: some_settings(random),
+            service: random_service(random),
+            set: random_settings(random),
         }),
-        9 => Command::Naming(NamingCommand::ServiceRemove(some_service(random))),
+        9 => Command::Naming(NamingCommand::ServiceRemove(random_service(random))),
         10 => Command::Naming(NamingCommand::ClusterPut {
-            service: some_service(random),
+            service: random_service(random),
             cluster: random.word(&["c1", "c2"]).into(),
             set: ClusterMetadata {
                 check_port: random.below(3) as u16,
                 use_instance_port: random.once_in(2),
                 checker: "{}".into(),
-                metadata: some_metadata(random),
+                metadata: random_metadata(random),
             },
             ephemeral: random.once_in(2),
         }),
@@ -135,16 +137,16 @@ pub(super) fn command(random: &mut Random, index: Index) -> Command {
             expected: None,
         }),
         11..=12 => Command::Naming(NamingCommand::OverridePut {
-            service: some_service(random),
-            endpoints: (0..random.below(3)).map(|_| some_endpoint(random)).collect(),
-            patch: some_patch(random),
+            service: random_service(random),
+            endpoints: (0..random.below(3)).map(|_| random_endpoint(random)).collect(),
+            patch: random_patch(random),
         }),
         _ => Command::Naming(NamingCommand::Sweep {
             services: (0..random.below(3))
-                .map(|_| (some_service(random), seen(random)))
+                .map(|_| (random_service(random), seen(random)))
                 .collect(),
             overrides: (0..random.below(3))
-                .map(|_| (some_service(random), some_endpoint(random), seen(random)))
+                .map(|_| (random_service(random), random_endpoint(random), seen(random)))
                 .collect(),
         }),
     }
@@ -155,7 +157,7 @@ pub(super) fn command(random: &mut Random, index: Index) -> Command {
 struct Model {
     services: BTreeMap<ServiceKey, (ServiceMetadata, Index)>,
     clusters: BTreeMap<(ServiceKey, Arc<str>), ClusterMetadata>,
-    instances: BTreeMap<(ServiceKey, Endpoint), Persistent>,
+    instances: BTreeMap<(ServiceKey, Endpoint), StoredInstance>,
     overrides: BTreeMap<(ServiceKey, Endpoint), (InstanceOverride, Index)>,
     switches: BTreeMap<Box<str>, Box<str>>,
 }
@@ -165,7 +167,7 @@ impl Model {
         self.instances.keys().any(|(other, _)| other == service)
     }
 
-    fn is_for(&self, service: &ServiceKey, ephemeral: bool) -> bool {
+    fn accepts_kind(&self, service: &ServiceKey, ephemeral: bool) -> bool {
         match self.services.get(service) {
             Some((set, _)) => set.ephemeral == ephemeral,
             None => !ephemeral || !self.has_instances(service),
@@ -180,8 +182,10 @@ impl Model {
 
     fn apply(&mut self, command: Command, index: Index) -> Outcome {
         match command {
-            Command::Naming(NamingCommand::InstancePut { service, .. }) if !self.is_for(&service, false) => {
-                return Outcome::NamingRefused(ServiceRefusal::WrongKind);
+            Command::Naming(NamingCommand::InstancePut { service, .. })
+                if !self.accepts_kind(&service, false) =>
+            {
+                return Outcome::NamingRefused(ServiceRejection::WrongKind);
             }
             Command::Naming(NamingCommand::InstancePut {
                 service,
@@ -206,7 +210,7 @@ impl Model {
             }
             Command::Naming(NamingCommand::ServiceCreate { service, set }) => {
                 if self.services.contains_key(&service) || self.has_instances(&service) {
-                    return Outcome::NamingRefused(ServiceRefusal::Exists);
+                    return Outcome::NamingRefused(ServiceRejection::Exists);
                 }
                 self.services.insert(service, (set, index));
             }
@@ -214,17 +218,17 @@ impl Model {
                 if let Some((before, _)) = self.services.get(&service) {
                     set.ephemeral = before.ephemeral;
                     set.awaits_instances |= before.awaits_instances;
-                } else if !self.is_for(&service, set.ephemeral) {
-                    return Outcome::NamingRefused(ServiceRefusal::WrongKind);
+                } else if !self.accepts_kind(&service, set.ephemeral) {
+                    return Outcome::NamingRefused(ServiceRejection::WrongKind);
                 }
                 self.services.insert(service, (set, index));
             }
             Command::Naming(NamingCommand::ServiceRemove(service)) => {
                 if self.has_instances(&service) {
-                    return Outcome::NamingRefused(ServiceRefusal::NotEmpty);
+                    return Outcome::NamingRefused(ServiceRejection::NotEmpty);
                 }
                 if !self.services.contains_key(&service) {
-                    return Outcome::NamingRefused(ServiceRefusal::Missing);
+                    return Outcome::NamingRefused(ServiceRejection::Missing);
                 }
                 self.forget(&service);
             }
@@ -234,8 +238,8 @@ impl Model {
                 set,
                 ephemeral,
             }) => {
-                if !self.services.contains_key(&service) && !self.is_for(&service, ephemeral) {
-                    return Outcome::NamingRefused(ServiceRefusal::WrongKind);
+                if !self.services.contains_key(&service) && !self.accepts_kind(&service, ephemeral) {
+                    return Outcome::NamingRefused(ServiceRejection::WrongKind);
                 }
                 let plain = ServiceMetadata {
                     ephemeral,
@@ -338,7 +342,7 @@ impl Model {
 
 fn rows(node: &Node) -> Vec<Replicated> {
     let mut rows = Vec::new();
-    let index = node.reader().for_each_of_naming(|row| rows.push(row));
+    let index = node.reader().for_each_naming_item(|row| rows.push(row));
     assert_eq!(index.expect("reads"), node.reader().applied());
     rows
 }
@@ -347,16 +351,16 @@ fn registry() -> Registry {
     Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0))
 }
 
-fn feed(registry: &mut Registry, events: &[Event]) {
+fn apply_events(registry: &mut Registry, events: &[Event]) {
     for event in events {
         if let Event::NamingChanged { change, .. } = event {
-            registry.feed(0, change);
+            registry.apply_replicated(0, change);
         }
     }
 }
 
 /// What clients see, without the timestamps.
-fn seen(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::naming::Overlay)> {
+fn client_views(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::naming::Overlay)> {
     let all = Filter {
         with_disabled: true,
         ..Filter::default()
@@ -378,7 +382,7 @@ fn seen(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::naming::Overl
 }
 
 #[test]
-fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
+fn random_commands_match_model_and_registry() {
     for seed in 200..212 {
         let (mut node, mut log) = Node::with_session();
         let (mut model, mut random) = (Model::default(), Random(seed));
@@ -389,7 +393,7 @@ fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
             let (mut entries, mut expected) = (Vec::new(), Vec::new());
             for _ in 0..1 + random.below(20) {
                 let command = command(&mut random, log.last_index());
-                let command = timed(command, &mut random);
+                let command = with_random_expiry(command, &mut random);
                 let entry = log.command(command.clone());
                 expected.push(model.apply(command, entry.index()));
                 entries.push(entry);
@@ -399,10 +403,14 @@ fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
             assert_eq!(outcomes, expected, "seed {seed} round {round}");
             assert_eq!(rows(&node), model.rows(), "seed {seed} round {round}");
             compare_points(&node, &model, seed);
-            feed(&mut following, &done.events);
+            apply_events(&mut following, &done.events);
             let mut loaded = registry();
-            loaded.feed_all(0, rows(&node));
-            assert_eq!(seen(&following), seen(&loaded), "seed {seed} round {round}");
+            loaded.replace_replicated(0, rows(&node));
+            assert_eq!(
+                client_views(&following),
+                client_views(&loaded),
+                "seed {seed} round {round}"
+            );
         }
         node = node.restart(&log);
         assert_eq!(rows(&node), model.rows(), "seed {seed} after a restart");
@@ -410,9 +418,9 @@ fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
         let mut older = registry();
         let (mut other, mut other_log) = Node::with_session();
         workload::run(&mut other, &mut other_log, seed, 100);
-        older.feed_all(0, rows(&other));
-        older.feed_all(1, rows(&node));
-        assert_eq!(seen(&older), seen(&following), "seed {seed}");
+        older.replace_replicated(0, rows(&other));
+        older.replace_replicated(1, rows(&node));
+        assert_eq!(client_views(&older), client_views(&following), "seed {seed}");
     }
 }
 
@@ -425,7 +433,7 @@ fn compare_points(node: &Node, model: &Model, seed: u64) {
     assert_eq!(reader.naming_services().expect("reads"), services, "seed {seed}");
     let overrides = model.overrides.iter();
     let overrides: Vec<_> = overrides
-        .map(|((key, endpoint), (set, index))| Overridden {
+        .map(|((key, endpoint), (set, index))| OverrideInfo {
             service: key.clone(),
             endpoint: endpoint.clone(),
             changed: *index,
@@ -439,7 +447,7 @@ fn compare_points(node: &Node, model: &Model, seed: u64) {
     );
     let mut random = Random(seed);
     for _ in 0..5 {
-        let (service, endpoint) = (some_service(&mut random), some_endpoint(&mut random));
+        let (service, endpoint) = (random_service(&mut random), random_endpoint(&mut random));
         let place = (service.clone(), endpoint.clone());
         let set = reader.naming_service(&service).expect("reads");
         assert_eq!(set.as_ref(), model.services.get(&service), "seed {seed}");
@@ -451,9 +459,9 @@ fn compare_points(node: &Node, model: &Model, seed: u64) {
 }
 
 #[test]
-fn events_are_told_once_for_each_change_in_log_order() {
+fn events_are_emitted_once_per_change_in_log_order() {
     let (mut node, mut log) = Node::with_session();
-    let persistent = |healthy| Persistent {
+    let persistent = |healthy| StoredInstance {
         instance: Arc::new(Instance::default()),
         healthy,
     };
@@ -511,7 +519,7 @@ fn events_are_told_once_for_each_change_in_log_order() {
 }
 
 #[test]
-fn a_service_changed_after_the_sweeper_looked_stays() {
+fn sweep_keeps_concurrently_changed_service() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),
@@ -549,9 +557,9 @@ fn a_service_changed_after_the_sweeper_looked_stays() {
 }
 
 #[test]
-fn what_is_set_for_an_instance_is_bounded_and_a_patch_is_for_all_or_none() {
+fn override_size_is_bounded_and_patch_is_atomic() {
     let (mut node, mut log) = Node::with_session();
-    let big = "v".repeat(OVERRIDE_TEXT_MAX / 2);
+    let big = "v".repeat(OVERRIDE_METADATA_BYTES_MAX / 2);
     let patch = |name: &str, endpoints: Vec<Endpoint>| {
         Command::Naming(NamingCommand::OverridePut {
             service: service("s"),
@@ -569,13 +577,13 @@ fn what_is_set_for_an_instance_is_bounded_and_a_patch_is_for_all_or_none() {
     let before = rows(&node);
     assert_eq!(
         run(&mut node, &mut log, patch("b", vec![at(2), at(1)])),
-        Outcome::NamingRefused(ServiceRefusal::TooLarge)
+        Outcome::NamingRefused(ServiceRejection::TooLarge)
     );
     assert_eq!(rows(&node), before);
 }
 
 #[test]
-fn a_deleted_namespace_keeps_its_services() {
+fn deleted_namespace_keeps_services() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),
@@ -597,7 +605,7 @@ fn a_deleted_namespace_keeps_its_services() {
 
 /// A row that cannot be decoded is reported to readers, and stops commands that depend on it.
 #[test]
-fn a_damaged_row_is_told_and_applying_stops_at_it() {
+fn corrupted_row_is_reported_and_stops_apply() {
     use crate::state::rows::naming as tables;
     let (mut node, mut log) = Node::with_session();
     let key = tables::endpoint_key(&service("s"), &at(1));
@@ -612,7 +620,7 @@ fn a_damaged_row_is_told_and_applying_stops_at_it() {
         reader.naming_instance(&service("s"), &at(1)),
         Err(ReadError::Row(_))
     ));
-    let read = reader.for_each_of_naming(drop);
+    let read = reader.for_each_naming_item(drop);
     let error = read.expect_err("the row is damaged").to_string();
     assert!(error.contains("naming instances"), "{error}");
     let put = log.command(Command::Naming(NamingCommand::InstanceRemove {

@@ -6,17 +6,17 @@ use super::run;
 use super::support::{Log, Node, authorship, key};
 use crate::access::{Account, Actions, Edit as AccessEdit, PasswordHash};
 use crate::config::batch::{Expected, Step};
-use crate::config::{ConfigId, Publish, Removal, Variant};
+use crate::config::{ConfigId, Publish, Removal, VersionSelector};
 use crate::model::{Md5, NamespaceId};
-use crate::proposal::{Approvals, EMERGENCY, Edit, ProposalRefusal, ProposedRules, Rule, Time};
-use crate::state::{Author, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit, Standing};
+use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
+use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit};
 
 /// Users with the role `dev`, which may write everything in the default namespace. `eve` may act in emergencies.
 const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 
-pub(super) fn by(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
+pub(super) fn run_as(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
     log.session.counter += 1;
-    let payload = command.encode_by(Some(author), log.session, log.low_watermark);
+    let payload = command.encode_with_author(Some(author), log.session, log.low_watermark);
     let entry = log.entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
@@ -25,7 +25,7 @@ pub(super) fn person(name: &str) -> Author {
     Author {
         now_ms: 9,
         user: name.to_owned(),
-        standing: Standing::Person,
+        standing: AuthorType::Person,
         ..Author::default()
     }
 }
@@ -36,7 +36,7 @@ pub(super) fn access(node: &mut Node, log: &mut Log, edit: AccessEdit) {
 }
 
 pub(super) fn edit(node: &mut Node, log: &mut Log, author: &Author, edit: Edit, steps: Vec<Step>) -> Outcome {
-    by(
+    run_as(
         node,
         log,
         author,
@@ -55,11 +55,11 @@ pub(super) fn rules(approvals: u32) -> ProposedRules {
 }
 
 /// A cluster in which changes of the config `a` need one approval.
-pub(super) fn guarded() -> (Node, Log) {
-    guarded_at(FEATURE_LEVEL_MAX)
+pub(super) fn node_with_rule() -> (Node, Log) {
+    node_with_rule_at_level(FEATURE_LEVEL_MAX)
 }
 
-pub(super) fn guarded_at(level: u32) -> (Node, Log) {
+pub(super) fn node_with_rule_at_level(level: u32) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
     let (one, two) = (&mut node, &mut log);
     let _raised = run(one, two, Command::RaiseFeatureLevel(level));
@@ -86,7 +86,7 @@ pub(super) fn guarded_at(level: u32) -> (Node, Log) {
         one,
         two,
         AccessEdit::Bind {
-            role: EMERGENCY.into(),
+            role: EMERGENCY_ROLE.into(),
             user: "eve".into(),
         },
     );
@@ -107,13 +107,13 @@ pub(super) fn publish(content: &str) -> Publish {
     Publish::new(key("a"), content.to_owned(), authorship(1))
 }
 
-pub(super) fn text(node: &Node) -> String {
+pub(super) fn current_content(node: &Node) -> String {
     let entry = node.reader().get(&key("a")).expect("the config");
     String::from_utf8(entry.content.to_vec()).expect("a text")
 }
 
 /// Returns every command that changes what clients read from `a`, or changes the rule itself.
-fn ways(node: &Node) -> Vec<(&'static str, Command)> {
+fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
     let gray = |variant| Publish {
         variant,
         ..publish("x")
@@ -129,9 +129,12 @@ fn ways(node: &Node) -> Vec<(&'static str, Command)> {
         ("publish", Command::ConfigPut(Box::new(publish("x")))),
         (
             "beta",
-            Command::ConfigPut(Box::new(gray(Variant::beta("10.0.0.1")))),
+            Command::ConfigPut(Box::new(gray(VersionSelector::beta("10.0.0.1")))),
         ),
-        ("tag", Command::ConfigPut(Box::new(gray(Variant::tag("t"))))),
+        (
+            "tag",
+            Command::ConfigPut(Box::new(gray(VersionSelector::tag("t")))),
+        ),
         ("remove", Command::ConfigRemove(removal(None))),
         ("remove a variant", Command::ConfigRemove(removal(Some("tag_t")))),
         (
@@ -154,8 +157,8 @@ fn ways(node: &Node) -> Vec<(&'static str, Command)> {
 }
 
 #[test]
-fn nobody_gets_past_a_rule_but_in_an_emergency() {
-    let (mut node, mut log) = guarded();
+fn only_emergency_bypasses_rule() {
+    let (mut node, mut log) = node_with_rule();
     let emergency = |author: Author| Author {
         emergency: "fire".to_owned(),
         ..author
@@ -172,9 +175,9 @@ fn nobody_gets_past_a_rule_but_in_an_emergency() {
         program.clone(),
         emergency(program),
     ];
-    for (way, command) in ways(&node) {
+    for (way, command) in protected_commands(&node) {
         for author in &authors {
-            let outcome = by(&mut node, &mut log, author, &command);
+            let outcome = run_as(&mut node, &mut log, author, &command);
             assert_eq!(outcome, Outcome::ApprovalMissing, "{way} by {author:?}");
         }
         assert_eq!(
@@ -183,17 +186,17 @@ fn nobody_gets_past_a_rule_but_in_an_emergency() {
             "{way}"
         );
     }
-    assert_eq!(text(&node), "one");
+    assert_eq!(current_content(&node), "one");
     let put = Command::ConfigPut(Box::new(publish("two")));
-    let outcome = by(&mut node, &mut log, &emergency(person("eve")), &put);
+    let outcome = run_as(&mut node, &mut log, &emergency(person("eve")), &put);
     assert!(matches!(outcome, Outcome::ConfigUpdated(_)), "{outcome:?}");
-    assert_eq!(text(&node), "two");
+    assert_eq!(current_content(&node), "two");
 }
 
-pub(super) fn opened(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {
+pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {
     let step = Step::publish(
         publish(content),
-        Expected::Content(Md5::of(text(node).as_bytes())),
+        Expected::Content(Md5::of(current_content(node).as_bytes())),
     );
     let open = Edit::Open {
         subject: None,
@@ -208,10 +211,10 @@ pub(super) fn opened(node: &mut Node, log: &mut Log, author: &str, content: &str
 }
 
 #[test]
-fn a_proposal_is_published_once_after_somebody_else_has_approved() {
-    let (mut node, mut log) = guarded();
+fn proposal_is_published_once_after_approval_by_another_user() {
+    let (mut node, mut log) = node_with_rule();
     let (one, two) = (&mut node, &mut log);
-    let id = opened(one, two, "ann", "two");
+    let id = open_proposal(one, two, "ann", "two");
     let publish = |is_due| Edit::Publish {
         id,
         revision: id,
@@ -222,11 +225,11 @@ fn a_proposal_is_published_once_after_somebody_else_has_approved() {
     let refused = Outcome::ProposalRefused;
     assert_eq!(
         edit(one, two, &person("ann"), publish(false), vec![]),
-        refused(ProposalRefusal::NotApproved)
+        refused(ProposalError::NotApproved)
     );
     assert_eq!(
         edit(one, two, &person("ann"), approve(), vec![]),
-        refused(ProposalRefusal::Own)
+        refused(ProposalError::Own)
     );
     let program = Author {
         user: "bob".to_owned(),
@@ -234,7 +237,7 @@ fn a_proposal_is_published_once_after_somebody_else_has_approved() {
     };
     assert_eq!(
         edit(one, two, &program, approve(), vec![]),
-        refused(ProposalRefusal::NoPerson)
+        refused(ProposalError::NoPerson)
     );
     let password = AccessEdit::SetPassword {
         user: "cat".into(),
@@ -244,7 +247,7 @@ fn a_proposal_is_published_once_after_somebody_else_has_approved() {
     access(one, two, password);
     assert_eq!(
         edit(one, two, &person("cat"), approve(), vec![]),
-        refused(ProposalRefusal::TooNew)
+        refused(ProposalError::TooNew)
     );
     assert_eq!(
         edit(one, two, &person("bob"), approve(), vec![]),
@@ -252,25 +255,28 @@ fn a_proposal_is_published_once_after_somebody_else_has_approved() {
     );
     assert_eq!(
         edit(one, two, &Author::default(), publish(true), vec![]),
-        refused(ProposalRefusal::Superseded),
+        refused(ProposalError::Superseded),
         "it has no time"
     );
     assert_eq!(
         edit(one, two, &person("ann"), publish(false), vec![]),
         Outcome::ProposalDone(id)
     );
-    assert_eq!(text(one), "two");
+    assert_eq!(current_content(one), "two");
     assert_eq!(
         edit(one, two, &person("ann"), publish(false), vec![]),
-        refused(ProposalRefusal::Ended)
+        refused(ProposalError::Ended)
     );
 }
 
 #[test]
-fn an_approval_falls_with_each_change_and_an_outdated_proposal_stays() {
-    let (mut node, mut log) = guarded();
+fn revision_resets_approvals_and_outdated_proposal_stays_open() {
+    let (mut node, mut log) = node_with_rule();
     let (one, two) = (&mut node, &mut log);
-    let (first, second) = (opened(one, two, "ann", "two"), opened(one, two, "ann", "three"));
+    let (first, second) = (
+        open_proposal(one, two, "ann", "two"),
+        open_proposal(one, two, "ann", "three"),
+    );
     for id in [first, second] {
         let approve = Edit::Approve { id, revision: id };
         assert_eq!(
@@ -302,27 +308,27 @@ fn an_approval_falls_with_each_change_and_an_outdated_proposal_stays() {
         Outcome::ProposalDone(second)
     );
     let superseded = edit(one, two, &person("ann"), publish(second, second), vec![]);
-    assert_eq!(superseded, Outcome::ProposalRefused(ProposalRefusal::Superseded));
+    assert_eq!(superseded, Outcome::ProposalRefused(ProposalError::Superseded));
     let revision = one.reader().proposals().expect("reads")[1].revision;
     let missing = edit(one, two, &person("ann"), publish(second, revision), vec![]);
-    assert_eq!(missing, Outcome::ProposalRefused(ProposalRefusal::NotApproved));
-    assert_eq!(text(one), "two");
+    assert_eq!(missing, Outcome::ProposalRefused(ProposalError::NotApproved));
+    assert_eq!(current_content(one), "two");
 }
 
 #[test]
-fn only_who_may_write_approves_and_nobody_with_a_new_account() {
-    let (mut node, mut log) = guarded();
+fn approver_needs_write_permission_and_preexisting_account() {
+    let (mut node, mut log) = node_with_rule();
     let (one, two) = (&mut node, &mut log);
     let unbind = AccessEdit::Unbind {
         role: "dev".into(),
         user: "bob".into(),
     };
     access(one, two, unbind);
-    let id = opened(one, two, "ann", "two");
+    let id = open_proposal(one, two, "ann", "two");
     let approve = || Edit::Approve { id, revision: id };
     assert_eq!(
         edit(one, two, &person("bob"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::NoRight)
+        Outcome::ProposalRefused(ProposalError::NoRight)
     );
     // Ann also has an external account. It gets linked to a user who could approve.
     let link = AccessEdit::Link {
@@ -336,20 +342,20 @@ fn only_who_may_write_approves_and_nobody_with_a_new_account() {
     access(one, two, link);
     assert_eq!(
         edit(one, two, &person("cat"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::TooNew)
+        Outcome::ProposalRefused(ProposalError::TooNew)
     );
     assert_eq!(
         edit(one, two, &person("nobody"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::NoPerson)
+        Outcome::ProposalRefused(ProposalError::NoPerson)
     );
 }
 
 #[test]
-fn a_given_time_needs_approvals_and_the_rights_of_who_has_set_it() {
-    let (mut node, mut log) = guarded();
+fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
+    let (mut node, mut log) = node_with_rule();
     let (one, two) = (&mut node, &mut log);
-    let id = opened(one, two, "ann", "two");
-    let time = Some(Time {
+    let id = open_proposal(one, two, "ann", "two");
+    let time = Some(ScheduledTime {
         at_ms: 50,
         is_guarded: true,
     });
@@ -373,7 +379,7 @@ fn a_given_time_needs_approvals_and_the_rights_of_who_has_set_it() {
     let server = Author::default();
     assert_eq!(
         edit(one, two, &server, publish(), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::NotApproved)
+        Outcome::ProposalRefused(ProposalError::NotApproved)
     );
     let approve = Edit::Approve { id, revision };
     assert_eq!(
@@ -391,22 +397,22 @@ fn a_given_time_needs_approvals_and_the_rights_of_who_has_set_it() {
     access(one, two, role(false));
     assert_eq!(
         edit(one, two, &server, publish(), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::NotAllowed)
+        Outcome::ProposalRefused(ProposalError::NotAllowed)
     );
     access(one, two, role(true));
     assert_eq!(
         edit(one, two, &server, publish(), vec![]),
         Outcome::ProposalDone(id)
     );
-    assert_eq!(text(one), "two");
+    assert_eq!(current_content(one), "two");
     assert_eq!(one.reader().next_due_ms(), None);
     let refused = edit(one, two, &server, publish(), vec![]);
-    assert_eq!(refused, Outcome::ProposalRefused(ProposalRefusal::Ended));
+    assert_eq!(refused, Outcome::ProposalRefused(ProposalError::Ended));
 }
 
 #[test]
-fn a_rule_is_lowered_by_an_approved_proposal() {
-    let (mut node, mut log) = guarded();
+fn approved_proposal_relaxes_rule() {
+    let (mut node, mut log) = node_with_rule();
     let (one, two) = (&mut node, &mut log);
     for user in ["ann", "bob"] {
         let role = "ROLE_ADMIN".into();
@@ -436,7 +442,7 @@ fn a_rule_is_lowered_by_an_approved_proposal() {
     };
     assert_eq!(
         edit(one, two, &person("ann"), publish(), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::NotApproved)
+        Outcome::ProposalRefused(ProposalError::NotApproved)
     );
     let approve = Edit::Approve { id, revision: id };
     assert_eq!(
@@ -460,8 +466,8 @@ pub(super) fn approvals_of(node: &Node, id: u64) -> (u32, u32) {
 }
 
 #[test]
-fn pages_show_the_approvals_that_publishing_asks_for() {
-    let (mut node, mut log) = guarded();
+fn displayed_approvals_match_publish_requirements() {
+    let (mut node, mut log) = node_with_rule();
     let (one, two) = (&mut node, &mut log);
     let publish = |id| Edit::Publish {
         id,
@@ -485,7 +491,7 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
         Outcome::ProposalDone(stricter)
     );
 
-    let id = opened(one, two, "ann", "two");
+    let id = open_proposal(one, two, "ann", "two");
     for (user, given) in [("bob", 1), ("cat", 2)] {
         let approve = Edit::Approve { id, revision: id };
         assert_eq!(
@@ -502,6 +508,6 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
     assert_eq!(approvals_of(one, id), (2, 1));
     assert_eq!(
         edit(one, two, &person("ann"), publish(id), vec![]),
-        Outcome::ProposalRefused(ProposalRefusal::NotApproved)
+        Outcome::ProposalRefused(ProposalError::NotApproved)
     );
 }

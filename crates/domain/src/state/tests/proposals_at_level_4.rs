@@ -3,17 +3,18 @@
 use bytes::Bytes;
 
 use super::proposals::{
-    access, approvals_of, by, edit, guarded, guarded_at, opened, person, publish, rules, text,
+    access, approvals_of, current_content, edit, node_with_rule, node_with_rule_at_level, open_proposal,
+    person, publish, rules, run_as,
 };
 use super::run;
 use super::support::{Log, Node, authorship, key};
-use crate::access::{Account, CompanyLogin, CompanyUser, Edit as AccessEdit, PasswordHash};
+use crate::access::{Account, Edit as AccessEdit, ExternalLogin, ExternalUser, PasswordHash};
 use crate::ai::resource::{Content, Key, Kind, Put, Resource};
 use crate::config::batch::{Expected, Step};
 use crate::config::{Publish, Removal};
 use crate::model::{Md5, NamespaceId};
-use crate::proposal::review::ShownProposal;
-use crate::proposal::{COMPANY_ROLES_MS, Edit, KEPT_MS, ProposalRefusal, Time};
+use crate::proposal::review::ProposalView;
+use crate::proposal::{EXTERNAL_ROLES_TTL_MS, Edit, PROPOSAL_RETENTION_MS, ProposalError, ScheduledTime};
 use crate::state::{Author, Command, LEVEL_3, LEVEL_4, Outcome, ProposalEdit};
 
 struct Cluster(Node, Log);
@@ -21,16 +22,16 @@ struct Cluster(Node, Log);
 impl Cluster {
     /// Changes of the config `a` need one approval.
     fn at(level: u32) -> Cluster {
-        let (node, log) = guarded_at(level);
+        let (node, log) = node_with_rule_at_level(level);
         Cluster(node, log)
     }
 
-    fn act(&mut self, author: &Author, change: Edit) -> Outcome {
+    fn run_edit(&mut self, author: &Author, change: Edit) -> Outcome {
         edit(&mut self.0, &mut self.1, author, change, Vec::new())
     }
 
-    fn done(&mut self, user: &str, change: Edit) {
-        let outcome = self.act(&person(user), change);
+    fn run_edit_ok(&mut self, user: &str, change: Edit) {
+        let outcome = self.run_edit(&person(user), change);
         assert!(matches!(outcome, Outcome::ProposalDone(_)), "{outcome:?}");
     }
 
@@ -38,7 +39,7 @@ impl Cluster {
         access(&mut self.0, &mut self.1, change);
     }
 
-    fn make_again(&mut self, user: &str) {
+    fn recreate_user(&mut self, user: &str) {
         self.access(AccessEdit::DeleteUser(user.into()));
         let password = PasswordHash::stored("$2a$10$new");
         self.access(AccessEdit::CreateUser {
@@ -52,36 +53,36 @@ impl Cluster {
     }
 
     /// Proposes a change to the initial content of `a`, approved by bob.
-    fn approved(&mut self, author: &str, publish: Publish, at_ms: Option<i64>) -> u64 {
+    fn approved_proposal(&mut self, author: &str, publish: Publish, at_ms: Option<i64>) -> u64 {
         let step = Step::publish(publish, Expected::Content(Md5::of(b"one")));
         let outcome = edit(&mut self.0, &mut self.1, &person(author), open(at_ms), vec![step]);
         let Outcome::ProposalDone(id) = outcome else {
             panic!("{outcome:?}")
         };
-        self.done("bob", Edit::Approve { id, revision: id });
+        self.run_edit_ok("bob", Edit::Approve { id, revision: id });
         id
     }
 
     fn publish_at(&mut self, id: u64, now_ms: i64) -> Outcome {
-        self.act(
+        self.run_edit(
             &Author {
                 now_ms,
                 ..Author::default()
             },
-            publishing(id, true),
+            publish_edit(id, true),
         )
     }
 
-    fn shown(&self, id: u64) -> ShownProposal {
+    fn proposal_view(&self, id: u64) -> ProposalView {
         let reader = self.0.reader();
         let proposal = reader.proposal(id).expect("reads").expect("a proposal");
-        reader.show_proposals(vec![proposal], 9).expect("reads").remove(0)
+        reader.proposal_views(vec![proposal], 9).expect("reads").remove(0)
     }
 
     fn warnings(&self, id: u64) -> String {
         self.0
             .reader()
-            .proposal_warnings(&self.shown(id), 9)
+            .proposal_warnings(&self.proposal_view(id), 9)
             .expect("reads")
             .join("\n")
     }
@@ -92,14 +93,14 @@ fn open(at_ms: Option<i64>) -> Edit {
         subject: None,
         reason: "why".to_owned(),
         rules: None,
-        time: at_ms.map(|at_ms| Time {
+        time: at_ms.map(|at_ms| ScheduledTime {
             at_ms,
             is_guarded: true,
         }),
     }
 }
 
-fn publishing(id: u64, is_due: bool) -> Edit {
+fn publish_edit(id: u64, is_due: bool) -> Edit {
     Edit::Publish {
         id,
         revision: id,
@@ -116,12 +117,12 @@ fn emergency() -> Author {
 }
 
 #[test]
-fn a_new_account_inherits_nothing_of_a_deleted_one() {
+fn recreated_account_inherits_nothing() {
     for (level, counts) in [(LEVEL_3, (1, 1)), (LEVEL_4, (2, 0))] {
         let mut cluster = Cluster::at(level);
-        let id = cluster.approved("ann", publish("two"), None);
-        cluster.make_again("ann");
-        cluster.make_again("bob");
+        let id = cluster.approved_proposal("ann", publish("two"), None);
+        cluster.recreate_user("ann");
+        cluster.recreate_user("bob");
         assert_eq!(approvals_of(&cluster.0, id), counts);
         // The same applies to this proposal once the level is raised.
         let _raised = run(
@@ -133,26 +134,26 @@ fn a_new_account_inherits_nothing_of_a_deleted_one() {
         let reader = cluster.0.reader();
         assert!(
             !cluster
-                .shown(id)
+                .proposal_view(id)
                 .proposal
-                .is_by("ann", reader.people(&reader.access(), 9))
+                .is_opened_by("ann", reader.people(&reader.access(), 9))
         );
     }
     let mut cluster = Cluster::at(LEVEL_4);
-    let id = cluster.approved("ann", publish("two"), Some(50));
-    cluster.done("cat", Edit::Approve { id, revision: id });
-    cluster.make_again("ann");
+    let id = cluster.approved_proposal("ann", publish("two"), Some(50));
+    cluster.run_edit_ok("cat", Edit::Approve { id, revision: id });
+    cluster.recreate_user("ann");
     assert_eq!(
         cluster.publish_at(id, 50),
-        Outcome::ProposalRefused(ProposalRefusal::NotAllowed)
+        Outcome::ProposalRefused(ProposalError::NotAllowed)
     );
 }
 
 #[test]
-fn a_proposal_of_level_3_has_no_new_fields_and_is_published_after_the_raise() {
+fn level_3_proposal_has_no_new_fields_and_publishes_after_upgrade() {
     let mut cluster = Cluster::at(LEVEL_3);
-    let id = cluster.approved("ann", publish("two"), Some(50));
-    let row = serde_json::to_string(&cluster.shown(id).proposal).expect("JSON");
+    let id = cluster.approved_proposal("ann", publish("two"), Some(50));
+    let row = serde_json::to_string(&cluster.proposal_view(id).proposal).expect("JSON");
     for field in [
         "account",
         "revisedMs",
@@ -169,20 +170,20 @@ fn a_proposal_of_level_3_has_no_new_fields_and_is_published_after_the_raise() {
         Command::RaiseFeatureLevel(LEVEL_4),
     );
     assert_eq!(cluster.publish_at(id, 50), Outcome::ProposalDone(id));
-    assert_eq!(text(&cluster.0), "two");
+    assert_eq!(current_content(&cluster.0), "two");
 }
 
 #[test]
-fn texts_stay_after_the_end_until_they_are_dropped() {
+fn ended_proposal_keeps_contents_until_dropped() {
     for (level, kept) in [(LEVEL_3, 0), (LEVEL_4, 1)] {
         let mut cluster = Cluster::at(level);
-        let id = cluster.approved("ann", publish("two"), None);
-        cluster.done("ann", publishing(id, false));
+        let id = cluster.approved_proposal("ann", publish("two"), None);
+        cluster.run_edit_ok("ann", publish_edit(id, false));
         let review = |cluster: &Cluster| {
             cluster
                 .0
                 .reader()
-                .review(&cluster.shown(id).proposal)
+                .review(&cluster.proposal_view(id).proposal)
                 .expect("reads")
         };
         assert_eq!(review(&cluster).len(), kept);
@@ -192,8 +193,8 @@ fn texts_stay_after_the_end_until_they_are_dropped() {
                 (one.base.as_deref(), one.content.as_deref()),
                 (Some("one"), Some("two"))
             );
-            cluster.done("", Edit::DropTexts { id });
-            cluster.done(
+            cluster.run_edit_ok("", Edit::DropTexts { id });
+            cluster.run_edit_ok(
                 "bob",
                 Edit::Comment {
                     id,
@@ -201,7 +202,10 @@ fn texts_stay_after_the_end_until_they_are_dropped() {
                 },
             );
             assert_eq!(
-                (review(&cluster).len(), cluster.shown(id).proposal.kept_bytes),
+                (
+                    review(&cluster).len(),
+                    cluster.proposal_view(id).proposal.kept_bytes
+                ),
                 (0, 0)
             );
         }
@@ -209,22 +213,22 @@ fn texts_stay_after_the_end_until_they_are_dropped() {
 }
 
 #[test]
-fn attributes_are_guarded_as_texts_are() {
+fn attributes_are_protected_like_content() {
     for (level, is_guarded) in [(LEVEL_3, false), (LEVEL_4, true)] {
         let mut cluster = Cluster::at(level);
-        let id = cluster.approved("ann", publish("two"), None);
+        let id = cluster.approved_proposal("ann", publish("two"), None);
         let described = Publish {
             description: Some("ask the shop".to_owned()),
             ..publish("one")
         };
-        let _put = by(
+        let _put = run_as(
             &mut cluster.0,
             &mut cluster.1,
             &emergency(),
             &Command::ConfigPut(Box::new(described)),
         );
-        assert_eq!(cluster.shown(id).is_outdated, is_guarded);
-        let outcome = cluster.act(&person("ann"), publishing(id, false));
+        assert_eq!(cluster.proposal_view(id).is_outdated, is_guarded);
+        let outcome = cluster.run_edit(&person("ann"), publish_edit(id, false));
         assert_eq!(
             matches!(outcome, Outcome::BatchRefused { .. }),
             is_guarded,
@@ -234,59 +238,59 @@ fn attributes_are_guarded_as_texts_are() {
 }
 
 #[test]
-fn an_author_has_50_open_proposals() {
+fn author_is_limited_to_50_open_proposals() {
     for (level, is_limited) in [(LEVEL_3, false), (LEVEL_4, true)] {
         let Cluster(mut node, mut log) = Cluster::at(level);
         let ids: Vec<_> = (0..50)
-            .map(|_| opened(&mut node, &mut log, "ann", "two"))
+            .map(|_| open_proposal(&mut node, &mut log, "ann", "two"))
             .collect();
         let step = Step::publish(publish("two"), Expected::Anything);
         let outcome = edit(&mut node, &mut log, &person("ann"), open(None), vec![step]);
         assert_eq!(
-            outcome == Outcome::ProposalRefused(ProposalRefusal::TooManyOwn),
+            outcome == Outcome::ProposalRefused(ProposalError::TooManyOwn),
             is_limited
         );
-        opened(&mut node, &mut log, "bob", "two");
+        open_proposal(&mut node, &mut log, "bob", "two");
         let close = Edit::Close {
             id: ids[0],
             revision: ids[0],
         };
         let closed = edit(&mut node, &mut log, &Author::default(), close, Vec::new());
         assert_eq!(closed == Outcome::ProposalDone(ids[0]), level == LEVEL_4);
-        opened(&mut node, &mut log, "ann", "two");
+        open_proposal(&mut node, &mut log, "ann", "two");
     }
 }
 
 #[test]
-fn given_times_for_one_config_follow_each_other_in_whatever_order_they_were_set() {
+fn scheduled_changes_chain_regardless_of_creation_order() {
     let mut cluster = Cluster::at(LEVEL_4);
     let described = Publish {
         description: Some("sale".to_owned()),
         ..publish("at 20")
     };
-    let last = cluster.approved("ann", publish("at 30"), Some(30));
-    let first = cluster.approved("ann", publish("at 10"), Some(10));
-    let second = cluster.approved("cat", described, Some(20));
+    let last = cluster.approved_proposal("ann", publish("at 30"), Some(30));
+    let first = cluster.approved_proposal("ann", publish("at 10"), Some(10));
+    let second = cluster.approved_proposal("cat", described, Some(20));
     assert!(
         cluster
             .warnings(last)
             .starts_with(&format!("proposal {second} is scheduled to change"))
     );
     for (id, at_ms) in [(first, 10), (second, 20), (last, 30)] {
-        assert!(!cluster.shown(last).is_outdated);
+        assert!(!cluster.proposal_view(last).is_outdated);
         assert_eq!(cluster.publish_at(id, at_ms), Outcome::ProposalDone(id));
-        assert_eq!(text(&cluster.0), format!("at {at_ms}"));
+        assert_eq!(current_content(&cluster.0), format!("at {at_ms}"));
     }
 }
 
 #[test]
-fn a_later_time_does_not_publish_what_was_withdrawn() {
+fn later_schedule_does_not_publish_withdrawn_content() {
     let mut cluster = Cluster::at(LEVEL_4);
-    let older = cluster.approved("ann", publish("older"), Some(30));
-    let first = cluster.approved("ann", publish("one, two"), Some(10));
-    let second = cluster.approved("ann", publish("one, two, three"), Some(20));
-    cluster.done("ann", Edit::Withdraw { id: first });
-    assert!(cluster.shown(second).is_outdated);
+    let older = cluster.approved_proposal("ann", publish("older"), Some(30));
+    let first = cluster.approved_proposal("ann", publish("one, two"), Some(10));
+    let second = cluster.approved_proposal("ann", publish("one, two, three"), Some(20));
+    cluster.run_edit_ok("ann", Edit::Withdraw { id: first });
+    assert!(cluster.proposal_view(second).is_outdated);
     assert!(matches!(
         cluster.publish_at(second, 20),
         Outcome::BatchRefused { .. }
@@ -295,15 +299,15 @@ fn a_later_time_does_not_publish_what_was_withdrawn() {
 }
 
 #[test]
-fn roles_from_the_company_count_for_30_days_and_not_for_who_has_left() {
+fn external_roles_expire_after_30_days_or_on_departure() {
     let account = Account {
         source: "ldap".into(),
         id: "7".into(),
         name: "Lin".into(),
     };
-    let login = AccessEdit::CompanyLogin(CompanyLogin {
+    let login = AccessEdit::CompanyLogin(ExternalLogin {
         user: "lin".into(),
-        company: CompanyUser {
+        company: ExternalUser {
             account: account.clone(),
             roles: ["dev".into()].into(),
             lacks_groups: false,
@@ -315,14 +319,14 @@ fn roles_from_the_company_count_for_30_days_and_not_for_who_has_left() {
         account: account.clone(),
         login_ms,
     };
-    let (mut cluster, at_ms) = (Cluster::at(LEVEL_4), COMPANY_ROLES_MS + 100);
+    let (mut cluster, at_ms) = (Cluster::at(LEVEL_4), EXTERNAL_ROLES_TTL_MS + 100);
     cluster.access(AccessEdit::Begin {
         user: "nacos".into(),
         password: PasswordHash::stored("$2a$10$first"),
     });
     cluster.access(login.clone());
-    let id = cluster.approved("lin", publish("two"), Some(at_ms));
-    let refused = Outcome::ProposalRefused(ProposalRefusal::NotAllowed);
+    let id = cluster.approved_proposal("lin", publish("two"), Some(at_ms));
+    let refused = Outcome::ProposalRefused(ProposalError::NotAllowed);
     assert!(cluster.warnings(id).contains("30 days"));
     assert_eq!(cluster.publish_at(id, at_ms), refused);
     cluster.access(answer(Some(100)));
@@ -344,7 +348,7 @@ fn prompt(expected: u64) -> Box<Put> {
         now_ms: 1,
     };
     let mut resource = Resource::default();
-    let (_, contents) = resource.make_draft(None, false, content).expect("a draft");
+    let (_, contents) = resource.create_draft(None, false, content).expect("a draft");
     let key = Key {
         kind: Kind::Prompt,
         namespace: NamespaceId::default(),
@@ -359,19 +363,19 @@ fn prompt(expected: u64) -> Box<Put> {
 }
 
 #[test]
-fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
+fn rule_applies_to_named_prompts_at_level_4() {
     let mut named = rules(1);
     named.rules.push(named.rules[0].clone());
     named.rules[1].group_name = "prompt".to_owned();
     let mut cluster = Cluster::at(LEVEL_3);
-    cluster.done("ann", Edit::SetRules(named.clone()));
+    cluster.run_edit_ok("ann", Edit::SetRules(named.clone()));
     let _raised = run(
         &mut cluster.0,
         &mut cluster.1,
         Command::RaiseFeatureLevel(LEVEL_4),
     );
     let put = |cluster: &mut Cluster, author: Author, expected| {
-        by(
+        run_as(
             &mut cluster.0,
             &mut cluster.1,
             &author,
@@ -383,7 +387,7 @@ fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
         Outcome::ResourceRefused,
         "no rule covers it"
     );
-    cluster.done("ann", Edit::SetRules(named));
+    cluster.run_edit_ok("ann", Edit::SetRules(named));
     assert_eq!(put(&mut cluster, person("ann"), 0), Outcome::ApprovalMissing);
     assert_eq!(
         put(&mut cluster, emergency(), 1),
@@ -396,7 +400,7 @@ fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
         ..open(None).into()
     }));
     let ids = [(); 2].map(
-        |()| match by(&mut cluster.0, &mut cluster.1, &person("ann"), &command) {
+        |()| match run_as(&mut cluster.0, &mut cluster.1, &person("ann"), &command) {
             Outcome::ProposalDone(id) => id,
             other => panic!("{other:?}"),
         },
@@ -404,7 +408,7 @@ fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
     let review = cluster
         .0
         .reader()
-        .review(&cluster.shown(ids[0]).proposal)
+        .review(&cluster.proposal_view(ids[0]).proposal)
         .expect("reads");
     assert!(
         review[0]
@@ -413,16 +417,16 @@ fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
             .is_some_and(|text| text.contains("be brief")),
         "{review:?}"
     );
-    let early = cluster.act(&person("ann"), publishing(ids[0], false));
-    assert_eq!(early, Outcome::ProposalRefused(ProposalRefusal::NotApproved));
+    let early = cluster.run_edit(&person("ann"), publish_edit(ids[0], false));
+    assert_eq!(early, Outcome::ProposalRefused(ProposalError::NotApproved));
     for (id, outcome) in [
         (ids[0], Outcome::ProposalDone(ids[0])),
         (ids[1], Outcome::ResourceRefused),
     ] {
-        cluster.done("bob", Edit::Approve { id, revision: id });
-        assert_eq!(cluster.act(&person("ann"), publishing(id, false)), outcome);
+        cluster.run_edit_ok("bob", Edit::Approve { id, revision: id });
+        assert_eq!(cluster.run_edit(&person("ann"), publish_edit(id, false)), outcome);
     }
-    assert!(cluster.shown(ids[1]).is_outdated);
+    assert!(cluster.proposal_view(ids[1]).is_outdated);
     let stored = cluster
         .0
         .reader()
@@ -432,19 +436,19 @@ fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
 }
 
 #[test]
-fn a_proposal_that_nobody_can_approve_names_the_way_out() {
-    let (node, log) = guarded();
+fn unapprovable_proposal_warning_includes_remedy() {
+    let (node, log) = node_with_rule();
     let mut cluster = Cluster(node, log);
-    let id = opened(&mut cluster.0, &mut cluster.1, "ann", "two");
+    let id = open_proposal(&mut cluster.0, &mut cluster.1, "ann", "two");
     for user in ["bob", "cat", "eve"] {
         assert_eq!(cluster.warnings(id), "");
-        cluster.make_again(user);
+        cluster.recreate_user(user);
     }
     assert!(cluster.warnings(id).contains("ROLE_EMERGENCY"));
 }
 
 #[test]
-fn a_nearly_full_disk_accepts_what_ends_a_proposal_or_removes() {
+fn nearly_full_disk_accepts_closing_and_removal_edits() {
     let accepts = |edit: Edit, steps: &[Step]| {
         Command::Proposal(Box::new(ProposalEdit {
             steps: steps.to_vec(),
@@ -470,20 +474,24 @@ fn a_nearly_full_disk_accepts_what_ends_a_proposal_or_removes() {
         },
         &[]
     ));
-    assert!(!accepts(publishing(1, false), &[]));
+    assert!(!accepts(publish_edit(1, false), &[]));
 }
 
 #[test]
-fn after_30_days_outdated_proposals_are_closed_and_ended_ones_lose_their_texts() {
+fn cleanup_closes_outdated_and_drops_ended_contents_after_30_days() {
     let mut cluster = Cluster::at(LEVEL_4);
-    let [published, outdated] = ["two", "three"].map(|text| cluster.approved("ann", publish(text), None));
-    cluster.done("ann", publishing(published, false));
-    opened(&mut cluster.0, &mut cluster.1, "ann", "still possible");
-    let old = |now_ms| cluster.0.reader().old_proposals(now_ms).expect("reads");
-    assert_eq!(old(KEPT_MS), []);
+    let [published, outdated] =
+        ["two", "three"].map(|text| cluster.approved_proposal("ann", publish(text), None));
+    cluster.run_edit_ok("ann", publish_edit(published, false));
+    open_proposal(&mut cluster.0, &mut cluster.1, "ann", "still possible");
+    let old = |now_ms| cluster.0.reader().proposal_cleanup_edits(now_ms).expect("reads");
+    assert_eq!(old(PROPOSAL_RETENTION_MS), []);
     let close = Edit::Close {
         id: outdated,
         revision: outdated,
     };
-    assert_eq!(old(KEPT_MS + 10), [Edit::DropTexts { id: published }, close]);
+    assert_eq!(
+        old(PROPOSAL_RETENTION_MS + 10),
+        [Edit::DropTexts { id: published }, close]
+    );
 }

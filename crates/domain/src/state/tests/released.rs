@@ -27,7 +27,7 @@ use crate::state::command::Envelope;
 use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, LEVEL_3, LEVEL_4, Outcome};
 
 /// Number of kinds of commands up to a feature level.
-fn kinds_of(level: u32) -> usize {
+fn command_kind_count(level: u32) -> usize {
     match level {
         COMMAND_LEVEL => 19,
         ACCESS_LEVEL => 22,
@@ -36,7 +36,7 @@ fn kinds_of(level: u32) -> usize {
 }
 
 #[test]
-fn a_released_log_gives_the_tables_that_the_release_has_stored() {
+fn replaying_released_log_reproduces_tables() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released");
     let files = std::fs::read_dir(fixtures).expect("the fixtures");
     let files = files.map(|file| file.expect("a file").path());
@@ -47,10 +47,14 @@ fn a_released_log_gives_the_tables_that_the_release_has_stored() {
         let unpacked = tar.arg("-xzf").arg(&archive).current_dir(folders.path()).status();
         assert!(unpacked.expect("tar runs").success());
         // One data directory was written through HTTP requests. The other contains every kind of command.
-        let by_requests = applied_again(&folders.path().join("one/db1"));
+        let by_requests = replay_and_compare(&folders.path().join("one/db1"));
         assert!(by_requests.kinds >= 5, "{archive:?}: {by_requests:?}");
-        let all = applied_again(&folders.path().join("commands"));
-        assert_eq!(all.kinds, kinds_of(all.level), "{archive:?}: kinds of commands");
+        let all = replay_and_compare(&folders.path().join("commands"));
+        assert_eq!(
+            all.kinds,
+            command_kind_count(all.level),
+            "{archive:?}: kinds of commands"
+        );
         levels.insert(all.level);
     }
     assert!(
@@ -61,17 +65,17 @@ fn a_released_log_gives_the_tables_that_the_release_has_stored() {
 
 #[test]
 #[ignore = "needs a released binary: tests/fixtures/released/compare OLD_BINARY"]
-fn a_released_binary_makes_the_same_tables_of_a_new_log() {
+fn released_binary_produces_same_tables_from_new_log() {
     let variable = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is set by the script"));
     let folder = PathBuf::from(variable("RELEASED_FOLDER"));
     let [seed, level] =
         ["RELEASED_SEED", "RELEASED_LEVEL"].map(|name| variable(name).parse().expect("a number"));
     let level = level as u32;
-    let entries = every_kind(seed, level);
+    let entries = log_with_every_command_kind(seed, level);
     Node::write_founder(&folder, &entries);
     let last = entries.last().expect("entries").index();
-    let mut released = Released::start(&variable("RELEASED_BINARY"), &folder);
-    released.wait_until_it_has_applied_its_log();
+    let mut released = ReleasedServer::start(&variable("RELEASED_BINARY"), &folder);
+    released.wait_until_log_applied();
     released.stop();
     // The test works on a copy, so that the fixture stays unchanged.
     let copy = TempDir::new().expect("a folder");
@@ -81,8 +85,8 @@ fn a_released_binary_makes_the_same_tables_of_a_new_log() {
         .arg(copy.path().join("copy"))
         .status();
     assert!(copied.expect("cp runs").success());
-    let Replayed { kinds, applied, .. } = applied_again(&copy.path().join("copy"));
-    assert_eq!(kinds, kinds_of(level), "kinds of commands");
+    let Replayed { kinds, applied, .. } = replay_and_compare(&copy.path().join("copy"));
+    assert_eq!(kinds, command_kind_count(level), "kinds of commands");
     assert!(applied > last, "only {applied} of {last} entries were applied");
 }
 
@@ -98,7 +102,7 @@ struct Replayed {
 }
 
 /// Replays the log of a data directory from its first entry and compares every row with the stored one.
-fn applied_again(folder: &Path) -> Replayed {
+fn replay_and_compare(folder: &Path) -> Replayed {
     let opened = open(folder);
     let applied = opened.tables.applied().id.index;
     let entries = opened.reader.entries(Index(1)..applied.next(), usize::MAX);
@@ -146,7 +150,7 @@ fn kinds(entries: &[Entry]) -> usize {
 
 /// Generates the log after the bootstrap entry: random commands over a few names, and commands at the limits. It starts
 /// at feature level 1, where commands of later levels are rejected.
-fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
+fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
     const COMMANDS: usize = 3_000;
     const RAISED_AT: usize = 100;
     let (mut node, mut log) = Node::with_session();
@@ -183,7 +187,7 @@ fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
             "seed {seed} publishes no approved proposal"
         );
     }
-    for (command, _) in limits::at_and_beyond() {
+    for (command, _) in limits::boundary_cases() {
         let _outcome = apply(&mut node, log.command(command));
     }
     log.entries.split_off(1)
@@ -198,13 +202,13 @@ fn apply(node: &mut Node, entry: Entry) -> Outcome {
 const READY: &str = "caught up with the leader";
 
 /// A server of the released version on free local ports.
-struct Released {
+struct ReleasedServer {
     process: Child,
     said: BufReader<ChildStderr>,
 }
 
-impl Released {
-    fn start(binary: &str, folder: &Path) -> Released {
+impl ReleasedServer {
+    fn start(binary: &str, folder: &Path) -> ReleasedServer {
         let mut command = Process::new(binary);
         let settings = [
             ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -215,10 +219,10 @@ impl Released {
         let command = command.env_clear().envs(settings).env("RNACOS_DATA_DIR", folder);
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
         let said = BufReader::new(process.stderr.take().expect("piped"));
-        Released { process, said }
+        ReleasedServer { process, said }
     }
 
-    fn wait_until_it_has_applied_its_log(&mut self) {
+    fn wait_until_log_applied(&mut self) {
         let mut lines = String::new();
         while !lines.contains(READY) {
             let read = self.said.read_line(&mut lines).expect("text");
@@ -234,7 +238,7 @@ impl Released {
     }
 }
 
-impl Drop for Released {
+impl Drop for ReleasedServer {
     fn drop(&mut self) {
         // The process has already exited, unless an earlier check failed.
         let _ = self.process.kill();

@@ -17,7 +17,7 @@ fn prompt(name: &str) -> Key {
 }
 
 /// A change that adds a version to a resource.
-fn drafted(key: &Key, before: &Resource, text: &'static str) -> Put {
+fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> Put {
     let content = Content {
         bytes: Bytes::from_static(text.as_bytes()),
         md5: Md5::of(text.as_bytes()),
@@ -26,7 +26,7 @@ fn drafted(key: &Key, before: &Resource, text: &'static str) -> Put {
         now_ms: 7,
     };
     let mut after = before.clone();
-    let (_, contents) = after.make_draft(None, true, content).expect("a draft");
+    let (_, contents) = after.create_draft(None, true, content).expect("a draft");
     after.submit(None, 8).expect("a draft");
     after.labels.insert("stable".into(), "0.0.1".into());
     Put {
@@ -51,10 +51,10 @@ fn stored(node: &Node) -> Vec<(Key, Resource)> {
 }
 
 #[test]
-fn a_change_counts_only_on_the_revision_it_was_made_from() {
+fn change_requires_matching_base_revision() {
     let (mut node, mut log) = Node::with_session();
     let key = prompt("greeting");
-    let first = drafted(&key, &Resource::default(), "one");
+    let first = put_with_new_version(&key, &Resource::default(), "one");
     let early = put(&mut node, &mut log, first.clone());
     assert_eq!(early, Outcome::Refused(InvalidCommand::FeatureLevel));
     let raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
@@ -69,7 +69,7 @@ fn a_change_counts_only_on_the_revision_it_was_made_from() {
     let (found, resource) = stored(&node).remove(0);
     assert_eq!((found, resource.revision), (key.clone(), revision));
     assert_eq!(
-        put(&mut node, &mut log, drafted(&key, &resource, "two")),
+        put(&mut node, &mut log, put_with_new_version(&key, &resource, "two")),
         Outcome::ResourceDone
     );
     let content = |version: &str| node.reader().resource_content(&key, version).expect("reads");
@@ -79,11 +79,11 @@ fn a_change_counts_only_on_the_revision_it_was_made_from() {
 }
 
 #[test]
-fn a_restart_finds_everything_and_a_removal_leaves_nothing() {
+fn resources_survive_restart_and_removal_is_complete() {
     let (mut node, mut log) = Node::with_session();
     run(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX)).as_row();
     for name in ["a", "b"] {
-        let made = drafted(&prompt(name), &Resource::default(), "one");
+        let made = put_with_new_version(&prompt(name), &Resource::default(), "one");
         assert_eq!(put(&mut node, &mut log, made), Outcome::ResourceDone);
     }
     let (before, digest) = (stored(&node), node.state().digest);

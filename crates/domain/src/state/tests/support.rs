@@ -11,7 +11,9 @@ use raft::{
     Boot, ChunkWrite, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogBase,
     Member, NodeId, Persist, SnapshotMeta, Term, Token,
 };
-use storage::{ClusterId, Completion, Folder, Opened, Options, Snapshots, Table, Volume, WriterHandle};
+use storage::{
+    ClusterId, Completion, DataDir, OpenedStorage, Options, Snapshots, Table, Volume, WriterHandle,
+};
 use tempfile::TempDir;
 
 use crate::config::{Authorship, Publish};
@@ -177,7 +179,7 @@ impl Node {
     /// Returns a bootstrapped node that has applied its bootstrap entry.
     pub(super) fn founder() -> (Node, Log) {
         let dir = TempDir::new().expect("a folder");
-        form(dir.path(), 1, Some(&members(&[1])));
+        init_data_dir(dir.path(), 1, Some(&members(&[1])));
         let opened = open(dir.path());
         let mut entries = opened
             .reader
@@ -203,7 +205,7 @@ impl Node {
 
     /// Creates the data directory of a bootstrapped node, with a log that is committed but not yet applied.
     pub(super) fn write_founder(dir: &Path, behind_founding: &[Entry]) {
-        form(dir, 1, Some(&members(&[1])));
+        init_data_dir(dir, 1, Some(&members(&[1])));
         let unused = Arc::new(TempDir::new().expect("a folder"));
         let mut node = Node::start(open(dir), unused);
         let last = behind_founding.last().expect("entries");
@@ -223,12 +225,12 @@ impl Node {
     /// Returns a joining node, which has an empty log.
     pub(super) fn joining(id: u64) -> Node {
         let dir = TempDir::new().expect("a folder");
-        form(dir.path(), id, None);
+        init_data_dir(dir.path(), id, None);
         let opened = open(dir.path());
         Node::start(opened, Arc::new(dir))
     }
 
-    fn start(opened: Opened, dir: Arc<TempDir>) -> Node {
+    fn start(opened: OpenedStorage, dir: Arc<TempDir>) -> Node {
         let (completed, completions) = mpsc::channel();
         // The receiver is dropped only when the test ends.
         let writer = opened
@@ -276,7 +278,7 @@ impl Node {
         self.state().reader().clone()
     }
 
-    pub(super) fn folder(&self) -> &Path {
+    pub(super) fn data_dir(&self) -> &Path {
         self.dir.path()
     }
 
@@ -323,7 +325,7 @@ impl Node {
         let open = self.open.take().expect("open");
         open.writer.close();
         drop((open.state, open.snapshots));
-        let mut node = Node::start(open_again(dir.path()), dir);
+        let mut node = Node::start(reopen(dir.path()), dir);
         let stored = node.state().applied().id.index;
         let of_range = |entry: &&Entry| entry.index() > stored && entry.index() <= applied;
         let again: Vec<Entry> = log.entries.iter().filter(of_range).cloned().collect();
@@ -334,11 +336,11 @@ impl Node {
 
     /// Receives a snapshot in chunks and starts the log after it.
     pub(super) fn receive(&mut self, from: &Snapshots, meta: &SnapshotMeta) {
-        const PIECE: usize = 10_000;
+        const CHUNK_BYTES: usize = 10_000;
         let mut offset = 0;
         while offset < meta.size_bytes {
             let data = from
-                .read_chunk(meta, offset, PIECE)
+                .read_chunk(meta, offset, CHUNK_BYTES)
                 .expect("a piece")
                 .expect("the snapshot is there");
             let end = offset + data.len() as u64;
@@ -385,8 +387,8 @@ impl Node {
     }
 }
 
-fn form(dir: &Path, id: u64, founding: Option<&Configuration>) {
-    let mut folder = Folder::open(dir).expect("a folder");
+fn init_data_dir(dir: &Path, id: u64, founding: Option<&Configuration>) {
+    let mut folder = DataDir::open(dir).expect("a folder");
     let cluster_id = ClusterId(0x5eed);
     folder
         .begin(NodeId(id), Incarnation(id * 10), Some(cluster_id))
@@ -394,12 +396,12 @@ fn form(dir: &Path, id: u64, founding: Option<&Configuration>) {
     folder.finish(cluster_id, founding).expect("finishes");
 }
 
-pub(super) fn open(dir: &Path) -> Opened {
-    open_again(dir)
+pub(super) fn open(dir: &Path) -> OpenedStorage {
+    reopen(dir)
 }
 
 /// Reopens the directory and reports plenty of free space, regardless of the actual disk.
-fn open_again(dir: &Path) -> Opened {
+fn reopen(dir: &Path) -> OpenedStorage {
     let volume = Volume {
         free_bytes: 1 << 40,
         total_bytes: 1 << 41,
@@ -408,7 +410,7 @@ fn open_again(dir: &Path) -> Opened {
         space_probe: Some(Arc::new(move || Ok(volume))),
         ..Options::default()
     };
-    Folder::open(dir)
+    DataDir::open(dir)
         .expect("a folder")
         .start(options)
         .unwrap_or_else(|error| panic!("does not open: {error}"))

@@ -4,7 +4,7 @@ use raft::{Entry, EntryKind};
 
 use super::naming;
 use super::support::{Log, Node, Random, members, session};
-use crate::config::{Authorship, ConfigId, Expectation, Publish, Removal, Variant};
+use crate::config::{Authorship, ConfigId, Expectation, Publish, Removal, VersionSelector};
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
 use crate::state::Command;
@@ -44,11 +44,11 @@ impl Workload {
         }
     }
 
-    fn variant(&mut self) -> Variant {
+    fn variant(&mut self) -> VersionSelector {
         match self.random.below(10) {
-            0 => Variant::beta(self.random.word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
-            1 => Variant::tag(self.random.word(&["t1", "t2"])),
-            _ => Variant::Formal,
+            0 => VersionSelector::beta(self.random.word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
+            1 => VersionSelector::tag(self.random.word(&["t1", "t2"])),
+            _ => VersionSelector::Formal,
         }
     }
 
@@ -73,7 +73,7 @@ impl Workload {
         }
     }
 
-    fn wanted(&mut self) -> NamespaceData {
+    fn namespace_data(&mut self) -> NamespaceData {
         NamespaceData {
             id: NamespaceId::new(self.random.word(&["dev", "test", "public"])),
             name: format!("name {}", self.random.below(3)),
@@ -103,9 +103,9 @@ impl Workload {
                     authorship: self.authorship(),
                 }
             }
-            15 => Command::NamespaceCreate(self.wanted()),
-            16 => Command::NamespaceUpdate(self.wanted()),
-            17 => Command::NamespaceDelete(self.wanted().id),
+            15 => Command::NamespaceCreate(self.namespace_data()),
+            16 => Command::NamespaceUpdate(self.namespace_data()),
+            17 => Command::NamespaceDelete(self.namespace_data().id),
             18 => Command::RaiseFeatureLevel(self.random.below(2) as u32),
             _ => Command::TrimHistory {
                 before_ms: self.now_ms - 3 * DAY_MS,

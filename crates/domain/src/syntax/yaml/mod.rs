@@ -9,20 +9,20 @@
 mod parser;
 mod scanner;
 
-use super::Fault;
+use super::PositionedError;
 
 /// Position of a character.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Place {
+struct SourcePosition {
     /// Zero-based line.
     line: usize,
     /// Zero-based column.
     column: usize,
 }
 
-impl Place {
-    fn fault(self, why: impl Into<String>) -> Fault {
-        Fault {
+impl SourcePosition {
+    fn error(self, why: impl Into<String>) -> PositionedError {
+        PositionedError {
             line: self.line + 1,
             column: self.column + 1,
             why: why.into(),
@@ -30,10 +30,10 @@ impl Place {
     }
 }
 
-pub(super) fn check(text: &str) -> Result<(), Fault> {
+pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     if let Some((at, found)) = text.char_indices().find(|(_, found)| !is_printable(*found)) {
         let code = u32::from(found);
-        return Err(Fault::at(
+        return Err(PositionedError::at(
             text,
             at,
             format!("the character U+{code:04X} is not allowed"),

@@ -2,14 +2,14 @@
 
 use std::collections::HashSet;
 
-use super::Place;
+use super::SourcePosition;
 use super::scanner::{Scanner, Span, Style, Token};
-use crate::syntax::Fault;
+use crate::syntax::PositionedError;
 
 /// Maximum nesting depth. SnakeYAML rejects more than 50 levels.
 const DEPTH_MAX: usize = 1_000;
 
-type Result<T> = std::result::Result<T, Fault>;
+type Result<T> = std::result::Result<T, PositionedError>;
 
 /// Parser state: the construct expected next. The states to return to are on a stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,7 +136,7 @@ impl<'a> Parser<'a> {
             (Token::StreamEnd, _) => Ok(()),
             (other, place) => {
                 let found = other.name();
-                Err(place.fault(format!("expected the end of the document, found {found}")))
+                Err(place.error(format!("expected the end of the document, found {found}")))
             }
         }
     }
@@ -147,12 +147,12 @@ impl<'a> Parser<'a> {
             let (token, place) = self.scanner.peek()?;
             match token {
                 Token::Version(1) if !has_version => has_version = true,
-                Token::Version(_) if has_version => return Err(place.fault("a second %YAML")),
-                Token::Version(_) => return Err(place.fault("the YAML version must be 1.1")),
+                Token::Version(_) if has_version => return Err(place.error("a second %YAML")),
+                Token::Version(_) => return Err(place.error("the YAML version must be 1.1")),
                 Token::TagHandle(handle) => {
                     let handle = self.scanner.text(handle);
                     if !self.handles.insert(handle) {
-                        return Err(place.fault("duplicate tag handle"));
+                        return Err(place.error("duplicate tag handle"));
                     }
                 }
                 Token::Directive => {}
@@ -193,7 +193,7 @@ impl<'a> Parser<'a> {
                 }
             }
             (Token::BlockEnd, _) => Ok(()),
-            (other, place) => Err(misplaced(other, place, "a list item starting with `-`")),
+            (other, place) => Err(unexpected_token(other, place, "a list item starting with `-`")),
         }
     }
 
@@ -223,7 +223,7 @@ impl<'a> Parser<'a> {
                 self.mappings.pop();
                 Ok(())
             }
-            (other, place) => Err(misplaced(other, place, "a key")),
+            (other, place) => Err(unexpected_token(other, place, "a key")),
         }
     }
 
@@ -244,7 +244,7 @@ impl<'a> Parser<'a> {
     }
 
     fn flow_entry(&mut self, is_first: bool) -> Result<()> {
-        if !self.flow_goes_on(Token::FlowSequenceEnd, is_first)? {
+        if !self.flow_continues(Token::FlowSequenceEnd, is_first)? {
             return Ok(());
         }
         self.states.push(State::FlowEntry(false));
@@ -257,11 +257,11 @@ impl<'a> Parser<'a> {
     }
 
     /// Consumes a comma, unless this is the first entry. Returns false at the closing bracket, which is also consumed.
-    fn flow_goes_on(&mut self, end: Token, is_first: bool) -> Result<bool> {
+    fn flow_continues(&mut self, end: Token, is_first: bool) -> Result<bool> {
         let (mut next, place) = self.scanner.peek()?;
         if next != end && !is_first {
             if next != Token::FlowEntry {
-                return Err(misplaced(next, place, &format!("`,` or `{}`", end.name())));
+                return Err(unexpected_token(next, place, &format!("`,` or `{}`", end.name())));
             }
             self.scanner.take()?;
             next = self.next()?;
@@ -293,7 +293,7 @@ impl<'a> Parser<'a> {
 
     fn flow_key(&mut self, is_first: bool) -> Result<()> {
         self.end_merge();
-        if !self.flow_goes_on(Token::FlowMappingEnd, is_first)? {
+        if !self.flow_continues(Token::FlowMappingEnd, is_first)? {
             self.mappings.pop();
             return Ok(());
         }
@@ -327,7 +327,7 @@ impl<'a> Parser<'a> {
         if let (Token::Alias(name), place) = self.scanner.peek()? {
             self.scanner.take()?;
             if !self.anchors.contains(self.scanner.text(name)) {
-                return Err(place.fault("undefined anchor: quote the value if it is a string"));
+                return Err(place.error("undefined anchor: quote the value if it is a string"));
             }
             return Ok(());
         }
@@ -341,7 +341,7 @@ impl<'a> Parser<'a> {
             (Token::Scalar(style, span), _) => {
                 self.scanner.take()?;
                 return match is_key && !has_tag {
-                    true => self.note_key(style, span, place),
+                    true => self.record_key(style, span, place),
                     false => Ok(()),
                 };
             }
@@ -351,10 +351,10 @@ impl<'a> Parser<'a> {
             (Token::BlockMappingStart, Position::Block | Position::InMapping) => State::BlockKey,
             // Nothing follows the anchor or the tag: the value is empty.
             _ if has_properties => return Ok(()),
-            _ => return Err(misplaced(token, place, "a value")),
+            _ => return Err(unexpected_token(token, place, "a value")),
         };
         if self.states.len() >= DEPTH_MAX {
-            return Err(place.fault(format!("the values are nested more than {DEPTH_MAX} levels deep")));
+            return Err(place.error(format!("the values are nested more than {DEPTH_MAX} levels deep")));
         }
         self.scanner.take()?;
         if matches!(begun, State::FlowKey(_) | State::BlockKey) {
@@ -376,7 +376,7 @@ impl<'a> Parser<'a> {
                 (Token::Tag(handle), place) if !has_tag => {
                     let handle = self.scanner.text(handle);
                     if !matches!(handle, [] | ['!'] | ['!', '!']) && !self.handles.contains(handle) {
-                        return Err(place.fault("the tag handle is not declared by a %TAG directive"));
+                        return Err(place.error("the tag handle is not declared by a %TAG directive"));
                     }
                     has_tag = true;
                 }
@@ -387,7 +387,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Records a key of the innermost mapping.
-    fn note_key(&mut self, style: Style, span: Span, place: Place) -> Result<()> {
+    fn record_key(&mut self, style: Style, span: Span, place: SourcePosition) -> Result<()> {
         let text = self.scanner.text(span);
         let is_merged = self.merging > 0;
         let Some(mapping) = self.mappings.last_mut() else {
@@ -399,7 +399,7 @@ impl<'a> Parser<'a> {
                 self.merging += 1;
                 return Ok(());
             }
-            Style::Plain if may_be_no_text(text) => MappingKey::Other(text),
+            Style::Plain if may_be_non_string(text) => MappingKey::Other(text),
             Style::Single if text.contains(&'\'') => MappingKey::Escaped(style, text),
             Style::Double if text.contains(&'\\') => MappingKey::Escaped(style, text),
             Style::Plain | Style::Single | Style::Double => MappingKey::Text(text),
@@ -409,7 +409,7 @@ impl<'a> Parser<'a> {
             return Ok(());
         }
         let name: String = text.iter().take(100).collect();
-        Err(place.fault(format!("duplicate key {name} in this mapping")))
+        Err(place.error(format!("duplicate key {name} in this mapping")))
     }
 
     fn end_merge(&mut self) {
@@ -426,7 +426,7 @@ impl<'a> Parser<'a> {
 }
 
 /// Whether a plain scalar may resolve to a type other than string. `1` and `"1"` are different keys.
-fn may_be_no_text(text: &[char]) -> bool {
+fn may_be_non_string(text: &[char]) -> bool {
     const WORDS: [&str; 7] = ["yes", "no", "true", "false", "on", "off", "null"];
     let is = |word: &&str| {
         let same = text
@@ -438,7 +438,7 @@ fn may_be_no_text(text: &[char]) -> bool {
     text.first().is_none_or(|first| !first.is_alphabetic()) || WORDS.iter().any(is)
 }
 
-fn misplaced(found: Token, place: Place, expected: &str) -> Fault {
+fn unexpected_token(found: Token, place: SourcePosition, expected: &str) -> PositionedError {
     let found = found.name();
-    place.fault(format!("expected {expected}, found {found}"))
+    place.error(format!("expected {expected}, found {found}"))
 }

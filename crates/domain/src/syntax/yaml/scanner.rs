@@ -6,15 +6,15 @@
 
 use std::collections::VecDeque;
 
-use super::Place;
-use crate::syntax::Fault;
+use super::SourcePosition;
+use crate::syntax::PositionedError;
 
 /// Maximum length of a simple key, in characters.
 const SIMPLE_KEY_MAX: usize = 1_024;
 /// Sentinel for the end of input, which never contains this character.
 const END: char = '\0';
 
-type Result<T> = std::result::Result<T, Fault>;
+type Result<T> = std::result::Result<T, PositionedError>;
 
 /// The character range `begin..end`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,15 +99,15 @@ struct SimpleKey {
     /// Whether the line is invalid without a `:`.
     is_required: bool,
     at: usize,
-    place: Place,
+    place: SourcePosition,
 }
 
 pub(super) struct Scanner<'a> {
     chars: &'a [char],
     at: usize,
-    place: Place,
+    place: SourcePosition,
     /// Tokens that have not been consumed yet.
-    tokens: VecDeque<(Token, Place)>,
+    tokens: VecDeque<(Token, SourcePosition)>,
     taken: usize,
     is_done: bool,
     /// Number of open brackets.
@@ -173,7 +173,7 @@ impl<'a> Scanner<'a> {
         Scanner {
             chars,
             at: 0,
-            place: Place::default(),
+            place: SourcePosition::default(),
             tokens: VecDeque::new(),
             taken: 0,
             is_done: false,
@@ -192,7 +192,7 @@ impl<'a> Scanner<'a> {
 
     /// Returns the next token and its position without consuming it. At the end of input, keeps returning the end
     /// token.
-    pub(super) fn peek(&mut self) -> Result<(Token, Place)> {
+    pub(super) fn peek(&mut self) -> Result<(Token, SourcePosition)> {
         while self.needs_more()? {
             self.fetch()?;
         }
@@ -200,7 +200,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Consumes the next token.
-    pub(super) fn take(&mut self) -> Result<(Token, Place)> {
+    pub(super) fn take(&mut self) -> Result<(Token, SourcePosition)> {
         let next = self.peek()?;
         if self.tokens.pop_front().is_some() {
             self.taken += 1;
@@ -223,7 +223,7 @@ impl<'a> Scanner<'a> {
     fn fetch(&mut self) -> Result<()> {
         self.skip_to_token();
         self.drop_stale_keys()?;
-        self.unwind(self.column());
+        self.unwind_indent(self.column());
         let (found, next) = (self.char(0), self.char(1));
         let in_block = self.flow_level == 0;
         match found {
@@ -243,8 +243,8 @@ impl<'a> Scanner<'a> {
             '|' | '>' if in_block => self.block_scalar(),
             '\'' | '"' => self.quoted(found),
             _ if self.begins_plain(found, next) => self.plain(),
-            '\t' => Err(self.fault("a tab is not allowed here: indent with spaces")),
-            _ => Err(self.fault(format!("a value cannot start with `{found}`: quote it"))),
+            '\t' => Err(self.error("a tab is not allowed here: indent with spaces")),
+            _ => Err(self.error(format!("a value cannot start with `{found}`: quote it"))),
         }
     }
 
@@ -307,7 +307,7 @@ impl<'a> Scanner<'a> {
 
     fn check_not_required(key: SimpleKey) -> Result<()> {
         if key.is_required {
-            return Err(key.place.fault("missing `:` after this key"));
+            return Err(key.place.error("missing `:` after this key"));
         }
         Ok(())
     }
@@ -342,7 +342,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Ends the blocks that are indented more than `column`.
-    fn unwind(&mut self, column: isize) {
+    fn unwind_indent(&mut self, column: isize) {
         while self.flow_level == 0 && self.indent > column {
             self.indent = self.indents.pop().unwrap_or(-1);
             self.push(Token::BlockEnd);
@@ -350,7 +350,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Starts a block at this column, unless the current block is already there.
-    fn wind(&mut self, column: isize) -> bool {
+    fn push_indent(&mut self, column: isize) -> bool {
         let is_deeper = self.indent < column;
         if is_deeper {
             self.indents.push(self.indent);
@@ -360,7 +360,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn end(&mut self) -> Result<()> {
-        self.unwind(-1);
+        self.unwind_indent(-1);
         self.drop_key()?;
         self.keys.clear();
         self.push(Token::StreamEnd);
@@ -369,7 +369,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn document_mark(&mut self, found: char) -> Result<()> {
-        self.unwind(-1);
+        self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
         self.push(if found == '-' {
@@ -391,7 +391,7 @@ impl<'a> Scanner<'a> {
 
     fn flow_end(&mut self, token: Token) -> Result<()> {
         if self.flow_level == 0 {
-            return Err(self.fault(format!("unmatched `{}`", token.name())));
+            return Err(self.error(format!("unmatched `{}`", token.name())));
         }
         self.drop_key()?;
         self.flow_level -= 1;
@@ -410,9 +410,9 @@ impl<'a> Scanner<'a> {
     fn block_entry(&mut self) -> Result<()> {
         if self.flow_level == 0 {
             if !self.allows_key {
-                return Err(self.fault("a list item is not allowed here"));
+                return Err(self.error("a list item is not allowed here"));
             }
-            if self.wind(self.column()) {
+            if self.push_indent(self.column()) {
                 self.push(Token::BlockSequenceStart);
             }
         }
@@ -436,7 +436,7 @@ impl<'a> Scanner<'a> {
         if let Some(key) = self.take_key() {
             let number = key.token.saturating_sub(self.taken).min(self.tokens.len());
             self.tokens.insert(number, (Token::Key, key.place));
-            if self.flow_level == 0 && self.wind(signed(key.place.column)) {
+            if self.flow_level == 0 && self.push_indent(signed(key.place.column)) {
                 self.tokens.insert(number, (Token::BlockMappingStart, key.place));
             }
             self.allows_key = false;
@@ -452,9 +452,9 @@ impl<'a> Scanner<'a> {
 
     fn begin_mapping(&mut self, otherwise: &str) -> Result<()> {
         if !self.allows_key {
-            return Err(self.fault(otherwise));
+            return Err(self.error(otherwise));
         }
-        if self.wind(self.column()) {
+        if self.push_indent(self.column()) {
             self.push(Token::BlockMappingStart);
         }
         Ok(())
@@ -462,14 +462,14 @@ impl<'a> Scanner<'a> {
 
     /// Scans a directive: `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
     fn directive(&mut self) -> Result<()> {
-        self.unwind(-1);
+        self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
         let place = self.place;
         self.forward(1);
         let name = self.skip_while(is_word);
         if name.begin == name.end || !is_blank(self.char(0)) {
-            return Err(self.fault("expected a directive name"));
+            return Err(self.error("expected a directive name"));
         }
         self.skip_while(is_white);
         let token = match self.text(name) {
@@ -491,7 +491,7 @@ impl<'a> Scanner<'a> {
         let minor = self.skip_while(char::is_numeric);
         let is_number = |span: Span| (1..=3).contains(&(span.end - span.begin));
         if dot != '.' || !is_number(major) || !is_number(minor) || !is_blank(self.char(0)) {
-            return Err(self.fault("expected a version such as 1.1"));
+            return Err(self.error("expected a version such as 1.1"));
         }
         let digits = self.text(major).iter();
         let major = digits.fold(0, |all, digit| all * 10 + digit.to_digit(10).unwrap_or_default());
@@ -501,12 +501,12 @@ impl<'a> Scanner<'a> {
     fn tag_handle_directive(&mut self) -> Result<Token> {
         let handle = self.tag_handle()?;
         if !is_white(self.char(0)) {
-            return Err(self.fault("expected a space after the tag handle"));
+            return Err(self.error("expected a space after the tag handle"));
         }
         self.skip_while(is_white);
         self.uri()?;
         if !is_blank(self.char(0)) {
-            return Err(self.fault("expected the end of the directive"));
+            return Err(self.error("expected the end of the directive"));
         }
         Ok(Token::TagHandle(handle))
     }
@@ -518,7 +518,7 @@ impl<'a> Scanner<'a> {
             self.skip_line();
         }
         if self.char(0) != END && !self.line_break() {
-            return Err(self.fault("expected the end of the line"));
+            return Err(self.error("expected the end of the line"));
         }
         Ok(())
     }
@@ -535,7 +535,7 @@ impl<'a> Scanner<'a> {
         let next = self.char(0);
         let may_follow = is_blank(next) || matches!(next, '?' | ':' | ',' | ']' | '}' | '%' | '@' | '`');
         if name.begin == name.end || !may_follow {
-            return Err(self.fault(format!("`{indicator}` starts an anchor name: quote the value")));
+            return Err(self.error(format!("`{indicator}` starts an anchor name: quote the value")));
         }
         let token = if indicator == '*' {
             Token::Alias(name)
@@ -555,7 +555,7 @@ impl<'a> Scanner<'a> {
             self.forward(2);
             self.uri()?;
             if self.char(0) != '>' {
-                return Err(self.fault("expected `>` after the tag"));
+                return Err(self.error("expected `>` after the tag"));
             }
             self.forward(1);
         } else if is_blank(next) {
@@ -571,7 +571,7 @@ impl<'a> Scanner<'a> {
             self.uri()?;
         }
         if !is_blank(self.char(0)) {
-            return Err(self.fault("expected a space after the tag"));
+            return Err(self.error("expected a space after the tag"));
         }
         self.tokens.push_back((Token::Tag(handle), place));
         Ok(())
@@ -585,12 +585,12 @@ impl<'a> Scanner<'a> {
         if !is_white(self.char(0)) {
             self.skip_while(is_word);
             if self.char(0) != '!' {
-                return Err(self.fault("expected `!`"));
+                return Err(self.error("expected `!`"));
             }
             self.forward(1);
         }
         if !is_begun {
-            return Err(self.fault("a tag must start with `!`"));
+            return Err(self.error("a tag must start with `!`"));
         }
         Ok(Span { begin, end: self.at })
     }
@@ -598,7 +598,7 @@ impl<'a> Scanner<'a> {
     fn uri(&mut self) -> Result<()> {
         let uri = self.skip_while(is_uri);
         if uri.begin == uri.end {
-            return Err(self.fault("expected a tag name"));
+            return Err(self.error("expected a tag name"));
         }
         let mut escapes = self.text(uri).split(|found| *found == '%').skip(1);
         // A sign is accepted in place of the first digit.
@@ -611,7 +611,7 @@ impl<'a> Scanner<'a> {
         if escapes.all(is_escape) {
             return Ok(());
         }
-        Err(self.fault("a `%` must be followed by two hexadecimal digits"))
+        Err(self.error("a `%` must be followed by two hexadecimal digits"))
     }
 
     /// Scans a block scalar: the indented lines after `|` or `>`.
@@ -646,12 +646,12 @@ impl<'a> Scanner<'a> {
             match found.to_digit(10) {
                 Some(digit @ 1..) if given.is_none() => given = usize::try_from(digit).ok(),
                 None if !has_sign => has_sign = true,
-                _ => return Err(self.fault("expected an indentation indicator from 1 to 9")),
+                _ => return Err(self.error("expected an indentation indicator from 1 to 9")),
             }
             self.forward(1);
         }
         if !is_blank(self.char(0)) {
-            return Err(self.fault("the content of a block scalar must start on the next line"));
+            return Err(self.error("the content of a block scalar must start on the next line"));
         }
         Ok(given)
     }
@@ -689,7 +689,7 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         while self.char(0) != quote || (quote == '\'' && self.char(1) == quote) {
             match self.char(0) {
-                END => return Err(place.fault("missing closing quote")),
+                END => return Err(place.error("missing closing quote")),
                 '\\' if quote == '"' => self.escape()?,
                 '\'' if quote == '\'' => self.forward(2),
                 _ if self.line_break() => self.check_no_document_mark()?,
@@ -709,7 +709,7 @@ impl<'a> Scanner<'a> {
 
     fn check_no_document_mark(&self) -> Result<()> {
         if self.is_document_mark() {
-            return Err(self.fault("unexpected end of document in a quoted string"));
+            return Err(self.error("unexpected end of document in a quoted string"));
         }
         Ok(())
     }
@@ -725,7 +725,7 @@ impl<'a> Scanner<'a> {
             END => return Ok(()),
             _ if self.line_break() => return self.check_no_document_mark(),
             other => {
-                return Err(self.fault(format!(
+                return Err(self.error(format!(
                     "unknown escape sequence `\\{other}`: use `\\\\` or single quotes"
                 )));
             }
@@ -738,7 +738,7 @@ impl<'a> Scanner<'a> {
         });
         let is_char = code.len() == digits && number.is_some_and(|number| number <= u32::from(char::MAX));
         if !is_char {
-            return Err(self.fault(format!("expected {digits} hexadecimal digits")));
+            return Err(self.error(format!("expected {digits} hexadecimal digits")));
         }
         self.forward(digits);
         Ok(())
@@ -765,7 +765,7 @@ impl<'a> Scanner<'a> {
             }
         }
         if span.begin == span.end {
-            return Err(place.fault("expected a value"));
+            return Err(place.error("expected a value"));
         }
         let style = if is_long { Style::Long } else { Style::Plain };
         self.tokens.push_back((Token::Scalar(style, span), place));
@@ -878,8 +878,8 @@ impl<'a> Scanner<'a> {
         signed(self.place.column)
     }
 
-    fn fault(&self, why: impl Into<String>) -> Fault {
-        self.place.fault(why)
+    fn error(&self, why: impl Into<String>) -> PositionedError {
+        self.place.error(why)
     }
 }
 

@@ -7,7 +7,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use super::*;
 
 #[test]
-fn calls_survive_the_wire() {
+fn calls_round_trip() {
     let calls = [
         Call::Join(member(3)),
         Call::Status,
@@ -25,14 +25,14 @@ fn calls_survive_the_wire() {
 }
 
 #[test]
-fn answers_survive_the_wire() {
+fn replies_round_trip() {
     for reply in replies() {
         assert_eq!(CallReply::decode(&reply.encode()), Ok(reply));
     }
 }
 
 #[test]
-fn damaged_calls_and_answers_are_refused_without_a_panic() {
+fn corrupt_calls_and_replies_are_rejected_without_panic() {
     for seed in 0..2_000 {
         let mut random = StdRng::seed_from_u64(seed);
         let replies = replies();
@@ -48,7 +48,7 @@ fn damaged_calls_and_answers_are_refused_without_a_panic() {
 }
 
 #[test]
-fn what_is_newer_is_told_from_what_is_wrong() {
+fn unknown_call_is_distinguished_from_malformed_call() {
     assert_eq!(Call::decode(&[]), Err(CallDecodeError::Unknown));
     // Field 99, empty.
     assert_eq!(Call::decode(&[0x9a, 0x06, 0x00]), Err(CallDecodeError::Unknown));
@@ -81,7 +81,7 @@ fn what_is_newer_is_told_from_what_is_wrong() {
     .encode_to_vec();
     assert_eq!(
         CallReply::decode(&newer),
-        Ok(CallReply::refused(WhyRefused::Unavailable, "because"))
+        Ok(CallReply::rejected(CallRejectionReason::Unavailable, "because"))
     );
 }
 
@@ -91,16 +91,16 @@ fn replies() -> Vec<CallReply> {
         index: Index(8),
     };
     let whys = [
-        WhyRefused::NotLeader(None),
-        WhyRefused::NotLeader(Some(member(2))),
-        WhyRefused::Core(Refusal::OtherIncarnation(NodeId(3))),
-        WhyRefused::Unavailable,
-        WhyRefused::NotAllowed,
-        WhyRefused::UnknownCall,
+        CallRejectionReason::NotLeader(None),
+        CallRejectionReason::NotLeader(Some(member(2))),
+        CallRejectionReason::Core(Refusal::OtherIncarnation(NodeId(3))),
+        CallRejectionReason::Unavailable,
+        CallRejectionReason::NotAllowed,
+        CallRejectionReason::UnknownCall,
     ];
     let mut replies: Vec<CallReply> = whys
         .into_iter()
-        .map(|why| CallReply::refused(why, "a sentence"))
+        .map(|why| CallReply::rejected(why, "a sentence"))
         .collect();
     replies.extend([
         CallReply::Done(MembershipChange::default()),
@@ -110,7 +110,7 @@ fn replies() -> Vec<CallReply> {
             cluster_id: Some(ClusterId(7)),
             configuration: configuration(),
         }),
-        CallReply::Presence(Presence {
+        CallReply::Presence(NodePresence {
             identity: identity(),
             configuration: configuration(),
         }),
@@ -121,7 +121,7 @@ fn replies() -> Vec<CallReply> {
             failure: Some("the log: a sync failed".to_owned()),
             warnings: vec!["two processes run as node 2".to_owned()],
             notices: vec!["a certificate ends".to_owned()],
-            shares: vec![Share::new(Share::CONNECTIONS, 3, 4)],
+            shares: vec![LimitUsage::new(LimitUsage::CONNECTIONS, 3, 4)],
             dns: Some("*.nacos at 127.0.0.1:5353, for namespace public".to_owned()),
             replica_state: Some(ReplicaState::Lagging),
             quarantined_logs: vec![QuarantinedLog {

@@ -8,36 +8,43 @@ use super::*;
 const CLUSTER: ClusterId = ClusterId(0xc1);
 
 #[test]
-fn both_sides_learn_who_the_other_is() {
+fn both_sides_learn_peer_identity() {
     let token = ClusterToken::new("secret");
-    let (verdict, answer) = meet(
+    let (verdict, answer) = run_handshake(
         &token,
         &token,
-        Kind::Member,
+        CallerKind::Member,
         &node(1),
-        Target::default(),
+        ExpectedPeer::default(),
         &node(2),
     );
     assert_eq!(verdict.result, Ok(VERSION));
-    assert_eq!(verdict.caller, Some((Kind::Member, node(1), Target::default())));
+    assert_eq!(
+        verdict.caller,
+        Some((CallerKind::Member, node(1), ExpectedPeer::default()))
+    );
     assert_eq!(answer, Ok((VERSION, node(2))));
 }
 
 #[test]
-fn a_wrong_or_missing_token_is_told_without_parsing_anything() {
+fn wrong_or_missing_token_is_reported_before_parsing() {
     let (set, unset) = (ClusterToken::new("secret"), ClusterToken::unset());
     let cases = [
-        (ClusterToken::new("guess"), set.clone(), Refused::TokenWrong),
-        (unset.clone(), set.clone(), Refused::TokenMissing),
-        (set, unset, Refused::TokenUnset),
+        (
+            ClusterToken::new("guess"),
+            set.clone(),
+            HandshakeRejection::TokenWrong,
+        ),
+        (unset.clone(), set.clone(), HandshakeRejection::TokenMissing),
+        (set, unset, HandshakeRejection::TokenUnset),
     ];
     for (caller, door, expected) in cases {
-        let (verdict, answer) = meet(
+        let (verdict, answer) = run_handshake(
             &caller,
             &door,
-            Kind::Member,
+            CallerKind::Member,
             &node(1),
-            Target::default(),
+            ExpectedPeer::default(),
             &node(2),
         );
         assert_eq!(verdict.caller, None);
@@ -47,38 +54,50 @@ fn a_wrong_or_missing_token_is_told_without_parsing_anything() {
 }
 
 #[test]
-fn a_proof_without_sense_is_refused() {
+fn valid_proof_of_malformed_hello_is_rejected() {
     let token = ClusterToken::new("secret");
     let challenge = fresh_nonce();
     for hello in [&b"\xff\xff"[..], b""] {
         let hello = Bytes::copy_from_slice(hello);
         let proof = token.caller_proof(&challenge, &hello);
-        let verdict = judge(&token, &node(2), &challenge, &proof, &hello);
-        assert_eq!(verdict.result, Err(Refused::Malformed));
+        let verdict = verify(&token, &node(2), &challenge, &proof, &hello);
+        assert_eq!(verdict.result, Err(HandshakeRejection::Malformed));
     }
 }
 
 #[test]
-fn a_hello_is_worth_nothing_at_the_next_challenge() {
+fn hello_is_invalid_for_another_challenge() {
     let token = ClusterToken::new("secret");
-    let (frame, _) = Caller::answer(&token, fresh_nonce(), Kind::Member, &node(1), Target::default());
+    let (frame, _) = ClientHandshake::respond(
+        &token,
+        fresh_nonce(),
+        CallerKind::Member,
+        &node(1),
+        ExpectedPeer::default(),
+    );
     let Frame::Hello(proof, hello) = frame else {
         panic!("not a hello")
     };
-    let verdict = judge(&token, &node(2), &fresh_nonce(), &proof, &hello);
-    assert_eq!(verdict.result, Err(Refused::TokenWrong));
+    let verdict = verify(&token, &node(2), &fresh_nonce(), &proof, &hello);
+    assert_eq!(verdict.result, Err(HandshakeRejection::TokenWrong));
 }
 
 #[test]
-fn a_proof_handed_back_to_its_maker_is_worth_nothing() {
+fn reflected_handshake_proof_is_rejected() {
     let token = ClusterToken::new("secret");
     let challenge = fresh_nonce();
-    let (frame, caller) = Caller::answer(&token, challenge, Kind::Member, &node(1), Target::default());
+    let (frame, caller) = ClientHandshake::respond(
+        &token,
+        challenge,
+        CallerKind::Member,
+        &node(1),
+        ExpectedPeer::default(),
+    );
     let Frame::Hello(proof, hello) = frame else {
         panic!("not a hello")
     };
     assert_eq!(
-        caller.judge(Frame::Answer(proof, hello)),
+        caller.verify(Frame::Answer(proof, hello)),
         Err(HandshakeError::Unproved)
     );
     let forged = pb::Answer {
@@ -86,20 +105,20 @@ fn a_proof_handed_back_to_its_maker_is_worth_nothing() {
     };
     let forged = Bytes::from(forged.encode_to_vec());
     assert_eq!(
-        caller.judge(Frame::Answer([0; 32], forged)),
+        caller.verify(Frame::Answer([0; 32], forged)),
         Err(HandshakeError::Unproved)
     );
 }
 
 /// The address was reused, the data directory was restored elsewhere, or the node has lost its data.
 #[test]
-fn whoever_is_not_the_one_meant_is_refused_with_its_reason() {
+fn identity_mismatch_is_rejected_with_reason() {
     let incarnation = |of: u64| Some(Incarnation(of));
-    let target = |node_id, incarnation| Target {
+    let target = |node_id, incarnation| ExpectedPeer {
         cluster_id: Some(CLUSTER),
         node_id: Some(node_id),
         incarnation,
-        ..Target::default()
+        ..ExpectedPeer::default()
     };
     let mut stranger = node(1);
     stranger.cluster_id = Some(ClusterId(0xbad));
@@ -109,7 +128,7 @@ fn whoever_is_not_the_one_meant_is_refused_with_its_reason() {
         (
             node(1),
             target(NodeId(3), None),
-            Refused::OtherNode {
+            HandshakeRejection::OtherNode {
                 expected: NodeId(3),
                 found: NodeId(2),
             },
@@ -117,7 +136,7 @@ fn whoever_is_not_the_one_meant_is_refused_with_its_reason() {
         (
             node(1),
             target(NodeId(2), incarnation(9)),
-            Refused::OtherIncarnation {
+            HandshakeRejection::OtherIncarnation {
                 node: NodeId(2),
                 expected: Incarnation(9),
                 found: Incarnation(102),
@@ -125,58 +144,65 @@ fn whoever_is_not_the_one_meant_is_refused_with_its_reason() {
         ),
         (
             stranger,
-            Target {
+            ExpectedPeer {
                 cluster_id: Some(ClusterId(0xbad)),
-                ..Target::default()
+                ..ExpectedPeer::default()
             },
-            Refused::OtherCluster {
+            HandshakeRejection::OtherCluster {
                 ours: Some(ClusterId(0xbad)),
                 theirs: Some(CLUSTER),
                 node: NodeId(2),
             },
         ),
-        (node(2), target(NodeId(2), None), Refused::SameNode(NodeId(2))),
+        (
+            node(2),
+            target(NodeId(2), None),
+            HandshakeRejection::SameNode(NodeId(2)),
+        ),
     ];
     let token = ClusterToken::new("secret");
     for (caller, target, expected) in cases {
-        let (verdict, answer) = meet(&token, &token, Kind::Member, &caller, target, &node(2));
+        let (verdict, answer) = run_handshake(&token, &token, CallerKind::Member, &caller, target, &node(2));
         assert_eq!(verdict.result, Err(expected.clone()));
         assert_eq!(
             verdict.caller,
-            Some((Kind::Member, caller, target)),
+            Some((CallerKind::Member, caller, target)),
             "the owner is told who came"
         );
         assert_eq!(answer, Err(HandshakeError::Refused(expected)));
     }
-    let (verdict, _) = meet(
+    let (verdict, _) = run_handshake(
         &token,
         &token,
-        Kind::Member,
+        CallerKind::Member,
         &outside,
-        Target::default(),
+        ExpectedPeer::default(),
         &node(2),
     );
-    assert!(matches!(verdict.result, Err(Refused::OtherCluster { .. })));
+    assert!(matches!(
+        verdict.result,
+        Err(HandshakeRejection::OtherCluster { .. })
+    ));
 }
 
 #[test]
-fn a_node_without_a_cluster_lets_nobody_in_but_learns_who_came() {
+fn node_without_cluster_rejects_callers_but_learns_their_identity() {
     let token = ClusterToken::new("secret");
     let mut founder = node(2);
     founder.cluster_id = None;
-    let target = Target {
+    let target = ExpectedPeer {
         cluster_id: Some(CLUSTER),
         node_id: Some(NodeId(2)),
         incarnation: None,
-        ..Target::default()
+        ..ExpectedPeer::default()
     };
-    let (verdict, answer) = meet(&token, &token, Kind::Member, &node(1), target, &founder);
-    let expected = Refused::NotFormed {
+    let (verdict, answer) = run_handshake(&token, &token, CallerKind::Member, &node(1), target, &founder);
+    let expected = HandshakeRejection::NotFormed {
         node: NodeId(2),
         incarnation: Incarnation(102),
     };
     assert_eq!(verdict.result, Err(expected.clone()));
-    assert_eq!(verdict.caller, Some((Kind::Member, node(1), target)));
+    assert_eq!(verdict.caller, Some((CallerKind::Member, node(1), target)));
     assert_eq!(answer, Err(HandshakeError::Refused(expected)));
 }
 
@@ -185,24 +211,28 @@ fn joiners_and_operators_need_no_cluster_id() {
     let token = ClusterToken::new("secret");
     let mut joiner = node(3);
     joiner.cluster_id = None;
-    for (kind, caller) in [(Kind::Joiner, joiner), (Kind::Operator, Identity::operator())] {
-        let (verdict, answer) = meet(&token, &token, kind, &caller, Target::default(), &node(2));
+    for (kind, caller) in [
+        (CallerKind::Joiner, joiner),
+        (CallerKind::Operator, Identity::operator()),
+    ] {
+        let (verdict, answer) =
+            run_handshake(&token, &token, kind, &caller, ExpectedPeer::default(), &node(2));
         assert_eq!(verdict.result, Ok(VERSION));
         assert_eq!(answer, Ok((VERSION, node(2))));
     }
 }
 
 #[test]
-fn the_caller_does_not_believe_a_door_that_is_not_the_one_meant() {
+fn caller_rejects_unexpected_server() {
     let token = ClusterToken::new("secret");
-    let target = Target {
+    let target = ExpectedPeer {
         cluster_id: Some(CLUSTER),
         node_id: Some(NodeId(3)),
         incarnation: None,
-        ..Target::default()
+        ..ExpectedPeer::default()
     };
     let challenge = fresh_nonce();
-    let (frame, caller) = Caller::answer(&token, challenge, Kind::Member, &node(1), target);
+    let (frame, caller) = ClientHandshake::respond(&token, challenge, CallerKind::Member, &node(1), target);
     let Frame::Hello(_, hello) = frame else {
         panic!("not a hello")
     };
@@ -216,24 +246,24 @@ fn the_caller_does_not_believe_a_door_that_is_not_the_one_meant() {
         }
         .encode_to_vec(),
     );
-    let proof = token.door_proof(&challenge, &hello, &answer);
-    let expected = Refused::OtherNode {
+    let proof = token.server_proof(&challenge, &hello, &answer);
+    let expected = HandshakeRejection::OtherNode {
         expected: NodeId(3),
         found: NodeId(2),
     };
     assert_eq!(
-        caller.judge(Frame::Answer(proof, answer)),
+        caller.verify(Frame::Answer(proof, answer)),
         Err(HandshakeError::Refused(expected))
     );
 }
 
 #[test]
-fn frames_survive_any_cut_and_garbage_is_refused() {
+fn frames_decode_at_any_split_and_garbage_is_rejected() {
     let frames = [
         Frame::Challenge([7; 32]),
         Frame::Hello([1; 32], Bytes::from_static(b"hello")),
         Frame::Answer([2; 32], Bytes::new()),
-        Frame::Refused(Refused::TokenMissing),
+        Frame::Refused(HandshakeRejection::TokenMissing),
     ];
     for frame in frames {
         let bytes = frame.to_bytes();
@@ -268,25 +298,25 @@ fn node(id: u64) -> Identity {
 }
 
 /// Runs one handshake, with the frames passed as bytes.
-fn meet(
+fn run_handshake(
     caller_token: &ClusterToken,
     door_token: &ClusterToken,
-    kind: Kind,
+    kind: CallerKind,
     caller: &Identity,
-    target: Target,
+    target: ExpectedPeer,
     door: &Identity,
 ) -> (HandshakeResult, Result<(u32, Identity), HandshakeError>) {
     let challenge = fresh_nonce();
-    let (hello, caller) = Caller::answer(caller_token, challenge, kind, caller, target);
-    let Frame::Hello(proof, hello) = over_the_wire(&hello) else {
+    let (hello, caller) = ClientHandshake::respond(caller_token, challenge, kind, caller, target);
+    let Frame::Hello(proof, hello) = round_trip(&hello) else {
         panic!("not a hello")
     };
-    let verdict = judge(door_token, door, &challenge, &proof, &hello);
-    let answer = caller.judge(over_the_wire(&verdict.reply));
+    let verdict = verify(door_token, door, &challenge, &proof, &hello);
+    let answer = caller.verify(round_trip(&verdict.reply));
     (verdict, answer)
 }
 
-fn over_the_wire(frame: &Frame) -> Frame {
+fn round_trip(frame: &Frame) -> Frame {
     Frame::take(&mut BytesMut::from(&frame.to_bytes()[..]))
         .unwrap()
         .unwrap()

@@ -7,21 +7,21 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 
 use super::super::limits::LINK_FRAME_BYTES_MAX;
-use super::FrameRefused;
+use super::FrameRejected;
 
 /// Memory overhead counted for each frame: the length field and the queue entry.
-const FRAME_WEIGHT_BYTES: usize = 40;
+const FRAME_OVERHEAD_BYTES: usize = 40;
 
 /// Frames in sending order, limited by their total size. The queue has a single consumer.
 #[derive(Debug)]
 pub(super) struct FrameQueue {
     bytes_max: usize,
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<QueuedFrames>,
     filled: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct QueuedFrames {
     frames: VecDeque<Bytes>,
     /// Size of `frames`, plus frames that were dequeued but not yet written to the connection.
     bytes: usize,
@@ -37,11 +37,11 @@ impl FrameQueue {
         }
     }
 
-    pub(super) fn push(&self, frame: Bytes) -> Result<(), FrameRefused> {
+    pub(super) fn push(&self, frame: Bytes) -> Result<(), FrameRejected> {
         let mut waiting = self.lock();
         let bytes = waiting.bytes + weight_bytes(&frame);
         if waiting.closed || bytes > self.bytes_max || frame.len() > LINK_FRAME_BYTES_MAX {
-            return Err(FrameRefused);
+            return Err(FrameRejected);
         }
         waiting.bytes = bytes;
         waiting.frames.push_back(frame);
@@ -54,7 +54,7 @@ impl FrameQueue {
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub(super) async fn filled(&self) {
+    pub(super) async fn wait_non_empty(&self) {
         // The notification may come from an earlier push whose frame was already taken.
         while self.lock().frames.is_empty() {
             self.filled.notified().await;
@@ -62,7 +62,7 @@ impl FrameQueue {
     }
 
     /// Dequeues frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
-    /// limit until [`FrameQueue::gave`] is called.
+    /// limit until [`FrameQueue::release`] is called.
     pub(super) fn take(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
         let mut waiting = self.lock();
         let mut taken = 0;
@@ -78,7 +78,7 @@ impl FrameQueue {
     }
 
     /// Releases the capacity of dequeued frames after they were written to the connection.
-    pub(super) fn gave(&self, taken: usize) {
+    pub(super) fn release(&self, taken: usize) {
         let mut waiting = self.lock();
         waiting.bytes = waiting.bytes.saturating_sub(taken);
     }
@@ -99,7 +99,7 @@ impl FrameQueue {
         drop(dropped);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn lock(&self) -> MutexGuard<'_, QueuedFrames> {
         self.waiting
             .lock()
             .unwrap_or_else(|poisoned| poisoned.into_inner())
@@ -107,7 +107,7 @@ impl FrameQueue {
 }
 
 fn weight_bytes(frame: &Bytes) -> usize {
-    frame.len() + FRAME_WEIGHT_BYTES
+    frame.len() + FRAME_OVERHEAD_BYTES
 }
 
 #[cfg(test)]
@@ -115,36 +115,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_waits_is_bounded_until_the_connection_has_it() {
+    fn frames_count_towards_limit_until_written() {
         let queue = FrameQueue::new(1_000);
         let frame = Bytes::from_static(&[1; 460]);
         assert_eq!(queue.push(frame.clone()), Ok(()));
         assert_eq!(queue.push(frame.clone()), Ok(()));
         assert_eq!(
             queue.push(Bytes::new()),
-            Err(FrameRefused),
+            Err(FrameRejected),
             "an empty frame counts, too"
         );
         let mut taken = Vec::new();
         let bytes = queue.take(&mut taken, 600);
         assert_eq!((taken.len(), bytes, queue.bytes()), (1, 500, 1_000));
-        assert_eq!(queue.push(Bytes::new()), Err(FrameRefused), "still on its way");
-        queue.gave(bytes);
+        assert_eq!(queue.push(Bytes::new()), Err(FrameRejected), "still on its way");
+        queue.release(bytes);
         assert_eq!(queue.push(frame.clone()), Ok(()));
         assert_eq!(queue.take(&mut taken, 1), 500, "one alone may be larger");
         queue.close();
-        assert_eq!(queue.push(Bytes::new()), Err(FrameRefused));
+        assert_eq!(queue.push(Bytes::new()), Err(FrameRejected));
         assert_eq!((queue.take(&mut taken, 1_000), queue.bytes()), (0, 0));
-        queue.gave(500);
+        queue.release(500);
         assert_eq!(queue.bytes(), 0);
     }
 
     #[test]
-    fn a_frame_longer_than_any_may_be_is_not_taken() {
+    fn oversized_frame_is_rejected() {
         let queue = FrameQueue::new(usize::MAX);
         let longest = Bytes::from(vec![0; LINK_FRAME_BYTES_MAX]);
         assert_eq!(queue.push(longest), Ok(()));
         let longer = Bytes::from(vec![0; LINK_FRAME_BYTES_MAX + 1]);
-        assert_eq!(queue.push(longer), Err(FrameRefused));
+        assert_eq!(queue.push(longer), Err(FrameRejected));
     }
 }

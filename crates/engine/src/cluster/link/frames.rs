@@ -10,26 +10,26 @@ pub(super) const LENGTH_BYTES: usize = 4;
 /// The length field of a frame exceeds [`LINK_FRAME_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the frame exceeds 64 MiB")]
-pub(super) struct TooLong;
+pub(super) struct FrameTooLong;
 
 /// Frame decoder that buffers an incomplete frame between chunks.
 #[derive(Debug, Default)]
-pub(super) struct Frames {
+pub(super) struct LinkFrameDecoder {
     /// Received part of the frame, including its length field. The buffer grows with the received bytes, not with the
     /// announced length, so a peer cannot cause a large allocation by announcing one.
     partial: BytesMut,
 }
 
-impl Frames {
+impl LinkFrameDecoder {
     /// Removes the next frame from `chunk`; `None` when the chunk is exhausted.
     ///
     /// A frame that is contained in one chunk is not copied, and keeps the memory of the entire chunk alive. Copy any
     /// part that is retained for a long time.
-    pub(super) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, TooLong> {
+    pub(super) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, FrameTooLong> {
         if self.partial.is_empty()
             && let Some(length) = chunk.first_chunk::<LENGTH_BYTES>()
         {
-            let length = checked(length)?;
+            let length = checked_length(length)?;
             if chunk.len() >= LENGTH_BYTES + length {
                 chunk.advance(LENGTH_BYTES);
                 return Ok(Some(chunk.split_to(length)));
@@ -38,7 +38,7 @@ impl Frames {
         loop {
             let missing = match self.partial.first_chunk::<LENGTH_BYTES>() {
                 None => LENGTH_BYTES - self.partial.len(),
-                Some(length) => LENGTH_BYTES + checked(length)? - self.partial.len(),
+                Some(length) => LENGTH_BYTES + checked_length(length)? - self.partial.len(),
             };
             if missing == 0 {
                 let mut frame = std::mem::take(&mut self.partial).freeze();
@@ -54,10 +54,10 @@ impl Frames {
     }
 }
 
-fn checked(length: &[u8; LENGTH_BYTES]) -> Result<usize, TooLong> {
+fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, FrameTooLong> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > LINK_FRAME_BYTES_MAX {
-        return Err(TooLong);
+        return Err(FrameTooLong);
     }
     Ok(length)
 }
@@ -76,11 +76,11 @@ mod tests {
     }
 
     #[test]
-    fn frames_survive_any_cut() {
+    fn frames_decode_at_any_split() {
         let sent: [&[u8]; 5] = [b"one", b"", b"three", &[7; 300], b""];
         let bytes = stream(&sent);
         for size in 1..=bytes.len() {
-            let mut frames = Frames::default();
+            let mut frames = LinkFrameDecoder::default();
             let mut received = Vec::new();
             for piece in bytes.chunks(size) {
                 let mut chunk = Bytes::copy_from_slice(piece);
@@ -95,17 +95,20 @@ mod tests {
     }
 
     #[test]
-    fn a_length_alone_takes_no_memory_and_a_wrong_one_is_refused() {
-        let mut frames = Frames::default();
+    fn length_prefix_allocates_nothing_and_invalid_length_is_rejected() {
+        let mut frames = LinkFrameDecoder::default();
         let longest = (LINK_FRAME_BYTES_MAX as u32).to_be_bytes();
         assert_eq!(frames.next(&mut Bytes::copy_from_slice(&longest)), Ok(None));
         assert!(frames.partial.capacity() < 1_000);
         let too_long = (LINK_FRAME_BYTES_MAX as u32 + 1).to_be_bytes();
         for cut in 0..LENGTH_BYTES {
             let (first, second) = too_long.split_at(cut);
-            let mut frames = Frames::default();
+            let mut frames = LinkFrameDecoder::default();
             assert_eq!(frames.next(&mut Bytes::copy_from_slice(first)), Ok(None));
-            assert_eq!(frames.next(&mut Bytes::copy_from_slice(second)), Err(TooLong));
+            assert_eq!(
+                frames.next(&mut Bytes::copy_from_slice(second)),
+                Err(FrameTooLong)
+            );
         }
     }
 }

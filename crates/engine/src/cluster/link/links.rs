@@ -12,28 +12,28 @@ use http::{Response, StatusCode};
 use raft::NodeId;
 use tracing::{debug, warn};
 
-use super::super::door::Exchange;
-use super::super::failures::Failures;
+use super::super::failures::FailureLogLimiter;
 use super::super::identity::PeerIdentity;
 use super::super::limits::CHUNK_BYTES;
 use super::super::peer::Peer;
+use super::super::server::Exchange;
 use super::super::stream::{StreamError, capacity, next_chunk, send_all};
 use super::super::transport::Transport;
-use super::dialled;
-use super::frames::Frames;
-use super::{Link, LinkId, LinkKind, LinkService, Malformed};
+use super::frames::LinkFrameDecoder;
+use super::outbound;
+use super::{Link, LinkId, LinkKind, LinkService, MalformedFrame};
 use crate::clock;
 use crate::shutdown::Shutdown;
 
 /// Frames below this size are copied into a shared buffer, so that they are sent in batches.
-const COPIED_BYTES: usize = 16 << 10;
+const COPY_THRESHOLD_BYTES: usize = 16 << 10;
 
 /// The links of a node. Clones share them.
 #[derive(Clone)]
-pub struct Links(Arc<Hub>);
+pub struct Links(Arc<LinkHub>);
 
 /// Shared state of a node's links.
-pub(in crate::cluster) struct Hub {
+pub(in crate::cluster) struct LinkHub {
     pub(super) transport: Transport,
     service: Arc<dyn LinkService>,
     pub(super) shutdown: Shutdown,
@@ -43,7 +43,7 @@ pub(in crate::cluster) struct Hub {
     epochs: [AtomicU64; 2],
     newest: AtomicU64,
     counts: LinkCounts,
-    malformed: Failures<NodeId>,
+    malformed: FailureLogLimiter<NodeId>,
 }
 
 /// Counters since the start of the process.
@@ -61,7 +61,7 @@ pub struct LinkCounts {
     pub sent_bytes: AtomicU64,
     /// Links ended because of malformed frames.
     pub malformed: AtomicU64,
-    /// Links ended because this process had been suspended, detected by [`LinkService::is_late`] or reported by
+    /// Links ended because this process had been suspended, detected by [`LinkService::was_suspended`] or reported by
     /// [`Links::reset`].
     pub late: AtomicU64,
 }
@@ -81,7 +81,7 @@ pub struct LinkView {
 
 /// Reason why a link ended.
 #[derive(Debug)]
-pub(super) enum End {
+pub(super) enum LinkEndReason {
     /// The link was closed, replaced by a newer link, or reset before it was established.
     Closed,
     /// This process had been suspended for too long.
@@ -103,7 +103,7 @@ impl Links {
     /// members with a higher ID. Members with a lower ID connect to this node ([`super::super::Door::with_links`]). All
     /// links are closed on `shutdown`.
     pub fn new(transport: &Transport, service: Arc<dyn LinkService>, shutdown: Shutdown) -> Links {
-        let hub = Arc::new(Hub {
+        let hub = Arc::new(LinkHub {
             transport: transport.clone(),
             service,
             shutdown,
@@ -111,7 +111,7 @@ impl Links {
             epochs: Default::default(),
             newest: AtomicU64::new(0),
             counts: LinkCounts::default(),
-            malformed: Failures::new(),
+            malformed: FailureLogLimiter::new(),
         });
         transport.attach(&hub);
         Links(hub)
@@ -120,13 +120,13 @@ impl Links {
     /// Closes all links of a kind immediately. Frames that were already read or buffered are neither delivered nor
     /// sent, except one whose delivery is in progress. New links are opened immediately.
     ///
-    /// A caller that detects that its process was suspended must call this *before* [`LinkService::is_late`] returns
-    /// false again. No stale frame is then processed, because a reader first checks `is_late` and then whether its link
+    /// A caller that detects that its process was suspended must call this *before* [`LinkService::was_suspended`] returns
+    /// false again. No stale frame is then processed, because a reader first checks `was_suspended` and then whether its link
     /// was closed:
     ///
-    /// - If `is_late` is false because the owner has detected the suspension, the reset has already happened, and the
+    /// - If `was_suspended` is false because the owner has detected the suspension, the reset has already happened, and the
     ///   link is closed.
-    /// - If `is_late` is false because there was no suspension yet, the frame is not stale.
+    /// - If `was_suspended` is false because there was no suspension yet, the frame is not stale.
     ///
     /// A link that is still being established could contain frames that were sent during the suspension. It records the
     /// reset count from before its peer could send anything. If the count has changed, the link is not established.
@@ -152,7 +152,7 @@ impl Links {
                 kind: link.kind(),
                 peer: link.peer(),
                 id: link.id(),
-                waiting_bytes: link.waiting_bytes(),
+                waiting_bytes: link.queued_bytes(),
             })
             .collect()
     }
@@ -168,9 +168,9 @@ impl Links {
         // Both are read before responding, because the caller sends nothing until it has the response.
         let epoch = hub.epoch(kind);
         let Some(peer) = hub.caller(&from) else {
-            return turn_away(respond);
+            return reject_link(respond);
         };
-        let mut renewal = peer.renewal();
+        let mut renewal = peer.watch_reconnects();
         let Ok(mut stream) = respond.send_response(Response::new(()), false) else {
             return;
         };
@@ -178,48 +178,54 @@ impl Links {
         let mut body = request.into_body();
         let end = tokio::select! {
             biased;
-            end = hub.talk(&link, &mut body, &mut stream) => end,
-            () = peer.left() => End::Closed,
+            end = hub.run_link(&link, &mut body, &mut stream) => end,
+            () = peer.left() => LinkEndReason::Closed,
             // The peer did not respond to pings, or it has a new address.
-            _ = renewal.changed() => End::Closed,
-            () = hub.shutdown.begun() => End::Closed,
+            _ = renewal.changed() => LinkEndReason::Closed,
+            () = hub.shutdown.begun() => LinkEndReason::Closed,
         };
-        hub.note(&link, &end);
+        hub.record_end(&link, &end);
         stream.send_reset(end.reason());
     }
 }
 
-fn turn_away(mut respond: SendResponse<Bytes>) {
+fn reject_link(mut respond: SendResponse<Bytes>) {
     let mut refusal = Response::new(());
     *refusal.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     let _ = respond.send_response(refusal, true);
 }
 
-impl End {
+impl LinkEndReason {
     pub(super) fn reason(&self) -> Reason {
         match self {
-            End::Malformed(_) => Reason::PROTOCOL_ERROR,
-            End::Closed | End::Late | End::Broken(_) => Reason::CANCEL,
+            LinkEndReason::Malformed(_) => Reason::PROTOCOL_ERROR,
+            LinkEndReason::Closed | LinkEndReason::Late | LinkEndReason::Broken(_) => Reason::CANCEL,
         }
     }
 }
 
-impl From<StreamError> for End {
-    fn from(error: StreamError) -> End {
-        End::Broken(error)
+impl From<StreamError> for LinkEndReason {
+    fn from(error: StreamError) -> LinkEndReason {
+        LinkEndReason::Broken(error)
     }
 }
 
-impl Hub {
+impl LinkHub {
     /// Called when the transport's members have changed. Starts links to new members with a higher ID. The tasks for
     /// members that left exit on their own.
-    pub(in crate::cluster) fn follow<'a>(self: &Arc<Hub>, members: impl Iterator<Item = &'a Arc<Peer>>) {
+    pub(in crate::cluster) fn update_members<'a>(
+        self: &Arc<LinkHub>,
+        members: impl Iterator<Item = &'a Arc<Peer>>,
+    ) {
         let own = self.transport.own_id();
         for peer in members.filter(|peer| own < peer.id()) {
             if peer.begin_links() {
                 for kind in LinkKind::ALL {
-                    self.shutdown
-                        .spawn_while_running(dialled::keep(self.clone(), peer.clone(), kind));
+                    self.shutdown.spawn_while_running(outbound::maintain_link(
+                        self.clone(),
+                        peer.clone(),
+                        kind,
+                    ));
                 }
             }
         }
@@ -253,18 +259,18 @@ impl Hub {
     }
 
     /// Runs a link from `opened` to `closed`. Dropping the future also ends the link properly.
-    pub(super) async fn talk(
+    pub(super) async fn run_link(
         &self,
         link: &Link,
         body: &mut RecvStream,
         stream: &mut SendStream<Bytes>,
-    ) -> End {
-        let Some(_stands) = self.stand(link).await else {
-            return End::Closed;
+    ) -> LinkEndReason {
+        let Some(_stands) = self.establish(link).await else {
+            return LinkEndReason::Closed;
         };
         tokio::select! {
             biased;
-            () = link.closing() => End::Closed,
+            () = link.closing() => LinkEndReason::Closed,
             end = self.read(link, body) => end,
             end = self.write(link, stream) => end,
         }
@@ -272,15 +278,15 @@ impl Hub {
 
     /// Establishes the link, after an older one of the same peer and kind has ended. `None` if there is a newer link,
     /// or if this one was reset.
-    async fn stand(&self, link: &Link) -> Option<Stands<'_>> {
-        while let Some(older) = self.take_place(link)? {
+    async fn establish(&self, link: &Link) -> Option<EstablishedLink<'_>> {
+        while let Some(older) = self.try_register(link)? {
             older.close();
             older.ended().await;
         }
         self.counts.opened.fetch_add(1, Ordering::Relaxed);
         debug!(?link, "established peer link");
         // Created before `opened` is called, so that `closed` is always called too.
-        let stands = Stands {
+        let stands = EstablishedLink {
             hub: self,
             link: link.clone(),
         };
@@ -291,7 +297,7 @@ impl Hub {
     /// Registers the link. Returns `None` if it must not be established, `Some(Some(_))` with an older link that must
     /// end first, or `Some(None)` if it was registered.
     #[expect(clippy::option_option, reason = "one caller, next to it")]
-    fn take_place(&self, link: &Link) -> Option<Option<Link>> {
+    fn try_register(&self, link: &Link) -> Option<Option<Link>> {
         let place = (link.kind(), link.peer());
         let mut open = self.open();
         // Checked under the lock: any later reset will find the link among the open ones.
@@ -308,23 +314,23 @@ impl Hub {
         }
     }
 
-    async fn read(&self, link: &Link, body: &mut RecvStream) -> End {
-        let mut frames = Frames::default();
+    async fn read(&self, link: &Link, body: &mut RecvStream) -> LinkEndReason {
+        let mut frames = LinkFrameDecoder::default();
         loop {
             let mut chunk = match next_chunk(body).await {
                 Ok(Some(chunk)) => chunk,
-                Ok(None) => return End::Broken(StreamError::Ended),
+                Ok(None) => return LinkEndReason::Broken(StreamError::Ended),
                 Err(error) => return error.into(),
             };
             loop {
                 match frames.next(&mut chunk) {
                     Ok(Some(frame)) => {
-                        if let Err(end) = self.hand_on(link, frame) {
+                        if let Err(end) = self.deliver(link, frame) {
                             return end;
                         }
                     }
                     Ok(None) => break,
-                    Err(error) => return End::Malformed(error.to_string()),
+                    Err(error) => return LinkEndReason::Malformed(error.to_string()),
                 }
             }
             // Yield periodically, so that a peer that sends continuously cannot starve this link's writer.
@@ -332,7 +338,7 @@ impl Hub {
         }
     }
 
-    fn hand_on(&self, link: &Link, frame: Bytes) -> Result<(), End> {
+    fn deliver(&self, link: &Link, frame: Bytes) -> Result<(), LinkEndReason> {
         self.check(link)?;
         self.counts.received.fetch_add(1, Ordering::Relaxed);
         self.counts
@@ -340,26 +346,26 @@ impl Hub {
             .fetch_add(frame.len() as u64, Ordering::Relaxed);
         self.service
             .received(link.kind(), link.peer(), link.id(), frame)
-            .map_err(|Malformed(why)| End::Malformed(why))
+            .map_err(|MalformedFrame(why)| LinkEndReason::Malformed(why))
     }
 
     /// IMPORTANT: the order of the two checks matters, see [`Links::reset`].
-    fn check(&self, link: &Link) -> Result<(), End> {
-        if self.service.is_late(link.kind()) {
-            return Err(End::Late);
+    fn check(&self, link: &Link) -> Result<(), LinkEndReason> {
+        if self.service.was_suspended(link.kind()) {
+            return Err(LinkEndReason::Late);
         }
         if link.is_closing() {
-            return Err(End::Closed);
+            return Err(LinkEndReason::Closed);
         }
         Ok(())
     }
 
-    async fn write(&self, link: &Link, stream: &mut SendStream<Bytes>) -> End {
+    async fn write(&self, link: &Link, stream: &mut SendStream<Bytes>) -> LinkEndReason {
         let queue = &link.0.queue;
         let mut frames = Vec::new();
-        let mut out = BytesMut::with_capacity(COPIED_BYTES);
+        let mut out = BytesMut::with_capacity(COPY_THRESHOLD_BYTES);
         loop {
-            queue.filled().await;
+            queue.wait_non_empty().await;
             // Frames stay in the queue until the stream has capacity: the queue enforces the limit, and queued frames
             // can still be dropped.
             if let Err(error) = capacity(stream, CHUNK_BYTES).await {
@@ -373,24 +379,24 @@ impl Hub {
             if let Err(error) = send_frames(stream, &mut frames, &mut out).await {
                 return error.into();
             }
-            queue.gave(taken);
+            queue.release(taken);
             self.counts.sent.fetch_add(count, Ordering::Relaxed);
             self.counts.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         }
     }
 
     /// Counts and logs the end of a link.
-    pub(super) fn note(&self, link: &Link, end: &End) {
+    pub(super) fn record_end(&self, link: &Link, end: &LinkEndReason) {
         match end {
-            End::Closed => debug!(?link, "closed peer link"),
-            End::Broken(error) => debug!(?link, "peer link failed: {error}"),
-            End::Late => {
+            LinkEndReason::Closed => debug!(?link, "closed peer link"),
+            LinkEndReason::Broken(error) => debug!(?link, "peer link failed: {error}"),
+            LinkEndReason::Late => {
                 self.counts.late.fetch_add(1, Ordering::Relaxed);
                 debug!(?link, "closed peer link because this node was suspended too long");
             }
-            End::Malformed(why) => {
+            LinkEndReason::Malformed(why) => {
                 self.counts.malformed.fetch_add(1, Ordering::Relaxed);
-                if let Some(silent) = self.malformed.note(link.peer(), clock::now()) {
+                if let Some(silent) = self.malformed.record(link.peer(), clock::now()) {
                     let (peer, kind) = (link.peer().0, link.kind());
                     warn!(
                         peer,
@@ -410,12 +416,12 @@ impl Hub {
 
 /// Guard for an established link. Dropping it notifies the service that the link has closed, regardless of how the task
 /// ends.
-struct Stands<'a> {
-    hub: &'a Hub,
+struct EstablishedLink<'a> {
+    hub: &'a LinkHub,
     link: Link,
 }
 
-impl Drop for Stands<'_> {
+impl Drop for EstablishedLink<'_> {
     fn drop(&mut self) {
         let link = &self.link;
         link.close();
@@ -435,7 +441,7 @@ async fn send_frames(
     for frame in frames.drain(..) {
         // Cannot overflow: the queue accepts no frame above 64 MiB.
         out.put_u32(frame.len() as u32);
-        if frame.len() < COPIED_BYTES {
+        if frame.len() < COPY_THRESHOLD_BYTES {
             out.put_slice(&frame);
         } else {
             send_all(stream, out.split().freeze(), false).await?;

@@ -13,20 +13,20 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::support::*;
-use crate::cluster::door::{CALL_PATH, HANDSHAKE_PATH, RAFT_PATH};
-use crate::cluster::handshake::{Caller, Frame};
+use crate::cluster::handshake::{ClientHandshake, Frame};
+use crate::cluster::server::{CALL_PATH, HANDSHAKE_PATH, RAFT_PATH};
 use crate::cluster::stream::next_frame;
 use crate::cluster::*;
 
 /// For a caller without the token, responses on peer paths are indistinguishable from those on unknown paths.
 #[tokio::test]
-async fn a_stranger_cannot_tell_peer_paths_from_unknown_ones() {
-    let node = Node::start(1);
-    let mut send = stranger(node.address, &node.shutdown).await;
-    let unknown = ask(&mut send, "/no.such.Service/Method").await;
+async fn peer_paths_look_unknown_to_unauthenticated_caller() {
+    let node = TestNode::start(1);
+    let mut send = connect_unauthenticated(node.address, &node.shutdown).await;
+    let unknown = send_request(&mut send, "/no.such.Service/Method").await;
     assert_eq!(unknown.headers()["grpc-status"], "12");
     for path in [RAFT_PATH, CALL_PATH, "/rnacos.cluster.Peer/Other"] {
-        let answer = ask(&mut send, path).await;
+        let answer = send_request(&mut send, path).await;
         assert_eq!(
             (answer.status(), answer.headers()),
             (unknown.status(), unknown.headers()),
@@ -38,16 +38,16 @@ async fn a_stranger_cannot_tell_peer_paths_from_unknown_ones() {
 
 /// A recorded handshake cannot be replayed on another connection.
 #[tokio::test]
-async fn a_replayed_handshake_is_refused() {
-    let node = Node::start(1);
-    let mut first = stranger(node.address, &node.shutdown).await;
+async fn replayed_handshake_is_rejected() {
+    let node = TestNode::start(1);
+    let mut first = connect_unauthenticated(node.address, &node.shutdown).await;
     let (mut to_door, mut from_door, challenge) = begin_handshake(&mut first).await;
-    let (hello, _) = Caller::answer(
+    let (hello, _) = ClientHandshake::respond(
         &node.token,
         challenge,
-        Kind::Member,
+        CallerKind::Member,
         &identity(2),
-        Target::default(),
+        ExpectedPeer::default(),
     );
     to_door.send_data(hello.to_bytes(), true).unwrap();
     assert!(matches!(
@@ -55,25 +55,25 @@ async fn a_replayed_handshake_is_refused() {
         Ok(Frame::Answer(..))
     ));
 
-    let mut second = stranger(node.address, &node.shutdown).await;
+    let mut second = connect_unauthenticated(node.address, &node.shutdown).await;
     let (mut to_door, mut from_door, _) = begin_handshake(&mut second).await;
     to_door.send_data(hello.to_bytes(), true).unwrap();
     let answer = next_frame(&mut from_door, &mut BytesMut::new()).await.unwrap();
-    assert_eq!(answer, Frame::Refused(Refused::TokenWrong));
+    assert_eq!(answer, Frame::Refused(HandshakeRejection::TokenWrong));
 }
 
 #[tokio::test]
-async fn a_connection_has_one_handshake_only() {
-    let node = Node::start(1);
-    let mut send = stranger(node.address, &node.shutdown).await;
+async fn connection_allows_only_one_handshake() {
+    let node = TestNode::start(1);
+    let mut send = connect_unauthenticated(node.address, &node.shutdown).await;
     let _first = begin_handshake(&mut send).await;
-    let second = ask(&mut send, HANDSHAKE_PATH).await;
+    let second = send_request(&mut send, HANDSHAKE_PATH).await;
     assert_eq!(second.headers()["grpc-status"], "12");
 }
 
 #[tokio::test]
-async fn a_failed_handshake_closes_the_connection() {
-    let node = Node::start(1);
+async fn failed_handshake_closes_connection() {
+    let node = TestNode::start(1);
     for garbage in [
         &b"\x02\x00\x00\x00\x20"[..],
         &[2, 0xff, 0xff, 0xff, 0xff],
@@ -87,7 +87,7 @@ async fn a_failed_handshake_closes_the_connection() {
         let padded = [garbage, &[0; 32]].concat();
         let _ = to_door.send_data(Bytes::from(padded), true);
         drop((to_door, _from_door, send));
-        let _ = tokio::time::timeout(PATIENCE, closed)
+        let _ = tokio::time::timeout(TEST_TIMEOUT, closed)
             .await
             .expect("the door hangs up");
     }
@@ -95,7 +95,7 @@ async fn a_failed_handshake_closes_the_connection() {
 }
 
 #[tokio::test]
-async fn bytes_that_are_no_http2_are_hung_up_on() {
+async fn non_http2_data_closes_connection() {
     let (first, second) = pair().await;
     for garbage in [
         &b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"[..],
@@ -105,7 +105,7 @@ async fn bytes_that_are_no_http2_are_hung_up_on() {
         let mut stream = TcpStream::connect(second.address).await.unwrap();
         let _ = stream.write_all(garbage).await;
         let mut rest = Vec::new();
-        let end = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut rest)).await;
+        let end = tokio::time::timeout(TEST_TIMEOUT, stream.read_to_end(&mut rest)).await;
         assert!(end.is_ok(), "the listener keeps such a connection");
     }
     first.transport.send(second.id, first.heartbeat(1));
@@ -114,7 +114,7 @@ async fn bytes_that_are_no_http2_are_hung_up_on() {
 
 /// Malformed data closes the stream. Earlier messages are processed, and other streams continue.
 #[tokio::test]
-async fn a_malformed_stream_ends_and_nothing_else_does() {
+async fn malformed_data_closes_only_its_stream() {
     let (first, second) = pair().await;
     let mut good = BytesMut::new();
     encode(&message_of(&identity(7), raft::Body::TimeoutNow), &mut good).unwrap();
@@ -139,7 +139,7 @@ async fn a_malformed_stream_ends_and_nothing_else_does() {
         &of_another_boot,
     ];
     for (count, bad) in bad.into_iter().enumerate() {
-        let mut send = proven(&second, &identity(7), &first.shutdown).await;
+        let mut send = connect_authenticated(&second, &identity(7), &first.shutdown).await;
         let (response, mut stream) = send.send_request(post(RAFT_PATH), false).unwrap();
         stream
             .send_data(Bytes::from([&good[..], bad].concat()), false)
@@ -168,10 +168,10 @@ async fn a_malformed_stream_ends_and_nothing_else_does() {
 /// Messages of unknown kinds, as a newer version may send them, are ignored and counted. The messages after them are
 /// processed.
 #[tokio::test]
-async fn unknown_kinds_of_messages_are_ignored_and_counted() {
-    let node = Node::start(1);
+async fn unknown_message_kinds_are_ignored_and_counted() {
+    let node = TestNode::start(1);
     let sender = identity(7);
-    let mut send = proven(&node, &sender, &node.shutdown).await;
+    let mut send = connect_authenticated(&node, &sender, &node.shutdown).await;
     let (_response, mut stream) = send.send_request(post(RAFT_PATH), false).unwrap();
     let mut head = ::proto::cluster::Message {
         sender_id: 7,
@@ -191,28 +191,28 @@ async fn unknown_kinds_of_messages_are_ignored_and_counted() {
 }
 
 #[tokio::test]
-async fn a_joiner_or_operator_has_no_raft_stream() {
-    let node = Node::start(1);
-    for kind in [Kind::Joiner, Kind::Operator] {
+async fn joiner_and_operator_cannot_open_raft_stream() {
+    let node = TestNode::start(1);
+    for kind in [CallerKind::Joiner, CallerKind::Operator] {
         let credentials = Credentials::new(node.token.clone(), kind, identity(7));
         let address = node.address.to_string();
-        let dialled = dial::dial(&address, &credentials, Target::default(), PATIENCE)
+        let dialled = dial::dial(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
             .await
             .unwrap();
         let connection = dialled.connection;
         drop(node.shutdown.spawn(async move { drop(connection.await) }));
-        let answer = ask(&mut { dialled.send }, RAFT_PATH).await;
+        let answer = send_request(&mut { dialled.send }, RAFT_PATH).await;
         assert_eq!(answer.headers()["grpc-status"], "12");
     }
 }
 
 /// HTTP/2 rapid reset: ten thousand requests, each cancelled immediately.
 #[tokio::test]
-async fn ten_thousand_resets_hurt_nobody_else() {
+async fn rapid_reset_does_not_affect_other_callers() {
     let (first, second) = pair().await;
     let mut taken_back = 0;
     while taken_back < 10_000 {
-        let mut send = stranger(second.address, &first.shutdown).await;
+        let mut send = connect_unauthenticated(second.address, &first.shutdown).await;
         while taken_back < 10_000 {
             let Ok(ready) = send.clone().ready().await else {
                 break;
@@ -233,7 +233,7 @@ fn post(path: &str) -> Request<()> {
     Request::post(format!("http://peer{path}")).body(()).unwrap()
 }
 
-async fn ask(send: &mut SendRequest<Bytes>, path: &str) -> Response<RecvStream> {
+async fn send_request(send: &mut SendRequest<Bytes>, path: &str) -> Response<RecvStream> {
     let mut ready = send.clone().ready().await.unwrap();
     let (response, _stream) = ready.send_request(post(path), true).unwrap();
     response.await.unwrap()

@@ -17,8 +17,8 @@ use crate::cluster::*;
 use LinkKind::{Distro, Forward};
 
 #[tokio::test]
-async fn every_pair_of_members_has_one_link_of_each_kind() {
-    let nodes = [Linked::start(1), Linked::start(2), Linked::start(3)];
+async fn each_member_pair_has_one_link_per_kind() {
+    let nodes = [LinkedNode::start(1), LinkedNode::start(2), LinkedNode::start(3)];
     let members = nodes.each_ref().map(|linked| linked.node.member());
     nodes
         .iter()
@@ -64,7 +64,7 @@ async fn every_pair_of_members_has_one_link_of_each_kind() {
 }
 
 #[tokio::test]
-async fn frames_arrive_in_order_both_ways_whatever_their_size() {
+async fn frames_of_any_size_arrive_in_order_in_both_directions() {
     let pair = linked_pair().await;
     let (here, there) = (&pair.here[&Distro], &pair.there[&Distro]);
     let sizes = (0..2_000).map(|number| match number % 100 {
@@ -83,30 +83,30 @@ async fn frames_arrive_in_order_both_ways_whatever_their_size() {
     }
     assert!(pair.second.frames(there, frames.len()).await == frames);
     assert!(pair.first.frames(here, frames.len()).await == frames);
-    assert_eq!((here.waiting_bytes(), there.waiting_bytes()), (0, 0));
+    assert_eq!((here.queued_bytes(), there.queued_bytes()), (0, 0));
 }
 
 /// When the queue of a link is full, the sender gets an error, no accepted frame is lost, and links of the other kind
 /// continue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_full_link_says_so_and_holds_up_no_other() {
+async fn full_link_returns_error_and_blocks_no_other() {
     let pair = linked_pair().await;
     let here = &pair.here[&Forward];
-    pair.second.notes.shut(Some(Forward));
+    pair.second.notes.block_frames(Some(Forward));
     let mut taken = 0;
     // The flow-control window and the socket buffers fill up before the queue does.
-    while here.send(numbered(taken)) == Ok(()) {
+    while here.send(numbered_frame(taken)) == Ok(()) {
         taken += 1;
         tokio::task::yield_now().await;
         assert!(taken < 10_000, "nothing is bounded");
     }
-    assert!(here.waiting_bytes() <= 8 << 20, "{} bytes", here.waiting_bytes());
+    assert!(here.queued_bytes() <= 8 << 20, "{} bytes", here.queued_bytes());
     pair.here[&Distro].send("past it".into()).unwrap();
     assert_eq!(pair.second.frames(&pair.there[&Distro], 1).await, ["past it"]);
-    pair.second.notes.shut(None);
+    pair.second.notes.block_frames(None);
     // Earlier `wait_for` calls have already consumed some of the events.
     let last = pair.second.wait_for("the last frame", |told| match told {
-        LinkEvent::Received(Forward, _, frame) if frame == numbered(taken - 1) => Some(()),
+        LinkEvent::Received(Forward, _, frame) if frame == numbered_frame(taken - 1) => Some(()),
         LinkEvent::Closed(..) => panic!("it closed"),
         _ => None,
     });
@@ -117,20 +117,20 @@ async fn a_full_link_says_so_and_holds_up_no_other() {
 }
 
 #[tokio::test]
-async fn a_link_that_one_side_closes_is_made_anew() {
+async fn closed_link_is_reestablished() {
     let mut pair = linked_pair().await;
     for kind in LinkKind::ALL {
         pair.here[&kind].close();
-        assert_eq!(pair.here[&kind].send(Bytes::new()), Err(FrameRefused));
-        pair.is_made_anew(kind).await;
+        assert_eq!(pair.here[&kind].send(Bytes::new()), Err(FrameRejected));
+        pair.wait_for_reconnect(kind).await;
         pair.there[&kind].close();
-        pair.is_made_anew(kind).await;
+        pair.wait_for_reconnect(kind).await;
     }
 }
 
 /// A malformed frame ends its link, whichever side receives it. The frames before it are processed.
 #[tokio::test]
-async fn nonsense_ends_a_link_and_nothing_else() {
+async fn malformed_frame_closes_only_its_link() {
     let mut pair = linked_pair().await;
     for round in 1..=2 {
         let (here, there) = (&pair.here[&Forward], &pair.there[&Forward]);
@@ -138,11 +138,11 @@ async fn nonsense_ends_a_link_and_nothing_else() {
             here.send(frame.into()).unwrap();
         }
         assert_eq!(pair.second.frames(there, 1).await, ["good"]);
-        pair.is_made_anew(Forward).await;
+        pair.wait_for_reconnect(Forward).await;
         let counted = pair.second.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
         pair.there[&Forward].send("nonsense".into()).unwrap();
-        pair.is_made_anew(Forward).await;
+        pair.wait_for_reconnect(Forward).await;
         let counted = pair.first.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
     }
@@ -150,9 +150,9 @@ async fn nonsense_ends_a_link_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_frame_longer_than_any_may_be_ends_the_link() {
-    let node = listing(&identity(1)).await;
-    let (response, mut stream) = ask_for(&node, &identity(1), DISTRO_PATH).await;
+async fn oversized_frame_closes_link() {
+    let node = node_with_unreachable_member(&identity(1)).await;
+    let (response, mut stream) = request_link(&node, &identity(1), DISTRO_PATH).await;
     assert_eq!(response.status(), StatusCode::OK);
     let link = node.opened(Distro, NodeId(1)).await;
     stream
@@ -172,11 +172,11 @@ async fn a_frame_longer_than_any_may_be_ends_the_link() {
 
 /// After a restart, a process opens a link while the previous one still exists on the other side.
 #[tokio::test]
-async fn a_newer_link_takes_the_place_of_the_older_one() {
-    let node = listing(&identity(1)).await;
-    let (older, _stream) = ask_for(&node, &identity(1), FORWARD_PATH).await;
+async fn newer_link_replaces_older_link() {
+    let node = node_with_unreachable_member(&identity(1)).await;
+    let (older, _stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     let older_link = node.opened(Forward, NodeId(1)).await;
-    let (_newer, mut stream) = ask_for(&node, &identity(1), FORWARD_PATH).await;
+    let (_newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     match node.next("the end of the older one").await {
         LinkEvent::Closed(Forward, NodeId(1), id) => assert_eq!(id, older_link.id()),
         other => panic!("{other:?}"),
@@ -188,24 +188,24 @@ async fn a_newer_link_takes_the_place_of_the_older_one() {
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
     assert_eq!(node.frames(&newer_link, 1).await, ["ok"]);
-    assert_eq!(older_link.send(Bytes::new()), Err(FrameRefused));
+    assert_eq!(older_link.send(Bytes::new()), Err(FrameRejected));
 }
 
 /// Only the member with the lower id may open a link.
 #[tokio::test]
-async fn links_are_not_taken_from_others() {
-    let node = listing(&identity(1)).await;
+async fn only_member_with_lower_id_may_open_link() {
+    let node = node_with_unreachable_member(&identity(1)).await;
     let earlier = Identity {
         incarnation: Incarnation(1),
         ..identity(1)
     };
     for stranger in [identity(7), identity(3), earlier] {
-        let (response, _stream) = ask_for(&node, &stranger, DISTRO_PATH).await;
+        let (response, _stream) = request_link(&node, &stranger, DISTRO_PATH).await;
         assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE, "{stranger:?}");
     }
-    for kind in [Kind::Joiner, Kind::Operator] {
+    for kind in [CallerKind::Joiner, CallerKind::Operator] {
         let credentials = Credentials::new(node.node.token.clone(), kind, identity(1));
-        let (response, _stream) = ask_as(&node, &credentials, DISTRO_PATH).await;
+        let (response, _stream) = request_link_as(&node, &credentials, DISTRO_PATH).await;
         assert_eq!(response.headers()["grpc-status"], "12");
     }
     assert!(node.links().views().is_empty());
@@ -213,14 +213,14 @@ async fn links_are_not_taken_from_others() {
 
 /// Frames that were already read or buffered when a link is reset are not delivered; the next link works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_reset_hands_on_nothing_that_waited() {
+async fn reset_discards_buffered_frames() {
     let mut pair = linked_pair().await;
     for resetting in [1, 2] {
         let (of, sender, receiver, link) = match resetting {
             1 => (&pair.first, &pair.there, &pair.first, &pair.here),
             _ => (&pair.second, &pair.here, &pair.second, &pair.there),
         };
-        receiver.notes.shut(Some(Forward));
+        receiver.notes.block_frames(Some(Forward));
         sender[&Forward].send("handed on".into()).unwrap();
         for _ in 0..100 {
             sender[&Forward].send("waits".into()).unwrap();
@@ -228,8 +228,8 @@ async fn a_reset_hands_on_nothing_that_waited() {
         assert_eq!(receiver.frames(&link[&Forward], 1).await, ["handed on"]);
         // The first frame is being handled by the service, and the others are waiting.
         of.links().reset(Forward);
-        assert_eq!(link[&Forward].send(Bytes::new()), Err(FrameRefused));
-        receiver.notes.shut(None);
+        assert_eq!(link[&Forward].send(Bytes::new()), Err(FrameRejected));
+        receiver.notes.block_frames(None);
         match receiver.next("the end").await {
             LinkEvent::Closed(Forward, _, id) => assert_eq!(id, link[&Forward].id()),
             other => panic!("{other:?}"),
@@ -239,7 +239,7 @@ async fn a_reset_hands_on_nothing_that_waited() {
             1 => pair.second.closed(&pair.there[&Forward]).await,
             _ => pair.first.closed(&pair.here[&Forward]).await,
         }
-        pair.is_new(Forward).await;
+        pair.wait_for_new_link(Forward).await;
         let ids = pair.first.links().views();
         assert_eq!(ids[0].id, pair.here[&Distro].id(), "the other kind stays");
     }
@@ -247,7 +247,7 @@ async fn a_reset_hands_on_nothing_that_waited() {
 
 /// A node that was suspended processes no frame received in the meantime, whether or not it has reset its links.
 #[tokio::test]
-async fn a_late_node_hands_on_nothing() {
+async fn suspended_node_delivers_no_frames() {
     let mut pair = linked_pair().await;
     for late in [1, 2] {
         let (notes, sender) = match late {
@@ -265,7 +265,7 @@ async fn a_late_node_hands_on_nothing() {
             1 => pair.second.closed(&pair.there[&Forward]).await,
             _ => pair.first.closed(&pair.here[&Forward]).await,
         }
-        pair.is_new(Forward).await;
+        pair.wait_for_new_link(Forward).await;
     }
     // The node does not send its queued frames either.
     pair.first.notes.late.store(true, Ordering::SeqCst);
@@ -276,22 +276,22 @@ async fn a_late_node_hands_on_nothing() {
 
 /// A link that was being established during a reset is not completed, since its peer may have sent frames on it before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_link_from_before_a_reset_does_not_stand() {
-    let node = listing(&identity(1)).await;
-    let (_older, mut stream) = ask_for(&node, &identity(1), FORWARD_PATH).await;
+async fn link_opened_before_reset_is_not_established() {
+    let node = node_with_unreachable_member(&identity(1)).await;
+    let (_older, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     let older = node.opened(Forward, NodeId(1)).await;
-    node.notes.shut(Some(Forward));
+    node.notes.block_frames(Some(Forward));
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
     assert_eq!(node.frames(&older, 1).await, ["ok"]);
     // The end of the older link is delayed inside the service, so the newer one waits for it.
-    let (newer, mut stream) = ask_for(&node, &identity(1), FORWARD_PATH).await;
+    let (newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02no"), false)
         .unwrap();
     node.links().reset(Forward);
-    node.notes.shut(None);
+    node.notes.block_frames(None);
     node.closed(&older).await;
     let end = newer
         .into_body()
@@ -300,7 +300,7 @@ async fn a_link_from_before_a_reset_does_not_stand() {
         .expect("a reset")
         .expect_err("a reset");
     assert_eq!(end.reason(), Some(Reason::CANCEL));
-    let (_newest, mut stream) = ask_for(&node, &identity(1), FORWARD_PATH).await;
+    let (_newest, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     match node.next("the newest").await {
         LinkEvent::Opened(Forward, _, newest) => {
             stream
@@ -315,24 +315,24 @@ async fn a_link_from_before_a_reset_does_not_stand() {
 /// When a connection is cut or becomes unresponsive, both sides detect it, and new links are established once the
 /// network recovers.
 #[tokio::test]
-async fn cut_and_silent_ways_are_noticed_by_both_sides() {
-    let ways = [Way::new().await, Way::new().await];
+async fn both_sides_detect_cut_and_unresponsive_connections() {
+    let ways = [TestProxy::new().await, TestProxy::new().await];
     let nodes = [(1, &ways[0]), (2, &ways[1])].map(|(id, way)| {
-        let linked = Linked::with(Setup {
+        let linked = LinkedNode::with(TestNodeConfig {
             advertised: Some(way.address.clone()),
-            ..Setup::new(id)
+            ..TestNodeConfig::new(id)
         });
-        way.leads_to(&linked.node);
+        way.set_upstream(&linked.node);
         linked
     });
     let [first, second] = nodes;
-    let mut pair = introduce_links(first, second).await;
-    for state in [WayIs::Cut, WayIs::Silent] {
+    let mut pair = connect_pair(first, second).await;
+    for state in [ProxyState::Cut, ProxyState::Silent] {
         ways.iter().for_each(|way| way.set(state));
         pair.first.all_closed(&pair.here).await;
         pair.second.all_closed(&pair.there).await;
         assert!(pair.first.links().views().is_empty() && pair.second.links().views().is_empty());
-        ways.iter().for_each(|way| way.set(WayIs::Free));
+        ways.iter().for_each(|way| way.set(ProxyState::Free));
         pair.here = pair.first.both_opened(pair.second.node.id).await;
         pair.there = pair.second.both_opened(pair.first.node.id).await;
         pair.here[&Distro].send("again".into()).unwrap();
@@ -342,8 +342,8 @@ async fn cut_and_silent_ways_are_noticed_by_both_sides() {
 }
 
 #[tokio::test]
-async fn links_follow_the_membership_and_where_members_are() {
-    let Pair {
+async fn links_track_membership_and_address_changes() {
+    let LinkedPair {
         first,
         second,
         here,
@@ -359,7 +359,7 @@ async fn links_follow_the_membership_and_where_members_are() {
     // node connects to it.
     second.node.stop().await;
     first.closed(&here).await;
-    let moved = Linked::start(2);
+    let moved = LinkedNode::start(2);
     assert_ne!(moved.node.address, second_member.address.parse().unwrap());
     moved.set_members(&membership(&[first_member.clone(), moved.node.member()]));
     let there = moved.opened(Distro, first.node.id).await;
@@ -374,8 +374,8 @@ async fn links_follow_the_membership_and_where_members_are() {
 }
 
 #[tokio::test]
-async fn links_end_with_the_node_and_their_owner_hears_of_it() {
-    let Pair { first, second, .. } = linked_pair().await;
+async fn shutdown_closes_links_and_notifies_service() {
+    let LinkedPair { first, second, .. } = linked_pair().await;
     let notes = [first.notes.clone(), second.notes.clone()];
     first.node.stop().await;
     second.node.stop().await;

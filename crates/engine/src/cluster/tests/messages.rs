@@ -14,7 +14,7 @@ use crate::clock;
 use crate::cluster::*;
 
 #[tokio::test]
-async fn messages_of_a_lane_arrive_in_order() {
+async fn lane_messages_arrive_in_order() {
     let (first, second) = pair().await;
     for round in 0..10_000 {
         first.transport.send(second.id, first.heartbeat(round));
@@ -27,7 +27,7 @@ async fn messages_of_a_lane_arrive_in_order() {
 }
 
 #[tokio::test]
-async fn entries_arrive_with_the_bytes_and_checksums_of_their_leader() {
+async fn entries_keep_leader_bytes_and_checksums() {
     let (first, second) = pair().await;
     let sizes = [0, 1, 100, 70_000, raft::Config::default().entry_bytes_max];
     let mut link = Checksum(9);
@@ -56,7 +56,7 @@ async fn entries_arrive_with_the_bytes_and_checksums_of_their_leader() {
 }
 
 #[tokio::test]
-async fn many_forwarded_proposals_travel_as_several_messages() {
+async fn large_proposal_batch_is_split_into_several_messages() {
     let (first, second) = pair().await;
     let proposals: Vec<Proposal> = (0..20)
         .map(|id| Proposal {
@@ -83,9 +83,9 @@ async fn many_forwarded_proposals_travel_as_several_messages() {
 
 /// The snapshot lane connects on demand. After a failed attempt, the next message must trigger a retry.
 #[tokio::test]
-async fn a_snapshot_reaches_a_member_that_was_away() {
-    let first = Node::start(1);
-    let listen = Node::start(2).stop().await;
+async fn snapshot_reaches_member_after_outage() {
+    let first = TestNode::start(1);
+    let listen = TestNode::start(2).stop().await;
     let away = Member {
         address: listen.to_string(),
         id: NodeId(2),
@@ -94,7 +94,10 @@ async fn a_snapshot_reaches_a_member_that_was_away() {
     first.transport.set_members(&membership(&[first.member(), away]));
     let is_dropped = || {
         let peers = first.transport.peers();
-        let bulk = peers[0].lanes.iter().find(|lane| lane.class == Class::Bulk);
+        let bulk = peers[0]
+            .lanes
+            .iter()
+            .find(|lane| lane.class == MessageClass::Bulk);
         bulk.is_some_and(|lane| lane.dropped > 0)
     };
     first.transport.send(NodeId(2), first.message(chunk(0)));
@@ -103,9 +106,9 @@ async fn a_snapshot_reaches_a_member_that_was_away() {
             (matches!(event, PeerEvent::Unreachable(NodeId(2))) && is_dropped()).then_some(())
         })
         .await;
-    let second = Node::with(Setup {
+    let second = TestNode::with(TestNodeConfig {
         listen,
-        ..Setup::new(2)
+        ..TestNodeConfig::new(2)
     });
     second
         .transport
@@ -129,11 +132,11 @@ async fn a_snapshot_reaches_a_member_that_was_away() {
 
 /// A receiver that accepts no snapshot chunks delays neither heartbeats nor appends.
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
-async fn a_stuck_snapshot_does_not_hold_up_heartbeats() {
+async fn stalled_snapshot_does_not_block_heartbeats() {
     let open = Arc::new((Mutex::new(false), Condvar::new()));
     let gate = open.clone();
-    let first = Node::start(1);
-    let second = Node::with(Setup {
+    let first = TestNode::start(1);
+    let second = TestNode::with(TestNodeConfig {
         gate: Some(Box::new(move |messages: &[Message]| {
             if messages
                 .iter()
@@ -143,9 +146,9 @@ async fn a_stuck_snapshot_does_not_hold_up_heartbeats() {
                 drop(changed.wait_while(open.lock().unwrap(), |open| !*open).unwrap());
             }
         })),
-        ..Setup::new(2)
+        ..TestNodeConfig::new(2)
     });
-    introduce(&first, &second).await;
+    connect_nodes(&first, &second).await;
     for offset in 0..12 {
         first.transport.send(second.id, first.message(chunk(offset)));
     }
@@ -164,8 +167,8 @@ async fn a_stuck_snapshot_does_not_hold_up_heartbeats() {
 }
 
 #[tokio::test]
-async fn a_full_queue_drops_and_says_so() {
-    let first = Node::start(1);
+async fn full_queue_drops_messages_and_reports_loss() {
+    let first = TestNode::start(1);
     // Accepts connections but never responds.
     let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = mute.local_addr().unwrap().to_string();
@@ -187,12 +190,16 @@ async fn a_full_queue_drops_and_says_so() {
         })
         .await;
     let view = first.transport.peers().remove(0);
-    let bulk = view.lanes.iter().find(|lane| lane.class == Class::Bulk).unwrap();
+    let bulk = view
+        .lanes
+        .iter()
+        .find(|lane| lane.class == MessageClass::Bulk)
+        .unwrap();
     assert!(bulk.dropped >= 1 && bulk.queued_bytes <= 16 << 20, "{bulk:?}");
 }
 
 #[tokio::test]
-async fn a_peer_that_restarts_is_reached_again() {
+async fn restarted_peer_is_reconnected() {
     let (first, second) = pair().await;
     let member = second.member();
     let address = second.stop().await;
@@ -202,12 +209,12 @@ async fn a_peer_that_restarts_is_reached_again() {
             _ => None,
         })
         .await;
-    let mut setup = Setup {
+    let mut setup = TestNodeConfig {
         listen: address,
-        ..Setup::new(2)
+        ..TestNodeConfig::new(2)
     };
     setup.identity.boot = raft::Boot(2);
-    let again = Node::with(setup);
+    let again = TestNode::with(setup);
     first
         .wait_for("the second boot", |event| match event {
             PeerEvent::Met(peer) if peer.identity.boot == raft::Boot(2) => Some(()),
@@ -219,10 +226,10 @@ async fn a_peer_that_restarts_is_reached_again() {
 }
 
 #[tokio::test]
-async fn a_member_that_moves_is_followed_by_name_and_port() {
+async fn moved_member_is_reached_at_new_host_and_port() {
     let (first, second) = pair().await;
     second.stop().await;
-    let moved = Node::start(2);
+    let moved = TestNode::start(2);
     let by_name = Member {
         address: format!("localhost:{}", moved.address.port()),
         ..moved.member()
@@ -237,8 +244,8 @@ async fn a_member_that_moves_is_followed_by_name_and_port() {
 
 /// A new member gets messages from a leader that is not in the membership it knows, and must respond to them.
 #[tokio::test]
-async fn a_caller_outside_the_known_membership_is_answered() {
-    let (leader, learner) = (Node::start(1), Node::start(2));
+async fn caller_outside_known_membership_gets_responses() {
+    let (leader, learner) = (TestNode::start(1), TestNode::start(2));
     leader
         .transport
         .set_members(&membership(&[leader.member(), learner.member()]));
@@ -257,8 +264,8 @@ async fn a_caller_outside_the_known_membership_is_answered() {
 
 /// After a node was removed and added again, a member that lags behind still lists the earlier incarnation.
 #[tokio::test]
-async fn a_newer_incarnation_is_answered_by_a_member_that_lags_behind() {
-    let (leader, lagging) = (Node::start(1), Node::start(2));
+async fn lagging_member_responds_to_newer_incarnation() {
+    let (leader, lagging) = (TestNode::start(1), TestNode::start(2));
     let earlier = Member {
         incarnation: Incarnation(1),
         ..leader.member()
@@ -268,7 +275,7 @@ async fn a_newer_incarnation_is_answered_by_a_member_that_lags_behind() {
         .set_members(&membership(&[earlier, lagging.member()]));
     lagging
         .wait_for("the refusal", |event| match event {
-            PeerEvent::RefusedBy(peer, Refused::OtherIncarnation { expected, found, .. }) => {
+            PeerEvent::RefusedBy(peer, HandshakeRejection::OtherIncarnation { expected, found, .. }) => {
                 assert_eq!(
                     (peer, expected, found),
                     (leader.id, Incarnation(1), leader.identity.incarnation)
@@ -289,7 +296,7 @@ async fn a_newer_incarnation_is_answered_by_a_member_that_lags_behind() {
 }
 
 #[tokio::test]
-async fn a_member_that_leaves_gets_what_is_queued_for_it() {
+async fn leaving_member_receives_queued_messages() {
     let (first, second) = pair().await;
     for round in 0..1_000 {
         first.transport.send(second.id, first.heartbeat(round));
@@ -298,13 +305,13 @@ async fn a_member_that_leaves_gets_what_is_queued_for_it() {
     assert_eq!(second.receive(first.id, 1_000).await.len(), 1_000);
     assert!(first.transport.peers().is_empty());
     first.transport.send(raft::NodeId(9), first.heartbeat(0));
-    assert_eq!(first.transport.unknown(), 1);
+    assert_eq!(first.transport.unknown_receiver_drops(), 1);
 }
 
 #[tokio::test]
-async fn calls_are_answered_by_kind_of_caller() {
-    let node = Node::start(1);
-    let within = PATIENCE;
+async fn calls_are_authorized_by_caller_kind() {
+    let node = TestNode::start(1);
+    let within = TEST_TIMEOUT;
     let joiner = Identity {
         cluster_id: None,
         ..identity(3)
@@ -315,23 +322,25 @@ async fn calls_are_answered_by_kind_of_caller() {
         address: "a:1".into(),
     });
     let cases = [
-        (Kind::Joiner, joiner.clone(), join.clone(), true),
-        (Kind::Joiner, joiner, Call::Transfer(None), false),
-        (Kind::Operator, Identity::operator(), Call::Status, true),
-        (Kind::Operator, Identity::operator(), join, false),
-        (Kind::Member, identity(2), Call::Transfer(None), true),
+        (CallerKind::Joiner, joiner.clone(), join.clone(), true),
+        (CallerKind::Joiner, joiner, Call::Transfer(None), false),
+        (CallerKind::Operator, Identity::operator(), Call::Status, true),
+        (CallerKind::Operator, Identity::operator(), join, false),
+        (CallerKind::Member, identity(2), Call::Transfer(None), true),
     ];
     for (kind, identity, call, allowed) in cases {
         let credentials = Credentials::new(node.token.clone(), kind, identity);
         let address = node.address.to_string();
-        let mut client = PeerClient::connect(&address, &credentials, Target::default(), within)
+        let mut client = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), within)
             .await
             .unwrap();
-        assert_eq!(client.door().identity, node.identity);
+        assert_eq!(client.server_identity().identity, node.identity);
         for _ in 0..2 {
             match client.call(&call, within).await.unwrap() {
                 CallReply::Done(done) => assert!(allowed && done.cluster_id == Some(CLUSTER)),
-                CallReply::Refused(refused) => assert!(!allowed && refused.why == WhyRefused::NotAllowed),
+                CallReply::Refused(refused) => {
+                    assert!(!allowed && refused.why == CallRejectionReason::NotAllowed)
+                }
                 other => panic!("{other:?}"),
             }
         }
@@ -339,7 +348,7 @@ async fn calls_are_answered_by_kind_of_caller() {
 }
 
 #[tokio::test]
-async fn everything_ends_with_the_shutdown() {
+async fn shutdown_stops_all_tasks() {
     let (first, second) = pair().await;
     first.transport.send(second.id, first.message(chunk(0)));
     second.receive(first.id, 1).await;

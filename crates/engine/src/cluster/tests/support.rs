@@ -14,13 +14,13 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use crate::cluster::dial::{Dialled, dial};
+use crate::cluster::dial::{PeerConnection, dial};
 use crate::cluster::*;
 use crate::listener::{Limits, Listener, Unimplemented};
 use crate::shutdown::Shutdown;
 
 /// Timeout for waits that normally take milliseconds, so it is only reached when a test fails.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) const CLUSTER: ClusterId = ClusterId(0xc1);
 
 /// An event recorded by a test node.
@@ -29,17 +29,17 @@ pub(super) enum PeerEvent {
     Messages(NodeId, Vec<Message>),
     Unreachable(NodeId),
     Met(PeerIdentity),
-    TurnedAway(PeerIdentity, Target, Refused),
-    RefusedBy(NodeId, Refused),
+    TurnedAway(PeerIdentity, ExpectedPeer, HandshakeRejection),
+    RefusedBy(NodeId, HandshakeRejection),
     IsOldCopy(NodeId, Boot),
 }
 
-type Gate = Box<dyn Fn(&[Message]) + Send + Sync>;
+type MessageHook = Box<dyn Fn(&[Message]) + Send + Sync>;
 
 struct Recorder {
     events: mpsc::Sender<PeerEvent>,
     /// Called with messages before they are recorded; may block.
-    gate: Option<Gate>,
+    gate: Option<MessageHook>,
 }
 
 impl Recorder {
@@ -71,38 +71,38 @@ impl PeerService for Recorder {
         self.record(PeerEvent::Unreachable(peer));
     }
 
-    fn met(&self, peer: &PeerIdentity) {
+    fn on_peer_authenticated(&self, peer: &PeerIdentity) {
         self.record(PeerEvent::Met(peer.clone()));
     }
 
-    fn turned_away(&self, caller: &PeerIdentity, target: &Target, why: &Refused) {
+    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, why: &HandshakeRejection) {
         self.record(PeerEvent::TurnedAway(caller.clone(), *target, why.clone()));
     }
 
-    fn is_old_copy(&self, told_by: NodeId, seen: Boot) {
+    fn on_stale_data_directory(&self, told_by: NodeId, seen: Boot) {
         self.record(PeerEvent::IsOldCopy(told_by, seen));
     }
 
-    fn refused_by(&self, peer: NodeId, why: &Refused) {
+    fn on_rejected_by(&self, peer: NodeId, why: &HandshakeRejection) {
         self.record(PeerEvent::RefusedBy(peer, why.clone()));
     }
 }
 
 /// Configuration of a test node.
-pub(super) struct Setup {
+pub(super) struct TestNodeConfig {
     pub(super) token: ClusterToken,
     pub(super) identity: Identity,
     pub(super) is_local: IsLocal,
     pub(super) listen: SocketAddr,
-    pub(super) gate: Option<Gate>,
+    pub(super) gate: Option<MessageHook>,
     /// The advertised address, if it differs from the listen address.
     pub(super) advertised: Option<String>,
     pub(super) links: Option<Arc<dyn LinkService>>,
 }
 
-impl Setup {
-    pub(super) fn new(id: u64) -> Setup {
-        Setup {
+impl TestNodeConfig {
+    pub(super) fn new(id: u64) -> TestNodeConfig {
+        TestNodeConfig {
             token: ClusterToken::new("secret"),
             identity: identity(id),
             is_local: is_loopback,
@@ -114,25 +114,25 @@ impl Setup {
     }
 }
 
-pub(super) struct Node {
+pub(super) struct TestNode {
     pub(super) id: NodeId,
     pub(super) identity: Identity,
     pub(super) token: ClusterToken,
     pub(super) address: SocketAddr,
     pub(super) transport: Transport,
-    pub(super) door: Arc<Door>,
+    pub(super) door: Arc<PeerServer>,
     pub(super) links: Option<Links>,
     pub(super) shutdown: Shutdown,
     events: Mutex<mpsc::Receiver<PeerEvent>>,
 }
 
-impl Node {
-    pub(super) fn start(id: u64) -> Node {
-        Node::with(Setup::new(id))
+impl TestNode {
+    pub(super) fn start(id: u64) -> TestNode {
+        TestNode::with(TestNodeConfig::new(id))
     }
 
-    pub(super) fn with(setup: Setup) -> Node {
-        let Setup {
+    pub(super) fn with(setup: TestNodeConfig) -> TestNode {
+        let TestNodeConfig {
             token,
             mut identity,
             is_local,
@@ -147,14 +147,14 @@ impl Node {
         identity.address = advertised.unwrap_or_else(|| address.to_string());
         let (events, received) = mpsc::channel(1 << 20);
         let service = Arc::new(Recorder { events, gate });
-        let starts = Starts::new(Vec::new());
-        let credentials = Credentials::new(token.clone(), Kind::Member, identity.clone())
+        let starts = KnownBoots::new(Vec::new());
+        let credentials = Credentials::new(token.clone(), CallerKind::Member, identity.clone())
             .with_is_local(is_local)
             .with_starts(starts.clone());
         let transport = Transport::new(credentials, service.clone(), shutdown.clone());
         let links = links.map(|service| Links::new(&transport, service, shutdown.clone()));
-        let local = Local::new(identity.clone());
-        let mut door = Door::new(
+        let local = LocalIdentity::new(identity.clone());
+        let mut door = PeerServer::new(
             local,
             token.clone(),
             service,
@@ -169,7 +169,7 @@ impl Node {
         let door = Arc::new(door);
         listener.serve_until(Some(door.clone()), Arc::new(Unimplemented), &shutdown);
         let id = identity.node_id;
-        Node {
+        TestNode {
             id,
             identity,
             token,
@@ -213,7 +213,7 @@ impl Node {
     /// Returns the first event that `pick` accepts, among those since the last wait and those still to come.
     pub(super) async fn wait_for<T>(&self, what: &str, mut pick: impl FnMut(PeerEvent) -> Option<T>) -> T {
         let mut seen = Vec::new();
-        let found = timeout(PATIENCE, async {
+        let found = timeout(TEST_TIMEOUT, async {
             loop {
                 let event = std::future::poll_fn(|cx| self.events.lock().unwrap().poll_recv(cx)).await;
                 let event = event.expect("the node lives");
@@ -230,7 +230,7 @@ impl Node {
     }
 
     /// Waits until the transport is connected to this peer.
-    pub(super) async fn wait_connected(&self, to: &Node) {
+    pub(super) async fn wait_connected(&self, to: &TestNode) {
         self.wait_for("a connection", |event| match event {
             PeerEvent::Met(peer) if peer.remote == to.address => Some(()),
             _ => None,
@@ -255,7 +255,7 @@ impl Node {
     pub(super) async fn stop(self) -> SocketAddr {
         self.shutdown.begin();
         assert!(
-            self.shutdown.drained(PATIENCE).await,
+            self.shutdown.drained(TEST_TIMEOUT).await,
             "{} tasks are left",
             self.shutdown.running()
         );
@@ -306,13 +306,13 @@ pub(super) fn membership<'a>(members: impl IntoIterator<Item = &'a Member>) -> C
 }
 
 /// Two nodes that know each other.
-pub(super) async fn pair() -> (Node, Node) {
-    let (first, second) = (Node::start(1), Node::start(2));
-    introduce(&first, &second).await;
+pub(super) async fn pair() -> (TestNode, TestNode) {
+    let (first, second) = (TestNode::start(1), TestNode::start(2));
+    connect_nodes(&first, &second).await;
     (first, second)
 }
 
-pub(super) async fn introduce(first: &Node, second: &Node) {
+pub(super) async fn connect_nodes(first: &TestNode, second: &TestNode) {
     let members = membership(&[first.member(), second.member()]);
     first.transport.set_members(&members);
     second.transport.set_members(&members);
@@ -321,7 +321,7 @@ pub(super) async fn introduce(first: &Node, second: &Node) {
 }
 
 /// An HTTP/2 connection without a handshake. It lives until `shutdown`.
-pub(super) async fn stranger(address: SocketAddr, shutdown: &Shutdown) -> SendRequest<Bytes> {
+pub(super) async fn connect_unauthenticated(address: SocketAddr, shutdown: &Shutdown) -> SendRequest<Bytes> {
     let stream = TcpStream::connect(address).await.expect("a listener");
     let (send, connection) = h2::client::handshake(stream).await.expect("HTTP/2");
     drop(shutdown.spawn(async move { drop(connection.await) }));
@@ -329,14 +329,24 @@ pub(super) async fn stranger(address: SocketAddr, shutdown: &Shutdown) -> SendRe
 }
 
 /// An authenticated connection with the identity of this node, used to send malformed data.
-pub(super) async fn proven(to: &Node, identity: &Identity, shutdown: &Shutdown) -> SendRequest<Bytes> {
-    let credentials = Credentials::new(to.token.clone(), Kind::Member, identity.clone());
-    let dialled = dial(&to.address.to_string(), &credentials, Target::default(), PATIENCE).await;
-    let Dialled { send, connection, .. } = dialled.expect("the token is right");
+pub(super) async fn connect_authenticated(
+    to: &TestNode,
+    identity: &Identity,
+    shutdown: &Shutdown,
+) -> SendRequest<Bytes> {
+    let credentials = Credentials::new(to.token.clone(), CallerKind::Member, identity.clone());
+    let dialled = dial(
+        &to.address.to_string(),
+        &credentials,
+        ExpectedPeer::default(),
+        TEST_TIMEOUT,
+    )
+    .await;
+    let PeerConnection { send, connection, .. } = dialled.expect("the token is right");
     drop(shutdown.spawn(async move { drop(connection.await) }));
     send
 }
 
-pub(super) fn elsewhere(_: IpAddr) -> bool {
+pub(super) fn is_never_local(_: IpAddr) -> bool {
     false
 }

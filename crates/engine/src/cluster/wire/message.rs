@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use raft::{
-    Append, AppendReply, Body, Boot, Checksum, Cleared, Entry, Heartbeat, HeartbeatReply, Held, Incarnation,
-    Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Sender,
-    SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Cleared, Entry, Heartbeat, HeartbeatReply,
+    Incarnation, Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply,
+    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
 };
 use storage::codec;
 
 use super::DecodeError;
-use super::part::{
+use super::conversions::{
     configuration_from_proto, configuration_to_proto, entry_id_from_proto, entry_id_to_proto,
     refusal_from_proto, refusal_to_proto, space_from_number, space_to_number,
 };
@@ -178,7 +178,7 @@ fn body_from_proto(head: Head, tail: Bytes) -> Result<Body, DecodeError> {
         Head::Heartbeat(beat) => Body::Heartbeat(Heartbeat {
             commit: Index(beat.commit),
             round: beat.round,
-            held: beat.held.map(|entry| Held {
+            held: beat.held.map(|entry| AcknowledgedEntry {
                 incarnation: Incarnation(beat.held_incarnation),
                 entry: entry_id_from_proto(Some(entry)),
             }),

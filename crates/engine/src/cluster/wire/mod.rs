@@ -13,8 +13,8 @@
 //! transferred with the bytes and checksums that the leader created; a record that does not match its checksum is
 //! rejected here. This module does not panic on any input.
 
+mod conversions;
 mod message;
-mod part;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
@@ -23,7 +23,7 @@ use raft::{Body, Entry, Message};
 use storage::codec::{self, CodecError};
 
 use super::limits::FRAME_BYTES_MAX;
-pub(super) use part::{
+pub(super) use conversions::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
     refusal_to_proto, space_from_number, space_to_number,
@@ -138,16 +138,16 @@ const VALUES_MAX: usize = 65_536;
 const HEAD_BYTES_MAX: usize = 4 << 20;
 
 /// Protobuf field number of forwarded proposals, whose payloads are in the head.
-const FORWARD: u32 = 26;
+const FORWARD_FIELD: u32 = 26;
 /// Field numbers of the message bodies known to this version. Other fields are skipped without being parsed.
-const BODIES: std::ops::RangeInclusive<u32> = 16..=31;
+const BODY_FIELDS: std::ops::RangeInclusive<u32> = 16..=31;
 
 /// Estimates the memory needed for a head before it is parsed.
 fn check_size(head: &[u8]) -> Result<(), DecodeError> {
     let mut rest = head;
     while !rest.is_empty() {
         let (number, kind) = decode_key(&mut rest)?;
-        if !BODIES.contains(&number) || kind != WireType::LengthDelimited {
+        if !BODY_FIELDS.contains(&number) || kind != WireType::LengthDelimited {
             skip_field(kind, number, &mut rest, DecodeContext::default())?;
             continue;
         }
@@ -155,7 +155,7 @@ fn check_size(head: &[u8]) -> Result<(), DecodeError> {
         let (body, after) = rest.split_at_checked(length).ok_or(DecodeError::Malformed(
             "the message body is longer than the header that contains it",
         ))?;
-        if number != FORWARD && body.len() > HEAD_BYTES_MAX {
+        if number != FORWARD_FIELD && body.len() > HEAD_BYTES_MAX {
             return Err(DecodeError::Malformed(
                 "the message header exceeds the size limit",
             ));
@@ -181,12 +181,12 @@ fn check_count(mut body: &[u8]) -> Result<(), DecodeError> {
 
 /// Splits a stream of bytes into frames.
 #[derive(Debug, Default)]
-pub(super) struct Unframer {
+pub(super) struct MessageFrameDecoder {
     /// The beginning of an incomplete frame, including its length field.
     partial: BytesMut,
 }
 
-impl Unframer {
+impl MessageFrameDecoder {
     /// Adds the next bytes of the stream and calls `each` for every complete frame, in order.
     ///
     /// # Errors
@@ -206,7 +206,7 @@ impl Unframer {
             }
             // Only the bytes missing from this frame are copied, so that the next frame can be read from the chunk
             // directly.
-            let (now, rest) = chunk.split_at(self.missing()?.min(chunk.len()));
+            let (now, rest) = chunk.split_at(self.missing_bytes()?.min(chunk.len()));
             self.partial.extend_from_slice(now);
             chunk = rest;
             if let Some((frame, _)) = split_frame(&self.partial)? {
@@ -223,7 +223,7 @@ impl Unframer {
     }
 
     /// Number of bytes missing from the length field, or from the frame if its length is known.
-    fn missing(&self) -> Result<usize, DecodeError> {
+    fn missing_bytes(&self) -> Result<usize, DecodeError> {
         match self.partial.first_chunk::<LENGTH_BYTES>() {
             None => Ok(LENGTH_BYTES - self.partial.len()),
             Some(length) => Ok(LENGTH_BYTES + checked_length(length)? - self.partial.len()),

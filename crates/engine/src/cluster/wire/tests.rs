@@ -1,10 +1,10 @@
 //! Round trips of random messages, and malformed bytes. Failed assertions print the seed.
 
 use raft::{
-    Append, AppendReply, Boot, Checksum, Cleared, Configuration, EntryId, EntryKind, Heartbeat,
-    HeartbeatReply, Held, Incarnation, Index, Member, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId,
-    ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Space, Term, VoteReply,
-    VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Cleared, Configuration, EntryId, EntryKind,
+    Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId, ProposalOutcome,
+    ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Space, Term,
+    VoteReply, VoteRequest,
 };
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
@@ -14,7 +14,7 @@ use super::*;
 const SEEDS: u64 = 2_000;
 
 #[test]
-fn what_is_encoded_is_what_is_decoded() {
+fn messages_round_trip() {
     for seed in 0..SEEDS {
         let mut random = StdRng::seed_from_u64(seed);
         let messages: Vec<Message> = (0..random.random_range(1..8))
@@ -24,12 +24,16 @@ fn what_is_encoded_is_what_is_decoded() {
         for message in &messages {
             encode(message, &mut stream).unwrap();
         }
-        assert_eq!(unframe(&stream, &mut random).unwrap(), messages, "seed {seed}");
+        assert_eq!(
+            decode_stream(&stream, &mut random).unwrap(),
+            messages,
+            "seed {seed}"
+        );
     }
 }
 
 #[test]
-fn damaged_bytes_give_an_error_or_a_message_but_never_another_entry() {
+fn corruption_never_yields_different_entry() {
     for seed in 0..SEEDS {
         let mut random = StdRng::seed_from_u64(seed);
         let original = message(&mut random);
@@ -54,18 +58,18 @@ fn damaged_bytes_give_an_error_or_a_message_but_never_another_entry() {
 }
 
 #[test]
-fn garbage_is_refused_without_a_panic() {
+fn garbage_is_rejected_without_panic() {
     for seed in 0..SEEDS {
         let mut random = StdRng::seed_from_u64(seed);
         let mut bytes = vec![0; random.random_range(0..512)];
         random.fill_bytes(&mut bytes);
         let _ = decode(&bytes);
-        let _ = unframe(&bytes, &mut random);
+        let _ = decode_stream(&bytes, &mut random);
     }
 }
 
 #[test]
-fn a_frame_beyond_the_limit_is_refused_by_both_sides() {
+fn oversized_frame_is_rejected_by_both_sides() {
     let mut random = StdRng::seed_from_u64(1);
     let payload = Bytes::from(vec![7; FRAME_BYTES_MAX]);
     let large = Message {
@@ -80,12 +84,12 @@ fn a_frame_beyond_the_limit_is_refused_by_both_sides() {
     assert_eq!(&out[..], b"before");
 
     let length = (FRAME_BYTES_MAX as u32 + 1).to_be_bytes();
-    let result = Unframer::default().feed(&length, |_| Ok(()));
+    let result = MessageFrameDecoder::default().feed(&length, |_| Ok(()));
     assert_eq!(result, Err(DecodeError::Malformed("the frame exceeds 16 MiB")));
 }
 
 #[test]
-fn the_largest_entry_fits_a_frame() {
+fn largest_entry_fits_in_frame() {
     let mut random = StdRng::seed_from_u64(1);
     let entry = Bytes::from(vec![7; raft::Config::default().entry_bytes_max]);
     let largest = Message {
@@ -94,12 +98,12 @@ fn the_largest_entry_fits_a_frame() {
     };
     let mut out = BytesMut::new();
     encode(&largest, &mut out).unwrap();
-    assert_eq!(unframe(&out, &mut random).unwrap(), [largest]);
+    assert_eq!(decode_stream(&out, &mut random).unwrap(), [largest]);
 }
 
 /// A frame of 16 MiB can hold eight million empty proposals, which would need 590 MB of memory.
 #[test]
-fn more_values_than_are_ever_sent_are_refused_before_they_are_taken_apart() {
+fn excessive_value_count_is_rejected_before_parsing() {
     let frame = |body| {
         let head = pb::Message {
             sender_id: 1,
@@ -140,7 +144,7 @@ fn more_values_than_are_ever_sent_are_refused_before_they_are_taken_apart() {
 
 /// A newer version may send messages that this one does not know; they must not be treated as corruption.
 #[test]
-fn unknown_kinds_are_told_from_damage() {
+fn unknown_kinds_are_distinguished_from_corruption() {
     // Field 99, a length-delimited body; and no body at all.
     let head = pb::Message {
         sender_id: 1,
@@ -194,8 +198,8 @@ fn entries_must_be_contiguous_and_chained() {
 }
 
 /// Feeds a stream in chunks of random sizes.
-fn unframe(mut stream: &[u8], random: &mut StdRng) -> Result<Vec<Message>, DecodeError> {
-    let mut unframer = Unframer::default();
+fn decode_stream(mut stream: &[u8], random: &mut StdRng) -> Result<Vec<Message>, DecodeError> {
+    let mut unframer = MessageFrameDecoder::default();
     let mut messages = Vec::new();
     while !stream.is_empty() {
         let longest = if random.random() { 16 } else { stream.len() };
@@ -253,7 +257,7 @@ fn body(random: &mut StdRng) -> Body {
         6 => Body::Heartbeat(Heartbeat {
             commit: Index(number(random)),
             round: number(random),
-            held: random.random::<bool>().then(|| Held {
+            held: random.random::<bool>().then(|| AcknowledgedEntry {
                 incarnation: Incarnation(number(random)),
                 entry: entry_id(random),
             }),

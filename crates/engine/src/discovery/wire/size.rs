@@ -18,42 +18,42 @@ const BYTES_PER_WEIGHT: usize = 8;
 const ASK_BYTES_MAX: usize = 64 * BUCKETS;
 
 /// Schema of a message: which of its nested messages are counted, by field number.
-pub(super) struct Shape {
+pub(super) struct MessageShape {
     /// Memory usage of one such message, in units of about 64 bytes.
     weight: usize,
     bytes_max: usize,
-    nested: &'static [(u32, &'static Shape)],
+    nested: &'static [(u32, &'static MessageShape)],
 }
 
-const fn shape(weight: usize, nested: &'static [(u32, &'static Shape)]) -> Shape {
-    Shape {
+const fn shape(weight: usize, nested: &'static [(u32, &'static MessageShape)]) -> MessageShape {
+    MessageShape {
         weight,
         bytes_max: usize::MAX,
         nested,
     }
 }
 
-static PAIR: Shape = shape(1, &[]);
-static INSTANCE: Shape = shape(0, &[(3, &PAIR)]);
-static LIVE: Shape = shape(0, &[(1, &INSTANCE)]);
-static DELTA: Shape = shape(4, &[(6, &LIVE)]);
-static DELTAS: Shape = shape(4, &[(3, &DELTA)]);
-static RECORDS: Shape = shape(0, &[(4, &DELTAS)]);
-static HEARD: Shape = shape(2, &[]);
-static VERIFY: Shape = shape(0, &[(1, &HEARD)]);
-static ASK: Shape = Shape {
+static PAIR: MessageShape = shape(1, &[]);
+static INSTANCE: MessageShape = shape(0, &[(3, &PAIR)]);
+static LIVE: MessageShape = shape(0, &[(1, &INSTANCE)]);
+static DELTA: MessageShape = shape(4, &[(6, &LIVE)]);
+static DELTAS: MessageShape = shape(4, &[(3, &DELTA)]);
+static RECORDS: MessageShape = shape(0, &[(4, &DELTAS)]);
+static HEARD: MessageShape = shape(2, &[]);
+static VERIFY: MessageShape = shape(0, &[(1, &HEARD)]);
+static ASK: MessageShape = MessageShape {
     weight: 0,
     bytes_max: ASK_BYTES_MAX,
     nested: &[],
 };
-static STAMP: Shape = shape(4, &[]);
-static STAMPS: Shape = shape(0, &[(1, &STAMP)]);
-static BEAT: Shape = shape(0, &[(1, &INSTANCE)]);
-static DONE: Shape = shape(0, &[(4, &DELTAS)]);
-static ACT: Shape = shape(0, &[(5, &LIVE), (7, &BEAT)]);
+static STAMP: MessageShape = shape(4, &[]);
+static STAMPS: MessageShape = shape(0, &[(1, &STAMP)]);
+static BEAT: MessageShape = shape(0, &[(1, &INSTANCE)]);
+static DONE: MessageShape = shape(0, &[(4, &DELTAS)]);
+static ACT: MessageShape = shape(0, &[(5, &LIVE), (7, &BEAT)]);
 
 /// Messages of a replication stream.
-pub(super) static DISTRO: Shape = shape(
+pub(super) static DISTRO: MessageShape = shape(
     0,
     &[
         (2, &RECORDS),
@@ -64,16 +64,16 @@ pub(super) static DISTRO: Shape = shape(
     ],
 );
 /// Messages of a forwarding stream.
-pub(super) static FORWARD: Shape = shape(0, &[(2, &ACT), (3, &DONE)]);
+pub(super) static FORWARD: MessageShape = shape(0, &[(2, &ACT), (3, &DONE)]);
 
 /// Rejects a frame that would take more memory than about ten times its size.
-pub(super) fn check(frame: &[u8], shape: &Shape) -> Result<(), WireError> {
+pub(super) fn check(frame: &[u8], shape: &MessageShape) -> Result<(), WireError> {
     let mut left = WEIGHT_MAX + frame.len() / BYTES_PER_WEIGHT;
     walk(frame, shape, &mut left)
 }
 
 /// Sums the weights of nested messages. The recursion depth is bounded by the shapes.
-fn walk(mut message: &[u8], shape: &Shape, left: &mut usize) -> Result<(), WireError> {
+fn walk(mut message: &[u8], shape: &MessageShape, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;
         let nested = shape.nested.iter().find(|(field, _)| *field == number);
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn many_empty_values_are_refused_and_as_many_real_ones_are_not() {
+    fn many_empty_values_are_rejected_but_real_ones_accepted() {
         let count = 100_000;
         let empty = changes(vec![pb::Delta::default(); count]);
         assert_eq!(
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn metadata_without_end_is_refused_on_both_kinds_of_links() {
+    fn excessive_metadata_is_rejected_on_both_link_kinds() {
         let full = pb::Instance {
             metadata: vec![pb::Pair::default(); 100_000],
             ..pb::Instance::default()
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn all_buckets_may_be_asked_for_and_no_more() {
+    fn bucket_request_is_limited_to_bucket_count() {
         let ask = |buckets: Vec<u32>| {
             let ask = pb::Ask {
                 origin: Some(pb::Origin {

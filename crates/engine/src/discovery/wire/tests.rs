@@ -4,11 +4,11 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::*;
-use domain::naming::PAGE_COUNT;
+use domain::naming::PAGE_RECORDS_MAX;
 
-struct Maker(StdRng);
+struct MessageGenerator(StdRng);
 
-impl Maker {
+impl MessageGenerator {
     fn number(&mut self) -> u64 {
         match self.0.random_range(0..4) {
             0 => 0,
@@ -18,7 +18,7 @@ impl Maker {
         }
     }
 
-    fn chance(&mut self) -> bool {
+    fn random_bool(&mut self) -> bool {
         self.0.random()
     }
 
@@ -52,13 +52,13 @@ impl Maker {
         let pairs = self.0.random_range(0..4);
         Instance {
             weight: self.0.random_range(0.0..10_000.0),
-            enabled: self.chance(),
+            enabled: self.random_bool(),
             metadata: (0..pairs).map(|_| (self.text(), self.text())).collect(),
         }
     }
 
     fn delta(&mut self, service: &ServiceKey, service_stamp: Stamp) -> Delta {
-        let beats = self.chance();
+        let beats = self.random_bool();
         let owner = match beats {
             true => Owner::Beats,
             false => Owner::Connection(format!("c{}", self.number()).into()),
@@ -70,7 +70,7 @@ impl Maker {
             }),
             _ => Some(Body::Live {
                 instance: Arc::new(self.instance()),
-                healthy: self.chance(),
+                healthy: self.random_bool(),
             }),
         };
         Delta {
@@ -85,8 +85,8 @@ impl Maker {
         }
     }
 
-    fn times(&mut self) -> Times {
-        Times {
+    fn times(&mut self) -> LogicalTimes {
+        LogicalTimes {
             lists: Stamp(self.number()),
             records: Stamp(self.number()),
         }
@@ -103,17 +103,17 @@ impl Maker {
         all
     }
 
-    fn heard(&mut self) -> Heard {
+    fn heard(&mut self) -> OriginDigest {
         let mut sums = Box::new([0; BUCKETS]);
         sums.iter_mut().for_each(|sum| *sum = self.number());
         let (known, newest) = (self.number(), self.number());
-        Heard {
+        OriginDigest {
             origin: self.origin(),
             known: Revision(known),
             newest: Revision(newest.max(known)),
             sums,
             silent_ms: self.number(),
-            absent_ms: self.chance().then(|| self.number()),
+            absent_ms: self.random_bool().then(|| self.number()),
         }
     }
 
@@ -121,8 +121,10 @@ impl Maker {
         match self.0.random_range(0..9) {
             0 => Message::Hello {
                 origin: self.origin(),
-                knows: self.chance().then(|| (self.origin(), Revision(self.number()))),
-                lacks: self.chance().then(|| Lacks {
+                knows: self
+                    .random_bool()
+                    .then(|| (self.origin(), Revision(self.number()))),
+                lacks: self.random_bool().then(|| IncompleteData {
                     awaits_ms: self.number(),
                 }),
             },
@@ -135,15 +137,15 @@ impl Maker {
             2 => Message::Known {
                 origin: self.origin(),
                 known: Revision(self.number()),
-                go_on: self.chance(),
+                go_on: self.random_bool(),
             },
             3 => Message::Verify {
                 heard: (0..self.0.random_range(0..3)).map(|_| self.heard()).collect(),
                 times: self.times(),
-                lacks: self.chance().then(|| Lacks {
+                lacks: self.random_bool().then(|| IncompleteData {
                     awaits_ms: self.number(),
                 }),
-                begin_again: self.chance(),
+                begin_again: self.random_bool(),
             },
             4 => Message::Alive { times: self.times() },
             5 => Message::AskVerify,
@@ -152,21 +154,21 @@ impl Maker {
                 origin: self.origin(),
                 buckets: vec![self.0.random_range(0..BUCKETS), 0],
                 after: self
-                    .chance()
+                    .random_bool()
                     .then(|| self.deltas().pop())
                     .flatten()
                     .map(|delta| delta.key),
             },
-            _ => Message::Bucket(Bucket {
+            _ => Message::Bucket(BucketPage {
                 origin: self.origin(),
                 bucket: self.0.random_range(0..BUCKETS),
                 through: Revision(self.number()),
                 after: self
-                    .chance()
+                    .random_bool()
                     .then(|| self.deltas().pop())
                     .flatten()
                     .map(|delta| delta.key),
-                more: self.chance(),
+                more: self.random_bool(),
                 deltas: self.deltas(),
             }),
         }
@@ -174,7 +176,7 @@ impl Maker {
 
     fn frame(&mut self) -> Frame {
         let id = self.number();
-        if self.chance() {
+        if self.random_bool() {
             let done = [
                 OperationResult::Yes,
                 OperationResult::Beat {
@@ -187,19 +189,19 @@ impl Maker {
                 OperationResult::NotHere,
             ];
             let done = done[self.0.random_range(0..done.len())].clone();
-            let record = self.chance().then(|| self.deltas().pop()).flatten();
+            let record = self.random_bool().then(|| self.deltas().pop()).flatten();
             let record = record.map(|delta| (self.origin(), delta));
             return Frame::Reply(Reply { id, done, record });
         }
         let what = match self.0.random_range(0..4) {
             0 => OperationKind::Register {
                 instance: Arc::new(self.instance()),
-                healthy: self.chance(),
+                healthy: self.random_bool(),
             },
             1 => OperationKind::Deregister,
             2 => OperationKind::DeregisterAnywhere,
             _ => OperationKind::Beat {
-                full: self.chance().then(|| Arc::new(self.instance())),
+                full: self.random_bool().then(|| Arc::new(self.instance())),
             },
         };
         let operation = InstanceOperation {
@@ -217,9 +219,9 @@ impl Maker {
 }
 
 #[test]
-fn what_goes_out_comes_in() {
+fn messages_round_trip() {
     for seed in 0..2_000 {
-        let mut maker = Maker(StdRng::seed_from_u64(seed));
+        let mut maker = MessageGenerator(StdRng::seed_from_u64(seed));
         let message = maker.message();
         let decoded = decode_message(encode_message(&message));
         assert_eq!(decoded, Ok(Some(message)), "seed {seed}");
@@ -233,9 +235,9 @@ fn what_goes_out_comes_in() {
 }
 
 #[test]
-fn damage_is_refused_or_read_but_never_a_panic() {
+fn corrupt_frames_do_not_panic() {
     for seed in 0..500 {
-        let mut maker = Maker(StdRng::seed_from_u64(seed));
+        let mut maker = MessageGenerator(StdRng::seed_from_u64(seed));
         let mut bytes = encode_message(&maker.message()).to_vec();
         for _ in 0..maker.0.random_range(1..8) {
             if let Some(place) = bytes
@@ -254,7 +256,7 @@ fn damage_is_refused_or_read_but_never_a_panic() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_values_are_rejected() {
     let delta = |connection: &str, port, written| pb::Deltas {
         service: Some(pb::Service::default()),
         service_stamp: 1,
@@ -290,10 +292,10 @@ fn what_cannot_be_is_refused() {
 }
 
 #[test]
-fn a_page_of_the_longest_names_and_the_most_metadata_can_be_sent() {
+fn page_with_maximum_names_and_metadata_fits_limits() {
     /// Maximum size of a frame, and of all frames queued for a peer (`cluster::limits`).
     const FRAME_BYTES_MAX: usize = 64 << 20;
-    const WAITING_BYTES_MAX: usize = 96 << 20;
+    const QUEUED_BYTES_MAX: usize = 96 << 20;
     use domain::model::validate::METADATA_MAX;
     let text = |length: usize| "\u{10348}".repeat(length);
     let delta = |number: usize| {
@@ -324,16 +326,16 @@ fn a_page_of_the_longest_names_and_the_most_metadata_can_be_sent() {
             service_stamp: Stamp(u64::MAX),
         }
     };
-    let page = Message::Bucket(Bucket {
+    let page = Message::Bucket(BucketPage {
         origin: Origin { node: 1, boot: 1 },
         bucket: 0,
         through: Revision(u64::MAX),
         after: Some(delta(0).key),
         more: true,
-        deltas: (0..PAGE_COUNT).map(delta).collect(),
+        deltas: (0..PAGE_RECORDS_MAX).map(delta).collect(),
     });
     let frame = encode_message(&page);
     // Buckets are requested in groups of sixteen.
-    assert!(frame.len() < FRAME_BYTES_MAX && 16 * frame.len() < WAITING_BYTES_MAX);
+    assert!(frame.len() < FRAME_BYTES_MAX && 16 * frame.len() < QUEUED_BYTES_MAX);
     assert_eq!(decode_message(frame), Ok(Some(page)));
 }

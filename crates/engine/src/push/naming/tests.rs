@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::marks::{Due, Which};
+use super::super::marks::{ItemSelection, MarkedItems};
 use super::*;
 use domain::model::NamespaceId;
 use domain::naming::Stamp;
@@ -20,8 +20,8 @@ fn changed(name: &str) -> RegistryEvent {
     }
 }
 
-fn who(id: &str) -> Who {
-    Who {
+fn client_info(id: &str) -> NamingClientInfo {
+    NamingClientInfo {
         id: id.into(),
         ip: "10.0.0.1".into(),
         port: 1,
@@ -31,7 +31,7 @@ fn who(id: &str) -> Who {
 }
 
 fn subscribed(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
-    let watch = push.open(who(id));
+    let watch = push.open(client_info(id));
     for name in names {
         watch.add(&service(name), Arc::default()).expect("there is room");
     }
@@ -39,8 +39,8 @@ fn subscribed(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
 }
 
 fn services(watch: &NamingWatch) -> Vec<String> {
-    let Some(Due {
-        which: Which::Some(marked),
+    let Some(MarkedItems {
+        which: ItemSelection::Some(marked),
         ..
     }) = watch.watcher().marks.take()
     else {
@@ -54,15 +54,15 @@ fn services(watch: &NamingWatch) -> Vec<String> {
 }
 
 /// Starts a pusher; the list of every service has this size.
-fn running(bytes: usize) -> Arc<NamingPush> {
+fn start_pusher(bytes: usize) -> Arc<NamingPush> {
     let push = NamingPush::new(Arc::default());
     drop(tokio::spawn(Arc::clone(&push).run(move |_| bytes)));
     push
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_is_told_at_once_to_those_who_subscribe_and_to_nobody_else() {
-    let push = running(300);
+async fn change_is_pushed_immediately_to_subscribers_only() {
+    let push = start_pusher(300);
     let (a, b) = (
         subscribed(&push, "a", &["x", "y"]),
         subscribed(&push, "b", &["y"]),
@@ -84,8 +84,8 @@ async fn a_change_is_told_at_once_to_those_who_subscribe_and_to_nobody_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_is_told_a_few_times_and_the_last_change_always() {
-    let push = running(100_000);
+async fn change_burst_is_coalesced_and_last_change_is_pushed() {
+    let push = start_pusher(100_000);
     let watches: Vec<_> = (0..100)
         .map(|client| subscribed(&push, &client.to_string(), &["x"]))
         .collect();
@@ -107,8 +107,8 @@ async fn a_storm_is_told_a_few_times_and_the_last_change_always() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ten_thousand_subscribers_are_all_told() {
-    let push = running(300);
+async fn ten_thousand_subscribers_are_all_notified() {
+    let push = start_pusher(300);
     let watches: Vec<_> = (0..10_000)
         .map(|client| subscribed(&push, &client.to_string(), &["x"]))
         .collect();
@@ -123,8 +123,8 @@ async fn ten_thousand_subscribers_are_all_told() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_covered_is_asked() {
-    let push = running(300);
+async fn remote_deregistration_triggers_liveness_check() {
+    let push = start_pusher(300);
     let (a, b) = (subscribed(&push, "a", &[]), subscribed(&push, "b", &[]));
     push.on_events(vec![
         RegistryEvent::Covered("a".into()),
@@ -134,9 +134,9 @@ async fn who_is_covered_is_asked() {
 }
 
 #[test]
-fn beyond_the_bound_subscribers_are_refused_and_operators_see_the_others() {
+fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     let push = NamingPush::new(Arc::default());
-    let watch = push.open(who("a"));
+    let watch = push.open(client_info("a"));
     let long = "s".repeat(1 << 20);
     let taken = (0..)
         .take_while(|number| {
@@ -150,7 +150,11 @@ fn beyond_the_bound_subscribers_are_refused_and_operators_see_the_others() {
         crate::capacity::WATCH_BYTES_MIN / (2 << 20) / 5 + 1,
         "a quarter of what is left"
     );
-    assert!(push.open(who("b")).add(&service("x"), Arc::default()).is_ok());
+    assert!(
+        push.open(client_info("b"))
+            .add(&service("x"), Arc::default())
+            .is_ok()
+    );
     assert_eq!(push.load(), (1, taken, taken));
     assert_eq!(push.subscribed_by("a").len(), taken);
     assert_eq!(push.subscribed_by("b"), []);

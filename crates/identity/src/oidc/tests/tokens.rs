@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 
 use super::super::keys::Keys;
-use super::super::token::{Invalid, Unchecked};
-use super::{ProgramError, logins};
+use super::super::token::{InvalidProviderToken, UnverifiedToken};
+use super::{AccessTokenError, logins};
 use support::provider::{MockProvider, now_s, sign};
 
 /// A key that only these tests use.
@@ -25,8 +25,8 @@ fn claims() -> Value {
     json!({"iss": ISSUER, "aud": "api", "client_id": "ci", "exp": now_s() + 60})
 }
 
-fn checked(token: &str, keys: &Keys) -> Option<Invalid> {
-    let token = Unchecked::parse(token).expect("a token");
+fn checked(token: &str, keys: &Keys) -> Option<InvalidProviderToken> {
+    let token = UnverifiedToken::parse(token).expect("a token");
     token.check(keys, ISSUER, now_s()).err()
 }
 
@@ -35,7 +35,7 @@ fn keys(all: &Value) -> Keys {
 }
 
 #[test]
-fn the_key_decides_how_a_token_is_signed() {
+fn key_determines_signature_algorithm() {
     let (random, pair) = (SystemRandom::new(), RsaKeyPair::from_der(RSA).unwrap());
     let public: RsaPublicKeyComponents<Vec<u8>> = pair.public().into();
     let [n, e] = [public.n, public.e].map(|number| URL_SAFE_NO_PAD.encode(number));
@@ -66,11 +66,11 @@ fn the_key_decides_how_a_token_is_signed() {
     let only = keys(&json!([only]));
     assert_eq!(
         (checked(&pkcs1, &only), checked(&pss, &only)),
-        (None, Some(Invalid::Signature))
+        (None, Some(InvalidProviderToken::Signature))
     );
     assert_eq!(
         checked(&signed("PS256", &RSA_PKCS1_SHA256), &open),
-        Some(Invalid::Signature)
+        Some(InvalidProviderToken::Signature)
     );
 
     let document = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random).unwrap();
@@ -92,14 +92,17 @@ fn the_key_decides_how_a_token_is_signed() {
         json!({"alg": "ES256", "kid": "a"}),
         json!({"alg": "ES384", "kid": "b"}),
     ] {
-        assert_eq!(checked(&with_ecdsa(header), &both), Some(Invalid::Signature));
+        assert_eq!(
+            checked(&with_ecdsa(header), &both),
+            Some(InvalidProviderToken::Signature)
+        );
     }
     let extended = with_ecdsa(json!({"alg": "ES256", "kid": "b", "crit": ["b64"]}));
-    assert!(Unchecked::parse(&extended).is_none());
+    assert!(UnverifiedToken::parse(&extended).is_none());
 }
 
 #[test]
-fn what_cannot_be_checked_is_not_called_a_wrong_signature() {
+fn unverifiable_token_is_not_reported_as_bad_signature() {
     let (random, kind) = (SystemRandom::new(), &signature::ECDSA_P384_SHA384_FIXED_SIGNING);
     let document = EcdsaKeyPair::generate_pkcs8(kind, &random).unwrap();
     let pair = EcdsaKeyPair::from_pkcs8(kind, document.as_ref(), &random).unwrap();
@@ -114,20 +117,27 @@ fn what_cannot_be_checked_is_not_called_a_wrong_signature() {
     assert_eq!(checked(&signed("ES384"), &p384), None);
     let unusable =
         keys(&json!([{"kty": "OKP", "crv": "Ed448", "x": x}, {"kty": "RSA", "n": x, "e": "AQAB"}]));
-    assert_eq!(checked(&signed("EdDSA"), &unusable), Some(Invalid::NoKey));
+    assert_eq!(
+        checked(&signed("EdDSA"), &unusable),
+        Some(InvalidProviderToken::NoKey)
+    );
     for algorithm in ["HS256", "ES512"] {
-        let why = Unchecked::parse(&signed(algorithm)).unwrap().check_algorithm();
-        assert_eq!(why, Err(Invalid::Algorithm(algorithm.to_owned())));
+        let why = UnverifiedToken::parse(&signed(algorithm))
+            .unwrap()
+            .check_algorithm();
+        assert_eq!(why, Err(InvalidProviderToken::Algorithm(algorithm.to_owned())));
     }
 }
 
 #[tokio::test]
-async fn nobody_signs_with_what_is_public() {
+async fn token_signed_with_public_data_is_rejected() {
     let provider = MockProvider::start().await;
     let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let claims = json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": now_s() + 60});
     assert!(matches!(
-        logins.program(&provider.token(claims.clone())).await,
+        logins
+            .authenticate_application(&provider.token(claims.clone()))
+            .await,
         Some(Ok(_))
     ));
 
@@ -140,27 +150,31 @@ async fn nobody_signs_with_what_is_public() {
         let header = json!({"alg": algorithm, "kid": kid});
         let forged = sign(&header, &claims, hmac);
         assert_eq!(
-            logins.program(&forged).await,
-            Some(Err(ProgramError::Refused)),
+            logins.authenticate_application(&forged).await,
+            Some(Err(AccessTokenError::Refused)),
             "{header}"
         );
     }
     for algorithm in ["none", "None", "EdDSA", ""] {
         let forged = sign(&json!({"alg": algorithm, "kid": "one"}), &claims, |_| Vec::new());
         assert_eq!(
-            logins.program(&forged).await,
-            Some(Err(ProgramError::Refused)),
+            logins.authenticate_application(&forged).await,
+            Some(Err(AccessTokenError::Refused)),
             "{algorithm}"
         );
     }
 }
 
 #[tokio::test]
-async fn programs_bring_access_tokens_for_this_server() {
+async fn applications_authenticate_with_access_tokens() {
     let provider = MockProvider::start().await;
     let audience = [("RNACOS_OIDC_AUDIENCE", "api")];
     let logins_here = logins(&provider, &audience);
-    let program = async |claims: Value| logins_here.program(&provider.token(claims)).await;
+    let program = async |claims: Value| {
+        logins_here
+            .authenticate_application(&provider.token(claims))
+            .await
+    };
 
     let roles_of = async |claims: Value| {
         let program = program(claims).await.expect("a token of the provider").unwrap();
@@ -205,31 +219,34 @@ async fn programs_bring_access_tokens_for_this_server() {
         assert_eq!(roles_of(claims).await, (name.to_owned(), roles.to_owned()));
     }
     for (claims, error) in [
-        (json!({"aud": "other", "azp": "shop-ci"}), ProgramError::Refused),
-        (json!({"aud": "api"}), ProgramError::Refused),
+        (
+            json!({"aud": "other", "azp": "shop-ci"}),
+            AccessTokenError::Refused,
+        ),
+        (json!({"aud": "api"}), AccessTokenError::Refused),
         (
             json!({"aud": "api", "azp": "shop-ci", "nonce": "1"}),
-            ProgramError::Refused,
+            AccessTokenError::Refused,
         ),
         (
             json!({"aud": "api", "azp": "shop-ci", "at_hash": "1"}),
-            ProgramError::Refused,
+            AccessTokenError::Refused,
         ),
         (
             json!({"aud": "api", "azp": "shop-ci", "typ": "ID"}),
-            ProgramError::Refused,
+            AccessTokenError::Refused,
         ),
         (
             json!({"aud": "api", "azp": "shop-ci", "exp": null}),
-            ProgramError::Expired,
+            AccessTokenError::Expired,
         ),
         (
             json!({"aud": "api", "azp": "shop-ci", "exp": now_s() - 90}),
-            ProgramError::Expired,
+            AccessTokenError::Expired,
         ),
         (
             json!({"aud": "api", "azp": "shop-ci", "nbf": now_s() + 90}),
-            ProgramError::Refused,
+            AccessTokenError::Refused,
         ),
     ] {
         assert_eq!(program(claims.clone()).await, Some(Err(error)), "{claims}");
@@ -239,10 +256,10 @@ async fn programs_bring_access_tokens_for_this_server() {
         program(json!({"iss": ISSUER, "aud": "api", "azp": "shop-ci"})).await,
         None
     );
-    assert_eq!(logins_here.program("a.b.c").await, None);
+    assert_eq!(logins_here.authenticate_application("a.b.c").await, None);
     let off = logins(&provider, &[]);
     assert_eq!(
-        off.program(&provider.token(json!({"aud": "api", "azp": "shop-ci"})))
+        off.authenticate_application(&provider.token(json!({"aud": "api", "azp": "shop-ci"})))
             .await,
         None
     );

@@ -14,7 +14,7 @@ const LATE: usize = 4;
 const PAUSE_MS: u64 = 12_000;
 
 /// A client that is connected and has not registered yet.
-struct Restoring {
+struct RestoringClient {
     place: usize,
     node: u64,
     connection: Arc<str>,
@@ -30,7 +30,7 @@ impl World {
         for _ in 0..DEAD + PROMPT + LATE {
             self.new_client();
             if let Some(client) = self.clients.last_mut() {
-                client.way = Way::Connected { to: None, next_ms: 0 };
+                client.way = ClientTransport::Connected { to: None, next_ms: 0 };
             }
         }
         // Records must be persisted on their node and replicated to the others.
@@ -42,7 +42,7 @@ impl World {
             client.alive = false;
         }
         for client in self.clients.iter_mut().skip(DEAD + PROMPT) {
-            client.way = Way::Connected {
+            client.way = ClientTransport::Connected {
                 to: None,
                 next_ms: u64::MAX,
             };
@@ -52,21 +52,21 @@ impl World {
             self.restart_node(id);
         }
         let restarted_ms = self.now_ms;
-        let mut restoring: Vec<Restoring> = Vec::new();
+        let mut restoring: Vec<RestoringClient> = Vec::new();
         for place in DEAD + PROMPT..DEAD + PROMPT + LATE {
             self.pass(300);
-            restoring.push(self.comes_late(place));
+            restoring.push(self.start_late_client(place));
         }
         while !restoring.is_empty() {
             self.step();
             restoring.retain_mut(|client| self.restore(client));
-            self.nobody_is_told_away();
+            self.assert_no_live_instance_removed();
             if self.now_ms > restarted_ms + GRACE_MS + 8_000 {
-                self.the_dead_are_gone();
+                self.assert_dead_instances_removed();
             }
         }
-        self.pass(CALM_MS);
-        self.all_agree();
+        self.pass(CONVERGENCE_MS);
+        self.assert_nodes_agree();
     }
 
     fn pass(&mut self, ms: u64) {
@@ -76,13 +76,13 @@ impl World {
         }
     }
 
-    fn comes_late(&mut self, place: usize) -> Restoring {
+    fn start_late_client(&mut self, place: usize) -> RestoringClient {
         let node = self.random.random_range(1..=NODES);
         let connection = self.connection_of(place);
         let there = self.clock(node);
         let registry = &mut self.nodes.get_mut(&node).expect("one of them").registry;
-        registry.returns(there, &connection);
-        Restoring {
+        registry.on_client_connected(there, &connection);
+        RestoringClient {
             place,
             node,
             connection,
@@ -92,28 +92,28 @@ impl World {
     }
 
     /// False once the client has registered.
-    fn restore(&mut self, client: &mut Restoring) -> bool {
+    fn restore(&mut self, client: &mut RestoringClient) -> bool {
         if self.now_ms >= client.registers_ms {
-            self.clients[client.place].way = Way::Connected { to: None, next_ms: 0 };
+            self.clients[client.place].way = ClientTransport::Connected { to: None, next_ms: 0 };
             return false;
         }
         if self.now_ms >= client.next_ms {
             client.next_ms = self.now_ms + self.random.random_range(0..PAUSE_MS);
             let there = self.clock(client.node);
             let node = self.nodes.get_mut(&client.node).expect("one of them");
-            node.registry.restores(there, &client.connection);
+            node.registry.on_client_restoring(there, &client.connection);
         }
         true
     }
 
-    fn nobody_is_told_away(&self) {
+    fn assert_no_live_instance_removed(&self) {
         for client in self.clients.iter().filter(|client| client.alive) {
             for (id, node) in &self.nodes {
                 let shown = World::view_of(node, &client.service);
                 let is_told_away =
-                    node.answers(self.clock(*id)) && !shown.contains_key(&client.endpoint.port);
+                    node.serves_reads(self.clock(*id)) && !shown.contains_key(&client.endpoint.port);
                 if is_told_away {
-                    self.tell_records(client);
+                    self.trace_records(client);
                 }
                 assert!(
                     !is_told_away,
@@ -124,7 +124,7 @@ impl World {
         }
     }
 
-    fn the_dead_are_gone(&self) {
+    fn assert_dead_instances_removed(&self) {
         for client in self.clients.iter().filter(|client| !client.alive) {
             for (id, node) in &self.nodes {
                 let shown = World::view_of(node, &client.service);

@@ -3,42 +3,47 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::nacos::{Client, MARK, Nacos};
+use super::nacos::{COPY_MARKER_KEY, Client, Nacos};
 use crate::follow::{
-    Comparison, Note, Plan, Registered, Removals, Rules, ServiceMemory, Side, Target, Verb, Write,
+    Comparison, Registered, RemoteWrite, RemovalGuard, ServiceSyncState, Side, SyncPlan, SyncRecord,
+    SyncRules, WriteOperation, WriteTarget,
 };
 use crate::model::Endpoint;
-use crate::naming::{Instance, OverridePatch, Sides, beside_copy};
+use crate::naming::{Instance, LocalInstances, OverridePatch, merged_with_copy};
 
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
-    pub(super) sides: Sides,
+    pub(super) sides: LocalInstances,
     /// The sync records in the replicated state.
-    pub(super) notes: BTreeMap<Endpoint, (Target, Note)>,
-    pub(super) memory: ServiceMemory,
-    removals: Removals<(Option<Side>, Endpoint)>,
+    pub(super) notes: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
+    pub(super) memory: ServiceSyncState,
+    removals: RemovalGuard<(Option<Side>, Endpoint)>,
     pub(super) contact: u64,
     /// Number of requests that changed the remote registry.
     pub(super) written: usize,
 }
 
-fn marked(registered: &Registered) -> Arc<Instance> {
+fn with_marker(registered: &Registered) -> Arc<Instance> {
     let instance = &registered.instance;
     Arc::new(Instance {
-        metadata: instance.metadata.iter().chain([(MARK, "ours")]).collect(),
+        metadata: instance
+            .metadata
+            .iter()
+            .chain([(COPY_MARKER_KEY, "ours")])
+            .collect(),
         ..**instance
     })
 }
 
 impl Cluster {
     /// Returns an instance as consumers see it.
-    pub(super) fn shown(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+    pub(super) fn visible_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let copy = self.sides.copies.get(endpoint);
         let registered = match self.sides.clients.get(endpoint) {
-            Some(client) => beside_copy(&client.instance, copy),
+            Some(client) => merged_with_copy(&client.instance, copy),
             None => Arc::clone(&self.sides.persistent.get(endpoint).or(copy)?.instance),
         };
-        Some(self.sides.shown(endpoint, &registered))
+        Some(self.sides.with_overrides(endpoint, &registered))
     }
 
     pub(super) fn patch(&mut self, endpoint: &Endpoint, patch: &OverridePatch) {
@@ -47,24 +52,24 @@ impl Cluster {
     }
 
     /// Fails over to another node, which has only the sync records.
-    pub(super) fn hand_over(&mut self) {
+    pub(super) fn fail_over(&mut self) {
         (self.memory, self.removals) = Default::default();
         for (endpoint, (target, note)) in &self.notes {
-            self.memory.noted(*target, endpoint, Some(*note));
+            self.memory.set_sync_record(*target, endpoint, Some(*note));
         }
     }
 
-    pub(super) fn beat(&self, nacos: &mut Nacos) {
-        for endpoint in self.memory.copies_there() {
+    pub(super) fn send_heartbeats(&self, nacos: &mut Nacos) {
+        for endpoint in self.memory.remote_copies() {
             let Some(client) = self.sides.clients.get(endpoint) else {
                 continue;
             };
             if let (false, Some(Some(content))) = (
-                nacos.beat(endpoint, Client::Http),
-                self.memory.copy_there(endpoint),
+                nacos.heartbeat(endpoint, Client::Http),
+                self.memory.remote_copy(endpoint),
             ) {
                 assert!(client.healthy);
-                nacos.register(endpoint, Client::Http, marked(content), true);
+                nacos.register(endpoint, Client::Http, with_marker(content), true);
             }
         }
     }
@@ -76,26 +81,26 @@ impl Cluster {
             now_ms,
             there: &nacos.list(self.contact),
             here: &self.sides,
-            rules: Rules {
+            rules: SyncRules {
                 keeps_edits: nacos.keeps_edits,
-                ..Rules::default()
+                ..SyncRules::default()
             },
         });
-        self.change_here(&plan);
+        self.apply_local_changes(&plan);
         let gone = plan.gone.into_iter().map(|(at, effect)| ((None, at), effect));
         let removed = plan.removed.into_iter();
         let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
         // Other services have a thousand instances.
         let judged = self
             .removals
-            .judge(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
+            .decide(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
         for (side, endpoint) in judged.remove {
             match side {
                 None => drop(self.sides.copies.remove(&endpoint)),
                 Some(Side::Ours) => drop(self.sides.persistent.remove(&endpoint)),
                 Some(Side::Theirs) => {
                     nacos.deregister(&endpoint, Client::Persistent);
-                    self.memory.deregistered(now_ms, &endpoint);
+                    self.memory.record_deregistration(now_ms, &endpoint);
                 }
             }
         }
@@ -107,13 +112,13 @@ impl Cluster {
             send(nacos, &write);
         }
         for endpoint in plan.ended {
-            self.note(Target::Copy, &endpoint, None);
+            self.store_sync_record(WriteTarget::Copy, &endpoint, None);
         }
     }
 
-    fn change_here(&mut self, plan: &Plan) {
+    fn apply_local_changes(&mut self, plan: &SyncPlan) {
         for (target, endpoint, note) in &plan.notes {
-            self.note(*target, endpoint, *note);
+            self.store_sync_record(*target, endpoint, *note);
         }
         self.sides.persistent.extend(plan.stored.iter().cloned());
         for (endpoint, patch) in &plan.patches {
@@ -127,26 +132,28 @@ impl Cluster {
         }
     }
 
-    fn note(&mut self, target: Target, endpoint: &Endpoint, note: Option<Note>) {
+    fn store_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match note {
             Some(note) => self.notes.insert(endpoint.clone(), (target, note)),
             None => self.notes.remove(endpoint),
         };
-        self.memory.noted(target, endpoint, note);
+        self.memory.set_sync_record(target, endpoint, note);
     }
 }
 
-fn send(nacos: &mut Nacos, write: &Write) {
+fn send(nacos: &mut Nacos, write: &RemoteWrite) {
     let (endpoint, plain) = (&write.endpoint, Arc::clone(&write.registered.instance));
     match (write.verb, write.target) {
-        (Verb::Register, Target::Copy) => {
-            nacos.register(endpoint, Client::Http, marked(&write.registered), true)
+        (WriteOperation::Register, WriteTarget::Copy) => {
+            nacos.register(endpoint, Client::Http, with_marker(&write.registered), true)
         }
-        (Verb::Register, _) => nacos.register(endpoint, Client::Persistent, plain, false),
-        (Verb::Edit, Target::Copy) if !nacos.keeps_edits => nacos.edit(endpoint, marked(&write.registered)),
-        (Verb::Edit, _) => nacos.edit(endpoint, plain),
-        (Verb::Unmark, _) => nacos.unmark(endpoint),
-        (Verb::Deregister, _) => {
+        (WriteOperation::Register, _) => nacos.register(endpoint, Client::Persistent, plain, false),
+        (WriteOperation::Edit, WriteTarget::Copy) if !nacos.keeps_edits => {
+            nacos.edit(endpoint, with_marker(&write.registered))
+        }
+        (WriteOperation::Edit, _) => nacos.edit(endpoint, plain),
+        (WriteOperation::Unmark, _) => nacos.unmark(endpoint),
+        (WriteOperation::Deregister, _) => {
             let record = nacos.deregister(endpoint, Client::Http);
             assert!(
                 record.is_none_or(|record| record.is_copy || nacos.is_unlisted(&record)),

@@ -22,10 +22,10 @@ use crate::naming::{Instance, MetadataPatch, OverridePatch};
 const STEP_MS: u64 = 100;
 /// Time within which both sides converge after a change, in milliseconds. It allows for a registration that an unknown
 /// edit overrides.
-const AGREED_MS: u64 = 3_500;
+const CONVERGENCE_MS: u64 = 3_500;
 /// Time within which both sides converge after a fault, in milliseconds. A lost write is retried after 10 s, and a
 /// restart delays removals by 30 s.
-const RECOVERED_MS: u64 = 35_000;
+const RECOVERY_MS: u64 = 35_000;
 
 #[derive(Debug)]
 struct Application {
@@ -103,14 +103,14 @@ impl World {
     /// Advances time for the remote registry, its clients and the sync worker.
     fn step(&mut self, loses: f64) {
         let now_ms = self.nacos.now_ms + STEP_MS;
-        self.nacos.pass_to(now_ms);
+        self.nacos.advance_to(now_ms);
         let is_beat = now_ms.is_multiple_of(5_000);
         for one in self
             .applications
             .iter()
             .filter(|one| one.side == Some(Side::Theirs))
         {
-            if is_beat && !self.nacos.beat(&one.endpoint, one.client) {
+            if is_beat && !self.nacos.heartbeat(&one.endpoint, one.client) {
                 self.nacos
                     .register(&one.endpoint, one.client, one.instance(), false);
             }
@@ -119,26 +119,26 @@ impl World {
             return;
         }
         if is_beat {
-            self.cluster.beat(&mut self.nacos);
+            self.cluster.send_heartbeats(&mut self.nacos);
         }
         self.cluster.compare(&mut self.nacos, || {
             let is_lost = self.random.random_bool(loses);
             if is_lost {
-                (self.disturbed_ms, self.calm_ms) = (0, now_ms + RECOVERED_MS);
+                (self.disturbed_ms, self.calm_ms) = (0, now_ms + RECOVERY_MS);
             }
             is_lost
         });
     }
 
     /// Injects a fault: a lost connection, a leader failure or a Nacos restart.
-    fn disturb(&mut self) {
+    fn inject_fault(&mut self) {
         let what = ["lost link", "new leader", "restart"][self.random.random_range(0..3)];
         self.away_until_ms = self.nacos.now_ms + self.random.random_range(5_000..20_000);
-        self.calm_ms = self.away_until_ms + RECOVERED_MS;
+        self.calm_ms = self.away_until_ms + RECOVERY_MS;
         self.disturbed_ms = self.nacos.now_ms;
         self.cluster.contact += 1;
         match what {
-            "new leader" => self.cluster.hand_over(),
+            "new leader" => self.cluster.fail_over(),
             "restart" => self.nacos.restart(),
             _ => {}
         }
@@ -179,8 +179,8 @@ impl World {
     fn edit(&mut self, number: usize, side: Side) {
         let one = &mut self.applications[number];
         let row = match side {
-            Side::Theirs => self.nacos.shown(&one.endpoint),
-            Side::Ours => self.cluster.shown(&one.endpoint),
+            Side::Theirs => self.nacos.visible_instance(&one.endpoint),
+            Side::Ours => self.cluster.visible_instance(&one.endpoint),
         };
         // The sync worker cannot distinguish this from an expiring edit; docs/following.md documents the limitation.
         let is_unclear = side == Side::Theirs && self.nacos.loses_edit(&one.endpoint);
@@ -215,11 +215,15 @@ impl World {
     }
 
     /// Applies a random event to an application, if any. No event occurs until the last edit has reached both sides.
-    fn happen(&mut self, number: usize) {
+    fn apply_random_event(&mut self, number: usize) {
         let now_ms = self.nacos.now_ms;
         let one = &self.applications[number];
-        let is_agreed = now_ms >= one.touched_ms + AGREED_MS && now_ms >= self.calm_ms;
-        let [there, here] = [self.nacos.shown(&one.endpoint), self.cluster.shown(&one.endpoint)].map(|it| {
+        let is_agreed = now_ms >= one.touched_ms + CONVERGENCE_MS && now_ms >= self.calm_ms;
+        let [there, here] = [
+            self.nacos.visible_instance(&one.endpoint),
+            self.cluster.visible_instance(&one.endpoint),
+        ]
+        .map(|it| {
             it.map(|it| {
                 (
                     it.weight,
@@ -231,7 +235,7 @@ impl World {
         // If both sides change concurrently, the local side wins. For a new leader, all changes since the previous
         // leader are concurrent.
         let is_alike =
-            there == here && (now_ms >= self.calm_ms || one.touched_ms + AGREED_MS < self.disturbed_ms);
+            there == here && (now_ms >= self.calm_ms || one.touched_ms + CONVERGENCE_MS < self.disturbed_ms);
         let side = [Side::Theirs, Side::Ours][self.random.random_range(0..2)];
         let what = match one.side {
             None if one.client == Client::Persistent && !is_agreed => return,
@@ -263,8 +267,11 @@ impl World {
     fn check(&mut self, number: usize) -> Result<(), &'static str> {
         let now_ms = self.nacos.now_ms;
         let one = &mut self.applications[number];
-        let both = [self.nacos.shown(&one.endpoint), self.cluster.shown(&one.endpoint)];
-        let is_due = now_ms >= one.touched_ms + AGREED_MS && now_ms >= self.calm_ms;
+        let both = [
+            self.nacos.visible_instance(&one.endpoint),
+            self.cluster.visible_instance(&one.endpoint),
+        ];
+        let is_due = now_ms >= one.touched_ms + CONVERGENCE_MS && now_ms >= self.calm_ms;
         let is_as_asked = |it: &Arc<Instance>| it.weight == one.weight && it.enabled != one.is_offline;
         let is_obeyed = both.iter().all(|it| it.as_ref().is_some_and(is_as_asked));
         let is_served = both.iter().flatten().any(|it| it.enabled);
@@ -300,7 +307,10 @@ impl World {
         for number in 0..self.applications.len() {
             let Err(why) = self.check(number) else { continue };
             let one = &self.applications[number];
-            let (there, here) = (self.nacos.shown(&one.endpoint), self.cluster.shown(&one.endpoint));
+            let (there, here) = (
+                self.nacos.visible_instance(&one.endpoint),
+                self.cluster.visible_instance(&one.endpoint),
+            );
             let story = one.story[one.story.len().saturating_sub(12)..].join("\n");
             let (now_ms, client) = (self.nacos.now_ms, one.client);
             panic!("seed {seed}, {client:?}, at {now_ms}: {why}\n{story}\nthere {there:?}\nhere {here:?}");
@@ -313,9 +323,9 @@ fn run(seed: u64) {
     for _ in 0..4_000 {
         world.step(0.005);
         if world.nacos.now_ms >= world.calm_ms && world.random.random_bool(0.001) {
-            world.disturb();
+            world.inject_fault();
         }
-        (0..world.applications.len()).for_each(|number| world.happen(number));
+        (0..world.applications.len()).for_each(|number| world.apply_random_event(number));
         world.check_all(seed);
     }
     // Without changes, the sync worker becomes idle.
@@ -336,7 +346,7 @@ fn run(seed: u64) {
 }
 
 #[test]
-fn consumers_on_both_sides_get_what_runs_as_operators_have_set_it() {
+fn both_sides_converge_on_running_instances_and_operator_edits() {
     let seeds = std::env::var("SEEDS").map_or(20, |seeds| seeds.parse().expect("a number"));
     let failed = (0..seeds).filter(|seed| std::panic::catch_unwind(|| run(*seed)).is_err());
     assert_eq!(failed.take(8).collect::<Vec<u64>>(), [0; 0]);

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::follow::{Listed, Made, Registered, There};
+use crate::follow::{InstanceOrigin, Registered, RemoteInstance, RemoteService};
 use crate::model::Endpoint;
 use crate::naming::{Instance, InstanceOverride};
 
 /// The metadata key that marks a copy.
-pub(super) const MARK: &str = "mark";
+pub(super) const COPY_MARKER_KEY: &str = "mark";
 /// Delay until a change appears in lists, in milliseconds.
-const LISTED_MS: u64 = 500;
+const LIST_DELAY_MS: u64 = 500;
 /// Heartbeat timeout after which instances of HTTP clients are removed, in milliseconds.
-const EXPIRES_MS: u64 = 30_000;
+const HEARTBEAT_TIMEOUT_MS: u64 = 30_000;
 /// An edit expires this many milliseconds after a deregistration at its address, unless a client registers that
 /// address.
-const EDIT_MS: u64 = 62_000;
+const EDIT_EXPIRY_MS: u64 = 62_000;
 
 /// The client that registered an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,7 +59,7 @@ impl Nacos {
     }
 
     fn changed(&mut self) {
-        self.renewed_ms.get_or_insert(self.now_ms + LISTED_MS);
+        self.renewed_ms.get_or_insert(self.now_ms + LIST_DELAY_MS);
     }
 
     pub(super) fn register(
@@ -85,7 +85,7 @@ impl Nacos {
     pub(super) fn deregister(&mut self, endpoint: &Endpoint, client: Client) -> Option<Record> {
         let record = self.records.remove(&(endpoint.clone(), client))?;
         if let Some((_, ends_ms)) = self.edits.get_mut(endpoint) {
-            ends_ms.get_or_insert(self.now_ms + EDIT_MS);
+            ends_ms.get_or_insert(self.now_ms + EDIT_EXPIRY_MS);
         }
         if self.records.keys().any(|(at, _)| at == endpoint) {
             self.doubled.insert(endpoint.clone(), self.now_ms);
@@ -95,7 +95,7 @@ impl Nacos {
     }
 
     /// Handles a heartbeat. Returns false if the instance is unknown.
-    pub(super) fn beat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
+    pub(super) fn heartbeat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
         let record = self.records.get_mut(&(endpoint.clone(), client));
         record.map(|record| record.beaten_ms = self.now_ms).is_some()
     }
@@ -119,7 +119,11 @@ impl Nacos {
             .edits
             .get_mut(endpoint)
             .expect("Nacos would make an edit with default values");
-        edit.metadata = edit.metadata.iter().filter(|(name, _)| *name != MARK).collect();
+        edit.metadata = edit
+            .metadata
+            .iter()
+            .filter(|(name, _)| *name != COPY_MARKER_KEY)
+            .collect();
         self.changed();
     }
 
@@ -130,11 +134,11 @@ impl Nacos {
         self.renewed_ms = Some(self.now_ms);
     }
 
-    pub(super) fn pass_to(&mut self, now_ms: u64) {
+    pub(super) fn advance_to(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
         let records = self.records.iter();
-        let expired =
-            records.filter(|((_, by), it)| *by == Client::Http && now_ms >= it.beaten_ms + EXPIRES_MS);
+        let expired = records
+            .filter(|((_, by), it)| *by == Client::Http && now_ms >= it.beaten_ms + HEARTBEAT_TIMEOUT_MS);
         for (endpoint, client) in expired.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.deregister(&endpoint, client);
         }
@@ -144,7 +148,7 @@ impl Nacos {
         if self.renewed_ms.take_if(|ms| *ms <= now_ms).is_some() {
             let shown = self.records.iter().map(|((endpoint, client), record)| {
                 let edit = self.edits.get(endpoint).cloned().unwrap_or_default().0;
-                (endpoint.clone(), *client, edit.over(&record.instance))
+                (endpoint.clone(), *client, edit.apply_to(&record.instance))
             });
             self.shown = shown.collect();
         }
@@ -152,37 +156,37 @@ impl Nacos {
 
     /// Whether a record is too recent to appear in lists, so that no other client can know of it.
     pub(super) fn is_unlisted(&self, record: &Record) -> bool {
-        self.now_ms <= record.registered_ms + LISTED_MS
+        self.now_ms <= record.registered_ms + LIST_DELAY_MS
     }
 
     /// Whether an edit ends about now although its instance is registered.
     pub(super) fn loses_edit(&self, endpoint: &Endpoint) -> bool {
         let since_ms = self.doubled.get(endpoint).map(|ms| self.now_ms - ms);
-        since_ms.is_some_and(|ms| (EDIT_MS - 6_000..EDIT_MS + 10_000).contains(&ms))
+        since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
     }
 
     /// Returns an instance as the console and consumers see it, including its marker.
-    pub(super) fn shown(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+    pub(super) fn visible_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let found = self.shown.iter().find(|(at, ..)| at == endpoint);
         found.map(|(.., instance)| Arc::clone(instance))
     }
 
     /// Lists the service as the sync worker reads it.
-    pub(super) fn list(&self, contact: u64) -> There {
-        let mut there = There {
+    pub(super) fn list(&self, contact: u64) -> RemoteService {
+        let mut there = RemoteService {
             contact: Some(contact),
-            ..There::default()
+            ..RemoteService::default()
         };
         for (endpoint, client, instance) in self.shown.iter().cloned() {
-            let made = match instance.metadata.get(MARK) {
-                Some(_) => Made::ByUs,
-                None => Made::ByApplication,
+            let made = match instance.metadata.get(COPY_MARKER_KEY) {
+                Some(_) => InstanceOrigin::ByUs,
+                None => InstanceOrigin::ByApplication,
             };
             let instance = Arc::new(Instance {
                 metadata: instance
                     .metadata
                     .iter()
-                    .filter(|(name, _)| *name != MARK)
+                    .filter(|(name, _)| *name != COPY_MARKER_KEY)
                     .collect(),
                 ..*instance
             });
@@ -190,7 +194,7 @@ impl Nacos {
             let registered = Registered { instance, healthy };
             match client {
                 Client::Persistent => drop(there.persistent.insert(endpoint, registered)),
-                Client::Http | Client::Grpc => there.ephemeral.push(Listed {
+                Client::Http | Client::Grpc => there.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
                     made,

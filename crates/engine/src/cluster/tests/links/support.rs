@@ -12,7 +12,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::cluster::dial::{Dialled, dial};
+use crate::cluster::dial::{PeerConnection, dial};
 use crate::cluster::tests::support::*;
 use crate::cluster::*;
 use crate::shutdown::Shutdown;
@@ -29,7 +29,7 @@ pub(super) enum LinkEvent {
 
 /// Records all calls and checks their order.
 #[derive(Debug)]
-pub(super) struct Notes {
+pub(super) struct RecordingLinkService {
     told: mpsc::Sender<LinkEvent>,
     pub(super) open: Mutex<BTreeMap<(LinkKind, NodeId), LinkId>>,
     pub(super) late: AtomicBool,
@@ -37,25 +37,31 @@ pub(super) struct Notes {
     shut: (Mutex<Option<LinkKind>>, Condvar),
 }
 
-impl LinkService for Notes {
+impl LinkService for RecordingLinkService {
     fn opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
         assert_eq!((link.kind(), link.peer()), (kind, peer));
         let older = self.open.lock().unwrap().insert((kind, peer), link.id());
         assert_eq!(older, None, "the older link is closed first");
-        self.tell(LinkEvent::Opened(kind, peer, link));
+        self.record(LinkEvent::Opened(kind, peer, link));
     }
 
-    fn received(&self, kind: LinkKind, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), Malformed> {
+    fn received(
+        &self,
+        kind: LinkKind,
+        peer: NodeId,
+        link: LinkId,
+        frame: Bytes,
+    ) -> Result<(), MalformedFrame> {
         let open = self.open.lock().unwrap().get(&(kind, peer)).copied();
         assert_eq!(open, Some(link), "a frame of a link that does not stand");
         if frame == "nonsense" {
-            return Err(Malformed("nonsense".to_owned()));
+            return Err(MalformedFrame("nonsense".to_owned()));
         }
         let (shut, changed) = &self.shut;
         // The frame is recorded under this lock. So a test that has seen a frame and then sets `shut` blocks the next
         // frame, not this one.
         let mut shut = shut.lock().unwrap();
-        self.tell(LinkEvent::Received(kind, link, frame));
+        self.record(LinkEvent::Received(kind, link, frame));
         let held_up = |shut: &mut Option<LinkKind>| *shut == Some(kind);
         if held_up(&mut shut) {
             // Moves the other tasks of this thread to other threads before blocking.
@@ -67,16 +73,16 @@ impl LinkService for Notes {
     fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
         let open = self.open.lock().unwrap().remove(&(kind, peer));
         assert_eq!(open, Some(link), "closed once, and only what stood");
-        self.tell(LinkEvent::Closed(kind, peer, link));
+        self.record(LinkEvent::Closed(kind, peer, link));
     }
 
-    fn is_late(&self, kind: LinkKind) -> bool {
+    fn was_suspended(&self, kind: LinkKind) -> bool {
         kind == Forward && self.late.load(Ordering::SeqCst)
     }
 }
 
-impl Notes {
-    fn tell(&self, told: LinkEvent) {
+impl RecordingLinkService {
+    fn record(&self, told: LinkEvent) {
         let result = self.told.try_send(told);
         // At the end of a test the receiver may be dropped before the links end.
         assert!(
@@ -85,49 +91,49 @@ impl Notes {
         );
     }
 
-    pub(super) fn shut(&self, kind: Option<LinkKind>) {
+    pub(super) fn block_frames(&self, kind: Option<LinkKind>) {
         *self.shut.0.lock().unwrap() = kind;
         self.shut.1.notify_all();
     }
 }
 
 /// A node with links.
-pub(super) struct Linked {
-    pub(super) node: Node,
-    pub(super) notes: Arc<Notes>,
+pub(super) struct LinkedNode {
+    pub(super) node: TestNode,
+    pub(super) notes: Arc<RecordingLinkService>,
     told: Mutex<mpsc::Receiver<LinkEvent>>,
-    _opens: Opens,
+    _opens: UnblockGuard,
 }
 
 /// Releases blocked frames when it is dropped, so that a failed test does not hang.
-struct Opens(Arc<Notes>);
+struct UnblockGuard(Arc<RecordingLinkService>);
 
-impl Drop for Opens {
+impl Drop for UnblockGuard {
     fn drop(&mut self) {
-        self.0.shut(None);
+        self.0.block_frames(None);
     }
 }
 
-impl Linked {
-    pub(super) fn start(id: u64) -> Linked {
-        Linked::with(Setup::new(id))
+impl LinkedNode {
+    pub(super) fn start(id: u64) -> LinkedNode {
+        LinkedNode::with(TestNodeConfig::new(id))
     }
 
-    pub(super) fn with(setup: Setup) -> Linked {
+    pub(super) fn with(setup: TestNodeConfig) -> LinkedNode {
         let (told, received) = mpsc::channel(1 << 16);
-        let notes = Arc::new(Notes {
+        let notes = Arc::new(RecordingLinkService {
             told,
             open: Mutex::default(),
             late: AtomicBool::new(false),
             shut: (Mutex::new(None), Condvar::new()),
         });
-        let node = Node::with(Setup {
+        let node = TestNode::with(TestNodeConfig {
             links: Some(notes.clone()),
             ..setup
         });
-        Linked {
+        LinkedNode {
             node,
-            _opens: Opens(notes.clone()),
+            _opens: UnblockGuard(notes.clone()),
             notes,
             told: Mutex::new(received),
         }
@@ -139,7 +145,7 @@ impl Linked {
 
     pub(super) async fn next(&self, what: &str) -> LinkEvent {
         let next = std::future::poll_fn(|cx| self.told.lock().unwrap().poll_recv(cx));
-        match timeout(PATIENCE, next).await {
+        match timeout(TEST_TIMEOUT, next).await {
             Ok(told) => told.expect("the service lives"),
             Err(_) => panic!("node {} waited in vain for {what}", self.node.id),
         }
@@ -204,24 +210,24 @@ impl Linked {
 }
 
 /// Two nodes and the link between them as seen by each.
-pub(super) struct Pair {
-    pub(super) first: Linked,
-    pub(super) second: Linked,
+pub(super) struct LinkedPair {
+    pub(super) first: LinkedNode,
+    pub(super) second: LinkedNode,
     pub(super) here: BTreeMap<LinkKind, Link>,
     pub(super) there: BTreeMap<LinkKind, Link>,
 }
 
-pub(super) async fn linked_pair() -> Pair {
-    introduce_links(Linked::start(1), Linked::start(2)).await
+pub(super) async fn linked_pair() -> LinkedPair {
+    connect_pair(LinkedNode::start(1), LinkedNode::start(2)).await
 }
 
-pub(super) async fn introduce_links(first: Linked, second: Linked) -> Pair {
+pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> LinkedPair {
     let members = membership(&[first.node.member(), second.node.member()]);
     second.set_members(&members);
     first.set_members(&members);
     let here = first.both_opened(second.node.id).await;
     let there = second.both_opened(first.node.id).await;
-    Pair {
+    LinkedPair {
         first,
         second,
         here,
@@ -229,15 +235,15 @@ pub(super) async fn introduce_links(first: Linked, second: Linked) -> Pair {
     }
 }
 
-impl Pair {
+impl LinkedPair {
     /// Waits until both sides have seen the end of this kind of link and a new one that transfers frames.
-    pub(super) async fn is_made_anew(&mut self, kind: LinkKind) {
+    pub(super) async fn wait_for_reconnect(&mut self, kind: LinkKind) {
         self.first.closed(&self.here[&kind]).await;
         self.second.closed(&self.there[&kind]).await;
-        self.is_new(kind).await;
+        self.wait_for_new_link(kind).await;
     }
 
-    pub(super) async fn is_new(&mut self, kind: LinkKind) {
+    pub(super) async fn wait_for_new_link(&mut self, kind: LinkKind) {
         let here = self.first.opened(kind, self.second.node.id).await;
         let there = self.second.opened(kind, self.first.node.id).await;
         assert!(here.id() > self.here[&kind].id());
@@ -251,13 +257,13 @@ impl Pair {
 }
 
 /// A frame of 64 KiB that contains its number.
-pub(super) fn numbered(number: usize) -> Bytes {
+pub(super) fn numbered_frame(number: usize) -> Bytes {
     let mut frame = vec![7; 1 << 16];
     frame[..8].copy_from_slice(&number.to_be_bytes());
     Bytes::from(frame)
 }
 
-impl Linked {
+impl LinkedNode {
     pub(super) async fn all_closed(&self, links: &BTreeMap<LinkKind, Link>) {
         let mut left: BTreeSet<LinkId> = links.values().map(Link::id).collect();
         while !left.is_empty() {
@@ -280,8 +286,8 @@ impl Linked {
 }
 
 /// Node 2, with a membership of itself and `other`, at whose address nothing listens.
-pub(super) async fn listing(other: &Identity) -> Linked {
-    let node = Linked::start(2);
+pub(super) async fn node_with_unreachable_member(other: &Identity) -> LinkedNode {
+    let node = LinkedNode::start(2);
     let member = raft::Member {
         id: other.node_id,
         incarnation: other.incarnation,
@@ -291,19 +297,19 @@ pub(super) async fn listing(other: &Identity) -> Linked {
     node
 }
 
-pub(super) type Opened = (http::Response<h2::RecvStream>, h2::SendStream<Bytes>);
+pub(super) type OpenedStream = (http::Response<h2::RecvStream>, h2::SendStream<Bytes>);
 
-pub(super) async fn ask_for(to: &Linked, identity: &Identity, path: &str) -> Opened {
-    let credentials = Credentials::new(to.node.token.clone(), Kind::Member, identity.clone());
-    ask_as(to, &credentials, path).await
+pub(super) async fn request_link(to: &LinkedNode, identity: &Identity, path: &str) -> OpenedStream {
+    let credentials = Credentials::new(to.node.token.clone(), CallerKind::Member, identity.clone());
+    request_link_as(to, &credentials, path).await
 }
 
 /// Opens a stream with these credentials, for tests that send arbitrary data. The connection lives until the node
 /// stops.
-pub(super) async fn ask_as(to: &Linked, credentials: &Credentials, path: &str) -> Opened {
+pub(super) async fn request_link_as(to: &LinkedNode, credentials: &Credentials, path: &str) -> OpenedStream {
     let address = to.node.address.to_string();
-    let dialled = dial(&address, credentials, Target::default(), PATIENCE).await;
-    let Dialled { send, connection, .. } = dialled.expect("the token is right");
+    let dialled = dial(&address, credentials, ExpectedPeer::default(), TEST_TIMEOUT).await;
+    let PeerConnection { send, connection, .. } = dialled.expect("the token is right");
     drop(to.node.shutdown.spawn(async move { drop(connection.await) }));
     let mut send = send.ready().await.unwrap();
     let request = Request::post(format!("http://peer{path}")).body(()).unwrap();
@@ -311,9 +317,9 @@ pub(super) async fn ask_as(to: &Linked, credentials: &Credentials, path: &str) -
     (response.await.unwrap(), stream)
 }
 
-/// State of the connections through a [`Way`].
+/// State of the connections through a [`TestProxy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WayIs {
+pub(super) enum ProxyState {
     Free,
     /// Open connections are closed and new ones are rejected.
     Cut,
@@ -322,19 +328,19 @@ pub(super) enum WayIs {
 }
 
 /// A proxy in front of a node.
-pub(super) struct Way {
+pub(super) struct TestProxy {
     pub(super) address: String,
     to: watch::Sender<String>,
-    state: watch::Sender<WayIs>,
+    state: watch::Sender<ProxyState>,
     pub(super) shutdown: Shutdown,
 }
 
-impl Way {
-    pub(super) async fn new() -> Way {
+impl TestProxy {
+    pub(super) async fn new() -> TestProxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (to, _) = watch::channel(String::new());
-        let (state, _) = watch::channel(WayIs::Free);
+        let (state, _) = watch::channel(ProxyState::Free);
         let shutdown = Shutdown::new();
         let (target, now, all) = (to.subscribe(), state.subscribe(), shutdown.clone());
         shutdown.spawn_while_running(async move {
@@ -342,10 +348,10 @@ impl Way {
                 let Ok((stream, _)) = listener.accept().await else {
                     return;
                 };
-                all.spawn_while_running(pass(stream, target.borrow().clone(), now.clone()));
+                all.spawn_while_running(proxy_connection(stream, target.borrow().clone(), now.clone()));
             }
         });
-        Way {
+        TestProxy {
             address,
             to,
             state,
@@ -353,18 +359,18 @@ impl Way {
         }
     }
 
-    pub(super) fn leads_to(&self, node: &Node) {
+    pub(super) fn set_upstream(&self, node: &TestNode) {
         self.to.send_replace(node.address.to_string());
     }
 
-    pub(super) fn set(&self, state: WayIs) {
+    pub(super) fn set(&self, state: ProxyState) {
         self.state.send_replace(state);
     }
 }
 
 /// Forwards bytes while the proxy is open. A connection that was blocked once never resumes.
-pub(super) async fn pass(mut caller: TcpStream, to: String, state: watch::Receiver<WayIs>) {
-    let changed = async |wanted: fn(WayIs) -> bool| {
+pub(super) async fn proxy_connection(mut caller: TcpStream, to: String, state: watch::Receiver<ProxyState>) {
+    let changed = async |wanted: fn(ProxyState) -> bool| {
         let _ = state.clone().wait_for(|state| wanted(*state)).await;
     };
     let carry = async {
@@ -374,10 +380,10 @@ pub(super) async fn pass(mut caller: TcpStream, to: String, state: watch::Receiv
     };
     let held_up = tokio::select! {
         biased;
-        () = changed(|state| state != WayIs::Free) => true,
+        () = changed(|state| state != ProxyState::Free) => true,
         () = carry => false,
     };
     if held_up {
-        changed(|state| state != WayIs::Silent).await;
+        changed(|state| state != ProxyState::Silent).await;
     }
 }

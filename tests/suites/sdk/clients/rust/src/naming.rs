@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 #[derive(Clone, Default)]
 pub(crate) struct Registries {
     clients: Arc<Mutex<HashMap<String, NamingService>>>,
-    listeners: Arc<Mutex<HashMap<String, Arc<Told>>>>,
+    listeners: Arc<Mutex<HashMap<String, Arc<NamingListener>>>>,
 }
 
 impl Registries {
@@ -81,7 +81,7 @@ impl Registries {
                 return Ok(json!(picked));
             }
             "subscribe" => {
-                let told = Arc::new(Told(listener.clone()));
+                let told = Arc::new(NamingListener(listener.clone()));
                 self.listeners
                     .lock()
                     .expect("no panic")
@@ -116,9 +116,9 @@ impl Registries {
     }
 }
 
-struct Told(String);
+struct NamingListener(String);
 
-impl NamingEventListener for Told {
+impl NamingEventListener for NamingListener {
     fn event(&self, event: Arc<NamingChangeEvent>) {
         let hosts = listed(event.instances.as_deref().unwrap_or_default());
         crate::say(&json!({"event": "instances", "listener": self.0, "hosts": hosts}));

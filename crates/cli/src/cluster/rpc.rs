@@ -1,0 +1,313 @@
+//! Sends RPCs to members, and follows their redirects to the leader.
+
+use std::time::Duration;
+
+use raft::{Member, NodeId};
+use tokio::time::sleep;
+
+use super::Failure;
+use super::status_error::{StatusError, StatusErrorKind};
+use engine::clock;
+use engine::cluster::{
+    Call, CallError, CallRejection, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials,
+    ExpectedPeer, Identity, PeerClient, StatusReport,
+};
+use engine::error::with_causes;
+
+/// Timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds; the limit
+/// allows for slow DNS servers and distant machines.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Timeout for a status query.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Timeout for one attempt at a change. The called node works on it for up to 10 s.
+const CHANGE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// Overall timeout for finding a leader and retrying a change. Long enough for several elections.
+pub(super) const OPERATION_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Delay between retries.
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// The cluster token and the seed addresses for an operator's command.
+#[derive(Clone, Debug)]
+pub(super) struct Operator {
+    credentials: Credentials,
+    /// Addresses of members from the command line or the settings, in the order in which they are tried.
+    doors: Vec<String>,
+}
+
+/// The leader's response to a change.
+#[derive(Debug)]
+pub(super) enum LeaderResponse {
+    /// The change was applied.
+    Done,
+    /// The change was rejected permanently. `maybe_done` is set if an earlier attempt of this command got no response,
+    /// in which case that attempt may have succeeded and caused the rejection.
+    Refused {
+        refused: CallRejection,
+        maybe_done: bool,
+    },
+}
+
+impl Operator {
+    pub(super) fn new(token: ClusterToken, doors: Vec<String>) -> Operator {
+        let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
+        Operator { credentials, doors }
+    }
+
+    /// Sends an RPC to the node at `address`.
+    async fn call(
+        &self,
+        address: &str,
+        target: ExpectedPeer,
+        call: &Call,
+        within: Duration,
+    ) -> Result<CallReply, CallError> {
+        let mut client = PeerClient::connect(address, &self.credentials, target, DIAL_TIMEOUT).await?;
+        client.call(call, within).await
+    }
+
+    /// The status of the node at `address`.
+    pub(super) async fn status(
+        &self,
+        address: &str,
+        target: ExpectedPeer,
+    ) -> Result<StatusReport, StatusError> {
+        let (kind, sentence) = match self.call(address, target, &Call::Status, STATUS_TIMEOUT).await {
+            Ok(CallReply::Status(report)) => return Ok(*report),
+            Ok(CallReply::Refused(refused)) => (StatusErrorKind::Busy, refused.sentence),
+            Ok(_) => (
+                StatusErrorKind::Version,
+                "unexpected response; check that the versions are compatible".to_owned(),
+            ),
+            Err(error) => return Err(StatusError::from(error)),
+        };
+        Err(StatusError { kind, sentence })
+    }
+
+    /// Returns the status from the first known address that responds.
+    pub(super) async fn first_status(&self) -> Result<StatusReport, Failure> {
+        let mut obstacles = Vec::new();
+        for address in &self.doors {
+            match self.status(address, ExpectedPeer::default()).await {
+                Ok(report) => return Ok(report),
+                Err(obstacle) => obstacles.push((address, obstacle)),
+            }
+        }
+        // A rejection is more informative than no response.
+        let refusal = obstacles.iter().find(|(_, why)| why.kind.is_rejection());
+        Err(Failure::NotDone(match refusal {
+            Some((address, why)) if why.kind == StatusErrorKind::Token => format!(
+                "the node at {address} rejected the cluster token; set RNACOS_CLUSTER_TOKEN to the node's token, or \
+                 use its settings file with -e FILE"
+            ),
+            Some((address, why)) => {
+                format!("the node at {address} is running but did not return its status: {why}")
+            }
+            None => {
+                let details: Vec<String> = obstacles.iter().map(|(_, why)| why.to_string()).collect();
+                format!(
+                    "no member is responding: {}. Specify a running member with --at HOST:PORT, using its gRPC port \
+                     (HTTP port + 1000)",
+                    details.join("; ")
+                )
+            }
+        }))
+    }
+
+    /// Executes `call` on the leader, even across leader changes. All calls are idempotent, so this retries until it
+    /// gets a response or [`OPERATION_TIMEOUT`] has elapsed.
+    pub(super) async fn call_leader(&self, call: &Call) -> Result<LeaderResponse, Failure> {
+        let deadline = clock::now() + OPERATION_TIMEOUT;
+        let mut search = LeaderSearch::new(&self.doors);
+        let mut maybe_done = false;
+        loop {
+            let address = search.next().await;
+            match self
+                .call(&address, ExpectedPeer::default(), call, CHANGE_ATTEMPT_TIMEOUT)
+                .await
+            {
+                Ok(CallReply::Done(_)) => return Ok(LeaderResponse::Done),
+                Ok(CallReply::Refused(refused)) => match &refused.why {
+                    CallRejectionReason::NotLeader(Some(leader)) => search.redirect_to(leader),
+                    CallRejectionReason::NotLeader(None) => search.record_error(refused.sentence),
+                    CallRejectionReason::Unavailable => {
+                        // This includes changes whose result is unknown to the leader.
+                        maybe_done = true;
+                        search.record_error(refused.sentence);
+                    }
+                    CallRejectionReason::Core(_)
+                    | CallRejectionReason::NotAllowed
+                    | CallRejectionReason::UnknownCall => {
+                        return Ok(LeaderResponse::Refused { refused, maybe_done });
+                    }
+                },
+                Ok(_) => search.record_error(format!("unexpected response from {address}")),
+                Err(error) => {
+                    maybe_done |= matches!(error, CallError::Unanswered { .. });
+                    search.record_error(with_causes(&error));
+                }
+            }
+            if clock::now() >= deadline {
+                return Err(search.give_up(maybe_done));
+            }
+            if search.hint.is_none() && !search.has_met {
+                self.learn_members(&mut search).await;
+            }
+        }
+    }
+
+    /// Waits until the leader's status satisfies `is_it`, and returns it.
+    pub(super) async fn wait_for(
+        &self,
+        what: &str,
+        is_it: impl Fn(&StatusReport) -> bool,
+    ) -> Result<StatusReport, Failure> {
+        let deadline = clock::now() + OPERATION_TIMEOUT;
+        let mut search = LeaderSearch::new(&self.doors);
+        loop {
+            let address = search.next().await;
+            match self.status(&address, ExpectedPeer::default()).await {
+                Ok(report) => {
+                    search.add_members(&report);
+                    match leader_of(&report) {
+                        Some(leader) if leader.id != report.identity.node_id => search.redirect_to(leader),
+                        Some(_) if is_it(&report) => return Ok(report),
+                        Some(_) => search.retry_same_address(address).await,
+                        None => search.record_error("no leader is known".to_owned()),
+                    }
+                }
+                Err(obstacle) => search.record_error(obstacle.sentence),
+            }
+            if clock::now() >= deadline {
+                return Err(Failure::Unknown(format!(
+                    "{what} within {} s ({}); check `rnacos cluster status` and run the command again",
+                    OPERATION_TIMEOUT.as_secs(),
+                    search.last_obstacle
+                )));
+            }
+        }
+    }
+
+    /// Adds all members to the search, so that the leader can still be found if the first node fails.
+    async fn learn_members(&self, search: &mut LeaderSearch) {
+        for address in search.known.clone() {
+            if let Ok(report) = self.status(&address, ExpectedPeer::default()).await {
+                search.add_members(&report);
+                return;
+            }
+        }
+    }
+}
+
+/// Selects the next node to call: the one reported to be the leader, otherwise all known members in turn.
+struct LeaderSearch {
+    /// Known addresses. Never empty.
+    known: Vec<String>,
+    /// Number of addresses from `known` that were tried in round-robin order.
+    turn: usize,
+    /// Address reported to be the leader's. It is tried next, without a pause.
+    hint: Option<String>,
+    /// Number of consecutive redirects followed. Limited, because two nodes that report each other as the leader would
+    /// cause a busy loop.
+    hops: usize,
+    last_obstacle: String,
+    /// Whether the members have been read from a status, and not only from the settings.
+    has_met: bool,
+}
+
+const HOPS_MAX: usize = 3;
+
+impl LeaderSearch {
+    fn new(doors: &[String]) -> LeaderSearch {
+        LeaderSearch {
+            known: doors.to_vec(),
+            turn: 0,
+            hint: None,
+            hops: 0,
+            last_obstacle: "no node was contacted".to_owned(),
+            has_met: false,
+        }
+    }
+
+    /// The next address. Pauses first, except for the first address and for one reported to be the leader's.
+    async fn next(&mut self) -> String {
+        if let Some(hint) = self.hint.take()
+            && self.hops < HOPS_MAX
+        {
+            self.hops += 1;
+            return hint;
+        }
+        self.hops = 0;
+        if self.turn > 0 {
+            sleep(RETRY_DELAY).await;
+        }
+        let place = self.turn % self.known.len().max(1);
+        self.turn += 1;
+        self.known.get(place).cloned().unwrap_or_default()
+    }
+
+    fn redirect_to(&mut self, leader: &Member) {
+        self.last_obstacle = format!(
+            "node {} at {} is reported to be the leader",
+            leader.id, leader.address
+        );
+        self.hint = Some(leader.address.clone());
+    }
+
+    fn add_members(&mut self, report: &StatusReport) {
+        self.has_met = true;
+        for member in report.status.configuration.members.values() {
+            if !self.known.contains(&member.address) {
+                self.known.push(member.address.clone());
+            }
+        }
+    }
+
+    /// Pauses and then tries the same address again.
+    async fn retry_same_address(&mut self, address: String) {
+        self.last_obstacle = "the operation is in progress".to_owned();
+        sleep(RETRY_DELAY).await;
+        self.hint = Some(address);
+        self.hops = 0;
+    }
+
+    fn record_error(&mut self, obstacle: String) {
+        self.last_obstacle = obstacle;
+    }
+
+    fn give_up(self, maybe_done: bool) -> Failure {
+        let obstacle = self.last_obstacle;
+        let within = OPERATION_TIMEOUT.as_secs();
+        if maybe_done {
+            return Failure::Unknown(format!(
+                "outcome unknown: no leader confirmed the operation within {within} s ({obstacle}). Check `rnacos \
+                 cluster status`; it is safe to run the command again"
+            ));
+        }
+        Failure::NotDone(format!(
+            "no leader found within {within} s at {} ({obstacle}); nothing was changed. Start enough members for a \
+             quorum, or specify a running member with --at HOST:PORT, using its gRPC port (HTTP port + 1000)",
+            self.known.join(", ")
+        ))
+    }
+}
+
+/// The leader according to this status.
+pub(super) fn leader_of(report: &StatusReport) -> Option<&Member> {
+    let leader = report.status.leader?;
+    report.status.configuration.members.get(&leader)
+}
+
+/// Returns a target that matches only this member of this cluster.
+pub(super) fn exact_target(report: &StatusReport, id: NodeId) -> ExpectedPeer {
+    let member = report.status.configuration.members.get(&id);
+    ExpectedPeer {
+        cluster_id: report.identity.cluster_id,
+        node_id: Some(id),
+        incarnation: member.map(|member| member.incarnation),
+        ..ExpectedPeer::default()
+    }
+}

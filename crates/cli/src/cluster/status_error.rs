@@ -1,0 +1,109 @@
+//! Reasons why a node does not report its status. A rejection shows that the node is running and that something must be
+//! fixed before it can participate. The advice for lost nodes would be harmful in that case.
+
+use std::fmt;
+
+use engine::cluster::{CallError, DialError, HandshakeError, HandshakeRejection};
+use engine::error::with_causes;
+
+/// Why a node did not report its status.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct StatusError {
+    pub(super) kind: StatusErrorKind,
+    /// The details, for the operator.
+    pub(super) sentence: String,
+}
+
+/// Kind of an [`StatusError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum StatusErrorKind {
+    /// No response from the node's address.
+    Silent,
+    /// The node is starting or stopping.
+    Busy,
+    /// The node has a different cluster token, or only one side has a token.
+    Token,
+    /// The TLS connection failed, or only one side requires TLS.
+    Tls,
+    /// The two versions are incompatible.
+    Version,
+    /// A node of another cluster responds at the address.
+    OtherCluster,
+    /// A node with a different ID or data directory responds at the address.
+    OtherNode,
+}
+
+impl StatusErrorKind {
+    /// Whether a node responded.
+    pub(super) fn is_rejection(self) -> bool {
+        self != StatusErrorKind::Silent
+    }
+
+    /// Value for the STATE column.
+    pub(super) fn state(self) -> &'static str {
+        match self {
+            StatusErrorKind::Silent => "unreachable",
+            StatusErrorKind::Busy => "starting or stopping",
+            StatusErrorKind::Token => "refuses: other token",
+            StatusErrorKind::Tls => "refuses: TLS",
+            StatusErrorKind::Version => "refuses: version",
+            StatusErrorKind::OtherCluster => "other cluster there",
+            StatusErrorKind::OtherNode => "other data there",
+        }
+    }
+
+    fn of(error: &CallError) -> StatusErrorKind {
+        let error = match error {
+            CallError::Dial(error) => error,
+            CallError::Answer(_) => return StatusErrorKind::Version,
+            CallError::Unanswered { .. } => return StatusErrorKind::Silent,
+        };
+        match error {
+            DialError::TokenNeeded { .. } => StatusErrorKind::Token,
+            DialError::Tls { .. } => StatusErrorKind::Tls,
+            DialError::Handshake { source, .. } => match source {
+                HandshakeError::Refused(refused) => StatusErrorKind::from_rejection(refused),
+                HandshakeError::Unproved => StatusErrorKind::Token,
+                HandshakeError::NoDoor => StatusErrorKind::Silent,
+            },
+            _ => StatusErrorKind::Silent,
+        }
+    }
+
+    fn from_rejection(refused: &HandshakeRejection) -> StatusErrorKind {
+        match refused {
+            HandshakeRejection::LoopbackOnly
+            | HandshakeRejection::TokenUnset
+            | HandshakeRejection::TokenMissing
+            | HandshakeRejection::TokenWrong => StatusErrorKind::Token,
+            HandshakeRejection::TlsNeeded => StatusErrorKind::Tls,
+            HandshakeRejection::Malformed
+            | HandshakeRejection::Unknown(_)
+            | HandshakeRejection::Version { .. } => StatusErrorKind::Version,
+            HandshakeRejection::OtherCluster { .. } | HandshakeRejection::LeftBehind { .. } => {
+                StatusErrorKind::OtherCluster
+            }
+            HandshakeRejection::NotFormed { .. }
+            | HandshakeRejection::OtherNode { .. }
+            | HandshakeRejection::OtherIncarnation { .. }
+            | HandshakeRejection::SameNode(_)
+            | HandshakeRejection::Twice { .. }
+            | HandshakeRejection::OldCopy { .. } => StatusErrorKind::OtherNode,
+        }
+    }
+}
+
+impl From<CallError> for StatusError {
+    fn from(error: CallError) -> StatusError {
+        StatusError {
+            kind: StatusErrorKind::of(&error),
+            sentence: with_causes(&error),
+        }
+    }
+}
+
+impl fmt::Display for StatusError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.sentence)
+    }
+}

@@ -1,0 +1,154 @@
+//! `rnacos config put --wait`: waits until all listeners of a config have the new version.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::progress::{Progress, Unit};
+use crate::{CommandResult, Context, Output};
+use client::{Key, Listener, Listeners};
+use domain::model::Md5;
+use engine::clock;
+
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Waits until every listener has the content, and lists those that do not get it in time. `before` are the listeners
+/// from before the publish; one that has since stopped listening counts as not updated.
+pub(super) async fn wait(
+    mut context: Context,
+    key: Key<'_>,
+    content: &str,
+    seconds: u64,
+    before: &Listeners,
+) -> CommandResult {
+    let md5 = Md5::of(content.as_bytes()).to_string();
+    let until = clock::now() + Duration::from_secs(seconds);
+    let progress = Progress::new(Some(before.listening as u64), Unit::Clients);
+    loop {
+        let now = context.client.listeners(key).await?;
+        progress.set_position(now.current as u64);
+        // A node that has not applied the new version yet still reports the old one as the newest.
+        let is_applied = now.md5 == md5;
+        let late = outdated_listeners(before, &now);
+        let has_all = late.is_empty() && now.silent.is_empty() && is_applied;
+        if has_all || clock::now() >= until {
+            drop(progress);
+            return Ok(Output::done(context.json, delivery_summary(&now, &late)).not_done_if(!has_all));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The clients that do not have the newest version, including those that no longer listen.
+fn outdated_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
+    let old = now.clients.iter().filter(|client| !client.is_current);
+    let mut late: Vec<_> = old.map(name).collect();
+    if before.clients.len() == before.listening && now.clients.len() == now.listening {
+        late.extend(departed_listeners(before, now));
+    }
+    late
+}
+
+/// Returns the clients that no longer listen. A reconnected client has a new ID and a long poll has none, so clients
+/// are counted by address.
+fn departed_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
+    let mut there: BTreeMap<&str, usize> = BTreeMap::new();
+    for client in &now.clients {
+        *there.entry(&client.ip).or_default() += 1;
+    }
+    // Clients that are still connected with the same ID are matched first, so that the right client is reported.
+    let ids: BTreeSet<&str> = now.clients.iter().map(|client| client.id.as_str()).collect();
+    let (same, other): (Vec<_>, Vec<_>) = before
+        .clients
+        .iter()
+        .partition(|client| !client.id.is_empty() && ids.contains(client.id.as_str()));
+    let mut gone = Vec::new();
+    for client in same.into_iter().chain(other) {
+        match there.get_mut(client.ip.as_str()) {
+            Some(left) if *left > 0 => *left -= 1,
+            _ => gone.push(format!("{} (no longer listening)", name(client))),
+        }
+    }
+    gone
+}
+
+fn name(client: &Listener) -> String {
+    if client.id.is_empty() {
+        client.ip.clone()
+    } else {
+        format!("{} (connection {})", client.ip, client.id)
+    }
+}
+
+fn delivery_summary(now: &Listeners, late: &[String]) -> String {
+    let without = now.listening - now.current;
+    let all = now.current + late.len().max(without);
+    let mut sentence = format!("listeners with the new version: {} of {all}", now.current);
+    if !late.is_empty() {
+        sentence.push_str(&format!("; pending: {}", late.join(", ")));
+    }
+    for node in &now.silent {
+        sentence.push_str(&format!("; node {node} did not report its listeners"));
+    }
+    sentence
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn listeners(clients: &[(&str, &str, bool)]) -> Listeners {
+        let clients = clients.iter().map(|(ip, id, is_current)| Listener {
+            ip: (*ip).to_owned(),
+            id: (*id).to_owned(),
+            is_current: *is_current,
+        });
+        let clients: Vec<_> = clients.collect();
+        Listeners {
+            listening: clients.len(),
+            current: clients.iter().filter(|client| client.is_current).count(),
+            clients,
+            ..Listeners::default()
+        }
+    }
+
+    fn result(before: &[(&str, &str, bool)], now: &[(&str, &str, bool)]) -> String {
+        let (before, now) = (listeners(before), listeners(now));
+        delivery_summary(&now, &outdated_listeners(&before, &now))
+    }
+
+    #[test]
+    fn clients_sharing_address_are_counted_separately() {
+        let before = [("a", "1", true), ("a", "2", true), ("a", "", true)];
+        assert_eq!(
+            result(&before, &[("a", "1", false), ("a", "2", true), ("a", "", true)]),
+            "listeners with the new version: 2 of 3; pending: a (connection 1)"
+        );
+        assert_eq!(result(&before, &before), "listeners with the new version: 3 of 3");
+    }
+
+    #[test]
+    fn departed_listener_is_reported_but_reconnected_is_not() {
+        let before = [("a", "1", true), ("a", "2", true), ("b", "", true)];
+        assert_eq!(
+            result(&before, &[("a", "1", true), ("b", "", true)]),
+            "listeners with the new version: 2 of 3; pending: a (connection 2) (no longer listening)"
+        );
+        assert_eq!(
+            result(&before, &[("a", "1", true), ("a", "7", true), ("b", "", true)]),
+            "listeners with the new version: 3 of 3"
+        );
+        assert_eq!(
+            result(&before, &[("a", "1", true), ("a", "2", true)]),
+            "listeners with the new version: 2 of 3; pending: b (no longer listening)"
+        );
+    }
+
+    #[test]
+    fn new_listener_is_counted() {
+        assert_eq!(
+            result(&[], &[("a", "1", false)]),
+            "listeners with the new version: 0 of 1; pending: a (connection 1)"
+        );
+    }
+}

@@ -1,0 +1,356 @@
+//! `rnacos config pull` and `push`: a namespace as a directory of GROUP/DATA_ID files, suitable for version control.
+
+mod metadata;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use self::metadata::MetadataFile;
+use crate::arguments::config::{Excluded, FolderOptions};
+use crate::arguments::server::Server;
+use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
+use crate::config::text_file::{decode, read_config};
+use crate::config::tree::{CaseInsensitiveNames, ConfigFile, Tree, is_file_name, write_file};
+use crate::confirm::{Confirmer, confirm};
+use crate::progress::{Progress, Unit};
+use crate::{CommandResult, Context, Exit, Failure, Output};
+use client::{Attributes, ListedConfig, ReleaseOptions};
+use domain::model::{self, Md5};
+use engine::terminal::print_error;
+
+pub(super) async fn push(
+    context: Context,
+    dir: &Path,
+    message: &str,
+    route: &ReleaseOptions,
+    options: &FolderOptions,
+) -> CommandResult {
+    let (tree, list) = (Tree::read(dir)?, MetadataFile::read(dir)?);
+    if options.prune {
+        check_safe_to_prune(dir, &tree)?;
+    }
+    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
+        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
+        return Err(Failure::NotDone(format!(
+            "no configs found in {}; expected files at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml:\n{}",
+            dir.display(),
+            misplaced.join("\n")
+        )));
+    }
+    let (mut wanted, mut wrong) = (Vec::new(), Vec::new());
+    let mut notes: Vec<_> = tree.misplaced.iter().map(|it| format!("! {it}\n")).collect();
+    for ConfigFile { group, data_id, path } in tree.configs {
+        if options.excluded.contains(&group, &data_id) {
+            continue;
+        }
+        let file = match read_config(&path) {
+            Ok(file) => file,
+            Err(failure) => {
+                wrong.push(failure.to_string());
+                continue;
+            }
+        };
+        if !file.converted.is_empty() {
+            notes.push(format!(
+                "! {group}/{data_id}: the file is read {}\n",
+                file.converted
+            ));
+        }
+        let listed = list.get(&format!("{group}/{data_id}")).cloned();
+        let attributes = listed.as_ref().map(|listed| attributes_of(&listed.attributes));
+        // An unpacked export uses different file names for configs whose names have a special meaning in a path.
+        let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
+        wanted.push(DesiredConfig {
+            attributes: attributes.unwrap_or_default(),
+            group,
+            data_id,
+            content: file.text,
+            file_md5: Some(file.md5),
+        });
+    }
+    if !wrong.is_empty() {
+        return Err(Failure::NotDone(format!(
+            "nothing was changed:\n{}",
+            wrong.join("\n")
+        )));
+    }
+    let how = PlanOptions {
+        message,
+        prune: options.prune.then_some(&options.excluded),
+        route,
+        yes: options.yes,
+    };
+    publish_with_notes(context, &options.namespace, wanted, how, &notes.concat()).await
+}
+
+/// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
+pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
+    let tree = Tree::read(dir)?;
+    if !tree.broken_links.is_empty() {
+        return Err(Failure::NotDone(tree.broken_links.join("\n")));
+    }
+    // A push creates the namespace only if there is a config to publish.
+    if !namespace_exists(&mut context, namespace).await? {
+        context.client.add_namespace(namespace, namespace, "").await?;
+    }
+    context.offers_undo = false;
+    let options = FolderOptions {
+        namespace: namespace.to_owned(),
+        prune: false,
+        excluded: Excluded::default(),
+        dry_run: false,
+        yes: true,
+        server: Server::default(),
+    };
+    let pushed = push(context, dir, "", &ReleaseOptions::default(), &options).await?;
+    let report = String::from_utf8_lossy(&pushed.text);
+    if pushed.exit != Exit::Done {
+        return Err(Failure::NotDone(report.into_owned()));
+    }
+    report
+        .lines()
+        .filter(|line| line.starts_with('!'))
+        .for_each(print_error);
+    Ok(())
+}
+
+/// Returns the attributes recorded in the metadata file. Metadata from other servers never includes an encrypted data
+/// key, so it is unknown whether the config has one.
+fn attributes_of(listed: &model::Attributes) -> Attributes {
+    let mut attributes = Attributes::from(listed);
+    attributes.encrypted_data_key = attributes.encrypted_data_key.filter(|key| !key.is_empty());
+    attributes
+}
+
+/// Checks that the directory is a safe basis for pruning. A directory with a different layout, or one left empty by a
+/// failed checkout, would delete configs unintentionally.
+fn check_safe_to_prune(dir: &Path, tree: &Tree) -> Result<(), Failure> {
+    let nothing = "nothing was changed";
+    if !tree.misplaced.is_empty() {
+        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
+        return Err(Failure::NotDone(format!(
+            "{nothing}: with --prune, {} must contain only configs at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. \
+             Move these files, or prefix their names with a dot:\n{}",
+            dir.display(),
+            misplaced.join("\n")
+        )));
+    }
+    if tree.configs.is_empty() {
+        return Err(Failure::NotDone(format!(
+            "{nothing}: {} contains no configs, so --prune would delete all configs in the namespace",
+            dir.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Group and Data ID.
+type Name = (String, String);
+
+/// The result of a pull so far.
+struct PullProgress {
+    list: MetadataFile,
+    spellings: Option<CaseInsensitiveNames>,
+    /// One line for each change, and the counts.
+    report: String,
+    written: usize,
+    equal: usize,
+    /// Whether something could not be written.
+    is_partial: bool,
+}
+
+impl PullProgress {
+    /// Whether this config can be stored in the directory. If not, the reason is added to the report.
+    fn can_store(&mut self, (group, data_id): &Name) -> bool {
+        let why = if !is_file_name(group) || !is_file_name(data_id) {
+            "not a valid file name; use --exclude to skip this config".to_owned()
+        } else if let Some(other) = self.spellings.as_mut().and_then(|it| it.take(group, data_id)) {
+            format!("not written: its file name collides with {other} on this file system")
+        } else {
+            return true;
+        };
+        self.is_partial = true;
+        self.report.push_str(&format!("! {group}/{data_id}: {why}\n"));
+        false
+    }
+}
+
+pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptions) -> CommandResult {
+    let there = context.client.configs_with_attributes(&options.namespace).await?;
+    if there.is_empty() {
+        check_empty(&mut context, options).await?;
+    }
+    let list = MetadataFile::read(dir)?;
+    let names = there
+        .iter()
+        .map(|it| (it.group.to_string(), it.data_id.to_string()));
+    let names: BTreeSet<Name> = names.collect();
+    let gone = if options.prune {
+        files_to_prune(&mut context, dir, options, &names).await?
+    } else {
+        BTreeMap::new()
+    };
+    if !options.dry_run {
+        // Created even for an empty namespace, because `push` reads this directory.
+        fs::create_dir_all(dir).map_err(Failure::file(dir))?;
+    }
+    let mut pulled = PullProgress {
+        list,
+        spellings: CaseInsensitiveNames::of(dir)?,
+        report: String::new(),
+        written: 0,
+        equal: 0,
+        is_partial: false,
+    };
+    let progress = Progress::new(Some(there.len() as u64), Unit::Configs);
+    let mut done = Ok(());
+    for one in there
+        .into_iter()
+        .filter(|it| !options.excluded.contains(&it.group, &it.data_id))
+    {
+        done = pull_one(&mut context, dir, options, one, &mut pulled).await;
+        if done.is_err() {
+            break;
+        }
+        progress.step();
+    }
+    drop(progress);
+    // Written even after a failure: the files that were already written need their encrypted data keys.
+    if !options.dry_run {
+        pulled.list.write(dir)?;
+    }
+    done?;
+    for ((group, data_id), path) in &gone {
+        pulled.report.push_str(&format!("- {group}/{data_id}\n"));
+        if !options.dry_run {
+            fs::remove_file(path).map_err(Failure::file(path))?;
+        }
+    }
+    pulled.report.push_str(&format!(
+        "{}: {} written, {} deleted, {} unchanged",
+        options.namespace,
+        pulled.written,
+        gone.len(),
+        pulled.equal
+    ));
+    Ok(Output::done(context.json, pulled.report).not_done_if(pulled.is_partial))
+}
+
+/// Fails if the namespace does not exist, so that it is not mistaken for an empty one.
+async fn check_empty(context: &mut Context, options: &FolderOptions) -> Result<(), Failure> {
+    let namespace = &options.namespace;
+    if !namespace_exists(context, namespace).await? {
+        return Err(Failure::NotDone(format!(
+            "namespace {namespace} not found; list namespaces with `rnacos namespace ls`"
+        )));
+    }
+    if options.prune {
+        return Err(Failure::NotDone(format!(
+            "nothing was changed: namespace {namespace} has no configs, so --prune would delete all files"
+        )));
+    }
+    Ok(())
+}
+
+/// Writes one config, unless the directory is already up to date.
+async fn pull_one(
+    context: &mut Context,
+    dir: &Path,
+    options: &FolderOptions,
+    one: ListedConfig,
+    pulled: &mut PullProgress,
+) -> Result<(), Failure> {
+    let name = (one.group.to_string(), one.data_id.to_string());
+    let shown = format!("{}/{}", one.group, one.data_id);
+    if !pulled.can_store(&name) {
+        return Ok(());
+    }
+    let path = dir.join(&name.0).join(&name.1);
+    let here = match fs::read(&path) {
+        Ok(here) => Some(here),
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        Err(error) => return Err(Failure::file(&path)(error)),
+    };
+    let is_equal = here
+        .as_ref()
+        .is_some_and(|here| one.md5 == Some(Md5::of(here).hex()));
+    let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
+    let (content, attributes) = match one.attributes {
+        Some(attributes) if is_equal => (None, *attributes),
+        _ => {
+            // `None`: the config was deleted after the listing. The next pull will handle this.
+            let Some(config) = context.client.config(key).await? else {
+                return Ok(());
+            };
+            if config.is_decrypted {
+                let why = "the config is encrypted on the server, but the file contains it in plain text";
+                pulled.report.push_str(&format!("! {shown}: {why}\n"));
+            }
+            (Some(config.content), config.attributes)
+        }
+    };
+    let Some(content) = content.filter(|content| !file_has_content(here.as_deref(), content)) else {
+        let differences = pulled.list.record_attributes(&name.0, &name.1, &attributes);
+        if differences.is_empty() {
+            pulled.equal += 1;
+        } else {
+            pulled.written += 1;
+            pulled
+                .report
+                .push_str(&format!("~ {shown} ({})\n", differences.join(", ")));
+        }
+        return Ok(());
+    };
+    if fs::symlink_metadata(&path).is_ok_and(|about| about.is_symlink()) {
+        pulled.is_partial = true;
+        pulled.report.push_str(&format!(
+            "! {shown}: the content differs, but was not written because the file is a link to another file\n"
+        ));
+        return Ok(());
+    }
+    let sign = if here.is_some() { '~' } else { '+' };
+    pulled.report.push_str(&format!("{sign} {shown}\n"));
+    pulled.written += 1;
+    pulled.list.record_attributes(&name.0, &name.1, &attributes);
+    if !options.dry_run {
+        write_file(&path, &content)?;
+    }
+    Ok(())
+}
+
+/// Whether a file has this content, regardless of its encoding.
+fn file_has_content(file: Option<&[u8]>, content: &str) -> bool {
+    file.is_some_and(|file| file == content.as_bytes() || decode(file).is_ok_and(|file| file.text == content))
+}
+
+/// Returns the files of configs that no longer exist, after the user confirms their deletion.
+async fn files_to_prune(
+    context: &mut Context,
+    dir: &Path,
+    options: &FolderOptions,
+    there: &BTreeSet<Name>,
+) -> Result<BTreeMap<Name, PathBuf>, Failure> {
+    let mut gone = BTreeMap::new();
+    if !dir.is_dir() {
+        return Ok(gone);
+    }
+    let mut shown = String::new();
+    for file in Tree::read(dir)?.configs {
+        let name = (file.group, file.data_id);
+        if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {
+            continue;
+        }
+        // A paginated list can miss a config if others are deleted while it is read.
+        let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
+        if context.client.config(key).await?.is_none() {
+            shown.push_str(&format!("- {}/{}\n", name.0, name.1));
+            gone.insert(name, file.path);
+        }
+    }
+    if !gone.is_empty() && !options.dry_run && !options.yes {
+        confirm(&shown, Confirmer::Terminal)?;
+    }
+    Ok(gone)
+}

@@ -1,0 +1,214 @@
+//! Finds items that only the other registry has. Applications that switch back to it would see them again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{Address, Client, ClientError, Version};
+use domain::follow::SyncKey;
+use domain::model::Md5;
+use migration::batcher::ImportFilter;
+use migration::item::{Item, Name, SkippedItem, SourceEvent};
+use migration::live_server::{self, Kind};
+use migration::report::{ItemImportResult, Outcome, Report};
+use migration::sync_base::{base_key_and_md5, md5_of_instance};
+use tokio::sync::mpsc;
+
+use super::READ_AHEAD_ITEMS;
+use super::accounts::with_public;
+use super::target::md5_of;
+use crate::sync_base::ExportBase;
+
+/// The items of the local server.
+#[derive(Default)]
+pub(super) struct LocalItems {
+    names: BTreeSet<String>,
+    /// Key and MD5 in the sync base, by the label of the item.
+    subjects: BTreeMap<String, (SyncKey, Md5)>,
+}
+
+/// The two servers and the options for a scan for remote-only items.
+pub(super) struct RemoteOnlyScan<'a> {
+    pub(super) own: &'a mut Client,
+    pub(super) other: &'a mut Client,
+    pub(super) base: &'a mut ExportBase,
+    pub(super) kind: Kind,
+    /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
+    pub(super) prunes: bool,
+    pub(super) dry_run: bool,
+}
+
+impl LocalItems {
+    pub(super) fn add(&mut self, item: &Item) {
+        self.names.extend(names(item));
+        self.subjects
+            .extend(base_key_and_md5(item).map(|subject| (item.label(), subject)));
+    }
+
+    pub(super) fn base_entry(&self, label: &str) -> Option<&(SyncKey, Md5)> {
+        self.subjects.get(label)
+    }
+
+    fn has(&self, item: &Item) -> bool {
+        names(item).iter().all(|name| self.names.contains(name))
+    }
+}
+
+/// Returns the registry-independent names of an item. A permission has one for each action.
+fn names(item: &Item) -> Vec<String> {
+    let Item::Permission(it) = item else {
+        return vec![item.label()];
+    };
+    let name = |action| format!("permission {} {} {action}", it.role, with_public(&it.resource));
+    it.action.chars().map(name).collect()
+}
+
+impl RemoteOnlyScan<'_> {
+    /// Reports each remote item that does not exist locally.
+    pub(super) async fn run(
+        mut self,
+        ours: &LocalItems,
+        wanted: &ImportFilter,
+        report: &mut Report,
+    ) -> Result<(), ClientError> {
+        let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+        // Only names are needed, so ciphertexts are not requested.
+        let (mut reader, kind, wanted) = (self.other.clone(), self.kind, wanted.clone().decrypted(true));
+        let reading = async move { live_server::read(&mut reader, kind, &wanted, &sender).await };
+        // Deletions are deferred to the end, because they would shift the pages of the lists.
+        let collecting = async {
+            let mut surplus = Vec::new();
+            while let Some(found) = receiver.recv().await {
+                if let SourceEvent::Item(mut item) = found
+                    && !ours.has(&item)
+                {
+                    if let Item::Config(it) = &mut item {
+                        it.content = String::new();
+                    }
+                    surplus.push(item);
+                }
+            }
+            surplus
+        };
+        let (read, surplus) = tokio::join!(Box::pin(reading), collecting);
+        if read.is_ok() {
+            let theirs = surplus.iter().filter_map(|item| Some(base_key_and_md5(item)?.0));
+            let existing: BTreeSet<_> = theirs
+                .chain(ours.subjects.values().map(|(about, _)| about.clone()))
+                .collect();
+            self.base.retain(|about| existing.contains(about));
+        }
+        if let Err(error) = read {
+            report.add_skipped(SkippedItem {
+                what: "scan for items that exist only in the target".to_owned(),
+                why: error.to_string(),
+                is_failure: self.prunes,
+            });
+        }
+        for item in surplus {
+            self.handle(&item, report).await?;
+        }
+        Ok(())
+    }
+
+    async fn handle(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
+        let why = match self.deletion(item).await? {
+            Deletion::None => "exists only in the target",
+            Deletion::Conflict => {
+                "conflict: deleted in the source and changed in the target; kept in the target"
+            }
+            Deletion::Here if !self.prunes => "deleted in the source; use --prune to delete it in the target",
+            Deletion::Here => return self.delete(item, report).await,
+        };
+        report.add_surplus(item.label(), why);
+        Ok(())
+    }
+
+    /// Uses the sync base to determine whether this cluster has deleted an item. The history is used instead for betas,
+    /// which have no sync base, and for all configs if there is no sync base.
+    async fn deletion(&mut self, item: &Item) -> Result<Deletion, ClientError> {
+        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.of(&about));
+        let is_unchanged = match (item, base) {
+            (Item::Config(it), Some((_, agreed))) => match self.other.config(it.name.key()).await? {
+                Some(there) => md5_of(&there, [agreed]) == agreed,
+                None => true,
+            },
+            (Item::Instance(it), Some((_, agreed))) => md5_of_instance(it) == agreed,
+            (Item::Config(it), None) if !self.base.exists() => {
+                return self.deletion_from_history(&it.name, false).await;
+            }
+            (Item::Variant(it), _) if it.variant == "beta" => {
+                return self.deletion_from_history(&it.config.name, true).await;
+            }
+            _ => return Ok(Deletion::None),
+        };
+        Ok(if is_unchanged {
+            Deletion::Here
+        } else {
+            Deletion::Conflict
+        })
+    }
+
+    async fn deletion_from_history(
+        &mut self,
+        name: &Name,
+        is_variant: bool,
+    ) -> Result<Deletion, ClientError> {
+        let newest = newest_change(self.own, name.key(), is_variant).await?;
+        let is_deleted = newest.is_some_and(|change| change.operation == "D");
+        Ok(if is_deleted {
+            Deletion::Here
+        } else {
+            Deletion::None
+        })
+    }
+
+    async fn delete(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
+        let deleted = match item {
+            _ if self.dry_run => Ok(()),
+            Item::Config(it) => self.other.delete_config(it.name.key()).await,
+            Item::Variant(it) => self.other.stop_beta(it.config.name.key()).await,
+            Item::Instance(it) => {
+                let (ip, port) = (it.ip.as_str(), it.port.to_string());
+                self.other
+                    .deregister(it.name.key(), Address { ip, port: &port })
+                    .await
+            }
+            _ => return Ok(()),
+        };
+        let done = match deleted {
+            Ok(()) => {
+                if let Some((about, _)) = base_key_and_md5(item).filter(|_| !self.dry_run) {
+                    self.base.update(about, None);
+                }
+                ItemImportResult::new(Outcome::Changed, "deleted to match the source")
+            }
+            Err(error @ ClientError::Unreachable(_)) => return Err(error),
+            Err(error) => ItemImportResult::new(Outcome::Refused, error.to_string()),
+        };
+        report.add(item.label(), done);
+        Ok(())
+    }
+}
+
+/// Why this cluster does not have an item of the other registry.
+enum Deletion {
+    /// As far as is known, the item never existed locally.
+    None,
+    /// The item was deleted locally.
+    Here,
+    /// The item was deleted locally and changed remotely.
+    Conflict,
+}
+
+/// Returns the newest change of a config, or of its gray versions, in the local history.
+pub(super) async fn newest_change(
+    own: &mut Client,
+    key: client::Key<'_>,
+    is_variant: bool,
+) -> Result<Option<Version>, ClientError> {
+    match own.history(key).await {
+        Ok(changes) => Ok(changes.into_iter().find(|change| change.is_variant == is_variant)),
+        // This server does not allow the name, so the config never existed locally.
+        Err(ClientError::Refused(_) | ClientError::NotFound(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}

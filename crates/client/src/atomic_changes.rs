@@ -1,0 +1,115 @@
+//! Publishes and deletes several configs atomically.
+
+use http::header::ALLOW;
+use http::{Method, StatusCode};
+use serde_json::{Map, Value};
+
+use super::configs::{Condition, NewConfig};
+use super::transport::ApiRequest;
+use super::{Client, HttpResponse, Result};
+
+/// A change of one config.
+#[derive(Clone, Copy, Debug)]
+pub struct ConfigChange<'a> {
+    /// Group of the config.
+    pub group: &'a str,
+    /// Data ID of the config.
+    pub data_id: &'a str,
+    /// The new version; `None` deletes the config. Its message is ignored in favour of the message of the batch.
+    pub new: Option<NewConfig<'a>>,
+    /// Precondition on the current version.
+    pub condition: Condition<'a>,
+}
+
+impl<'a> ConfigChange<'a> {
+    /// Publishes a config, with the precondition of `new`.
+    pub fn publish(group: &'a str, data_id: &'a str, new: NewConfig<'a>) -> ConfigChange<'a> {
+        ConfigChange {
+            group,
+            data_id,
+            new: Some(new),
+            condition: new.condition,
+        }
+    }
+
+    /// Deletes a config if its content has this MD5. An empty MD5 matches any content.
+    pub fn delete(group: &'a str, data_id: &'a str, md5: &'a str) -> ConfigChange<'a> {
+        ConfigChange {
+            group,
+            data_id,
+            new: None,
+            condition: if md5.is_empty() {
+                Condition::Any
+            } else {
+                Condition::Md5(md5)
+            },
+        }
+    }
+
+    /// The change as JSON, with the field names of a publish request.
+    pub(super) fn json(&self) -> Value {
+        let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
+        if let Some(new) = &self.new {
+            fields.push(("content", new.content));
+            fields.extend(new.attributes.fields("configTags"));
+        }
+        match self.condition {
+            Condition::Any => {}
+            Condition::Md5(md5) => fields.push(("md5", md5)),
+            Condition::Absent => fields.push(("md5", "")),
+        }
+        let fields = fields.into_iter();
+        Value::Object(
+            fields
+                .map(|(name, value)| (name.to_owned(), value.into()))
+                .collect::<Map<_, _>>(),
+        )
+    }
+}
+
+impl Client {
+    /// Applies all changes atomically. Returns `false` if the server does not support this, in which case nothing was
+    /// changed.
+    ///
+    /// # Errors
+    /// The server rejects the request, in which case nothing was changed, or does not respond.
+    pub async fn change_atomically(
+        &mut self,
+        namespace: &str,
+        changes: &[ConfigChange<'_>],
+        message: &str,
+    ) -> Result<bool> {
+        if self.is_old {
+            return Ok(false);
+        }
+        let changes = Value::from_iter(changes.iter().map(ConfigChange::json)).to_string();
+        let mut params = vec![("namespaceId", namespace), ("changes", changes.as_str())];
+        if !message.is_empty() {
+            params.push(("changeMessage", message));
+        }
+        let asked = ApiRequest {
+            verb: &Method::POST,
+            path: "/v3/admin/cs/config/batch",
+            params: &params,
+            headers: &[],
+        };
+        let answer = self.transport.ask(asked).await?;
+        if is_route_unsupported(&answer) {
+            return Ok(false);
+        }
+        Ok(self.data(&answer)?.is_some())
+    }
+}
+
+/// Whether the server does not support atomic changes: the route allows only other methods, or the cluster still has
+/// nodes of an older version.
+pub(super) fn is_route_unsupported(answer: &HttpResponse) -> bool {
+    let refused = [
+        StatusCode::NOT_FOUND,
+        StatusCode::METHOD_NOT_ALLOWED,
+        StatusCode::NOT_IMPLEMENTED,
+    ];
+    let is_too_early =
+        answer.status == StatusCode::SERVICE_UNAVAILABLE && answer.text().contains("feature level");
+    refused.contains(&answer.status) || answer.headers.contains_key(ALLOW) || is_too_early
+}

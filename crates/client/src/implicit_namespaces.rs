@@ -1,0 +1,169 @@
+//! Finds implicit namespaces, which applications use although they were never created. No server includes them in its
+//! namespace list.
+
+use std::collections::BTreeSet;
+
+use http::Method;
+use serde_json::Value;
+
+use super::{Client, ClientError, Namespace, Result, text};
+
+/// Number of configs per page. Nacos 1 and 2 send their contents too.
+const PAGE: &str = "500";
+/// Maximum number of namespaces that are searched for.
+const IDS_MAX: usize = 10_000;
+/// Maximum number of Nacos 3 clients whose services are queried, with one request each.
+const CLIENTS_MAX: usize = 20_000;
+
+/// Up to this number of clients, all are queried even if the counts indicate no other namespace.
+const FULL_SCAN_CLIENTS_MAX: usize = 500;
+
+/// Namespaces that contain configs or services but were never created.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImplicitNamespaces {
+    /// IDs of the namespaces.
+    pub ids: BTreeSet<String>,
+    /// Reason why the list may be incomplete.
+    pub gap: Option<String>,
+}
+
+/// Namespace IDs, with `public` for the default namespace.
+#[derive(Debug)]
+struct Ids(BTreeSet<String>);
+
+impl Ids {
+    fn add(&mut self, id: &str) -> Result<()> {
+        if self.0.len() >= IDS_MAX {
+            return Err(ClientError::Refused(format!(
+                "the server has more than {IDS_MAX} namespaces"
+            )));
+        }
+        self.0
+            .insert(if id.is_empty() { "public" } else { id }.to_owned());
+        Ok(())
+    }
+}
+
+impl Client {
+    /// The namespaces in use that are not among `created`, as far as the server reports them.
+    ///
+    /// # Errors
+    /// The server does not respond.
+    pub async fn implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
+        let mut ids = Ids(created.iter().map(|one| one.id.clone()).collect());
+        let searches = if self.is_rnacos().await? {
+            vec![self.used_in_rnacos(&mut ids).await]
+        } else {
+            let of_configs = self.used_by_configs(created, &mut ids).await;
+            vec![of_configs, self.used_by_services(&mut ids).await]
+        };
+        let mut gap = None;
+        for error in searches.into_iter().filter_map(Result::err) {
+            if let ClientError::Unreachable(_) = error {
+                return Err(error);
+            }
+            gap = Some(error.to_string());
+        }
+        let mut ids = ids.0;
+        for one in created {
+            ids.remove(&one.id);
+        }
+        ids.remove("public");
+        Ok(ImplicitNamespaces { ids, gap })
+    }
+
+    async fn used_in_rnacos(&mut self, ids: &mut Ids) -> Result<()> {
+        let params = [("uncreated", "true")];
+        let rows = self
+            .own(Method::GET, "/v3/admin/core/namespace/list", &params)
+            .await?;
+        for row in rows.as_array().into_iter().flatten() {
+            ids.add(&text(row, &["namespace"]))?;
+        }
+        self.used_by_service_names(ids).await
+    }
+
+    /// Nacos accepts `*` as the namespace of a search.
+    async fn used_by_configs(&mut self, created: &[Namespace], ids: &mut Ids) -> Result<()> {
+        let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
+        let (_, total) = self.page_of_configs(("*", "", ""), &page("1", "1")).await?;
+        let known: u64 = created.iter().map(|one| one.configs.parse().unwrap_or(0)).sum();
+        // Nacos counts with SQL's LIKE, for which `_` is any character. Such counts may include other namespaces.
+        if total == known && !created.iter().any(|one| one.id.contains('_')) {
+            return Ok(());
+        }
+        let mut seen = 0;
+        for number in 1_u64.. {
+            let number = number.to_string();
+            let page = [("search", "blur"), ("pageNo", &*number), ("pageSize", PAGE)];
+            let (rows, _) = self.page_of_configs(("*", "", ""), &page).await?;
+            for row in &rows {
+                ids.add(&text(row, &["namespaceId", "tenant"]))?;
+            }
+            seen += rows.len() as u64;
+            if rows.is_empty() || seen >= total {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn used_by_services(&mut self, ids: &mut Ids) -> Result<()> {
+        if self.is_old {
+            return self.used_by_service_names(ids).await;
+        }
+        // Nacos 3 reports registrations only per client.
+        let clients = self.modern(Method::GET, "/v3/admin/ns/client/list", &[]).await?;
+        let clients = clients.as_ref().and_then(Value::as_array);
+        let clients = clients.map(Vec::as_slice).unwrap_or_default();
+        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.has_no_other_services(ids).await? {
+            return Ok(());
+        }
+        for client in clients.iter().take(CLIENTS_MAX).filter_map(Value::as_str) {
+            let path = "/v3/admin/ns/client/publish/list";
+            let services = match self.modern(Method::GET, path, &[("clientId", client)]).await {
+                // The client disconnected in the meantime.
+                Err(ClientError::NotFound(_)) => continue,
+                services => services?.unwrap_or_default(),
+            };
+            for service in services.as_array().into_iter().flatten() {
+                ids.add(&text(service, &["namespaceId"]))?;
+            }
+        }
+        if clients.len() > CLIENTS_MAX {
+            return Err(ClientError::Refused(format!(
+                "the server has more than {CLIENTS_MAX} clients"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Whether these namespaces account for all services that Nacos 3 counts. It updates the count every 15 s.
+    async fn has_no_other_services(&mut self, ids: &Ids) -> Result<bool> {
+        let params = [("onlyStatus", "false")];
+        let metrics = self
+            .modern(Method::GET, "/v3/admin/ns/ops/metrics", &params)
+            .await?;
+        let mut known = 0;
+        for id in &ids.0 {
+            known += self.service_count(id).await?;
+        }
+        Ok(metrics.and_then(|metrics| metrics.get("serviceCount")?.as_u64()) == Some(known))
+    }
+
+    /// Without a namespace, this route lists the services of all namespaces.
+    async fn used_by_service_names(&mut self, ids: &mut Ids) -> Result<()> {
+        let answer = self
+            .request_v1_json(Method::GET, "/v1/ns/service/names", &[])
+            .await?;
+        let all = ["services", "META-INF/services"]
+            .iter()
+            .find_map(|name| answer.get(name)?.as_object());
+        for (id, names) in all.into_iter().flatten() {
+            if names.as_array().is_some_and(|names| !names.is_empty()) {
+                ids.add(id)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,347 @@
+//! An SDK-style gRPC connection on which the server pushes change notifications.
+//!
+//! This file handles the Nacos messages; `grpc` transports them.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use bytes::Bytes;
+use proto::nacos::config::{
+    ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest,
+    ConfigChangeNotifyResponse, ListenContext,
+};
+use proto::nacos::naming::{
+    NotifySubscriberRequest, NotifySubscriberResponse, ServiceInfo, SubscribeServiceRequest,
+    SubscribeServiceResponse,
+};
+use proto::nacos::remote::{
+    Ack, ClientDetectionRequest, ClientDetectionResponse, ConnectResetRequest, ConnectionSetupRequest,
+    HealthCheckRequest, ServerCheckRequest,
+};
+use proto::nacos::{Message, Payload, Response, SUCCESS, payload, request_payload};
+use serde_json::json;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::grpc::GrpcChannel;
+use super::{Client, ClientError, Instance, Key, Result, broken};
+
+/// Client version that commands send to the server.
+const VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
+/// Client version of a cluster that syncs with the server.
+pub const FOLLOWER: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"));
+/// Timeout for the server to register the connection after the setup request.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// Interval at which the client polls whether the connection is registered.
+const REGISTRATION_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Health check interval, the same as in the SDKs. Nacos closes a connection that has been idle for 20 s.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Maximum number of queued messages in each direction.
+const QUEUED_MESSAGES_MAX: usize = 16;
+
+/// Purpose of a connection. Nacos accepts subscriptions only on a naming connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Module {
+    /// Configs.
+    Config,
+    /// Services.
+    Naming,
+}
+
+/// A notification from the server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangeNotification {
+    /// A config has changed. The client must read it and send a new listen request.
+    Config(ConfigName),
+    /// A service has changed.
+    Service {
+        /// Group of the service.
+        group: String,
+        /// Name of the service. The notification does not include the namespace.
+        service: String,
+        /// Current instances of the service.
+        instances: Vec<Instance>,
+    },
+}
+
+/// Namespace, group and Data ID of a config.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ConfigName {
+    /// Namespace of the config; empty for the default one.
+    pub namespace: String,
+    /// Group of the config.
+    pub group: String,
+    /// Data ID of the config.
+    pub data_id: String,
+}
+
+/// A registered connection.
+pub struct WatchConnection {
+    asker: RequestSender,
+    answers: mpsc::Sender<Bytes>,
+    pushes: mpsc::Receiver<Result<Payload>>,
+    /// Runs the stream and the health checks. Aborted on drop.
+    _task: JoinSet<()>,
+}
+
+/// Sends requests on a registered connection. Requests can run concurrently.
+#[derive(Clone)]
+pub struct RequestSender {
+    calls: GrpcChannel,
+    token: String,
+}
+
+impl std::fmt::Debug for RequestSender {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Asker")
+    }
+}
+
+impl std::fmt::Debug for WatchConnection {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Listening")
+    }
+}
+
+impl Client {
+    /// Opens a connection for notifications, in addition to the one for HTTP requests. It uses the HTTP port + 1000,
+    /// like SDKs.
+    ///
+    /// # Errors
+    /// The login failed, the server did not respond, or the crate was built without the feature `grpc`.
+    pub async fn listen(&mut self, module: Module) -> Result<WatchConnection> {
+        self.listen_as(VERSION, module).await
+    }
+
+    /// Opens a connection for notifications under a program name that operators see in client lists.
+    ///
+    /// # Errors
+    /// As [`Client::listen`].
+    pub async fn listen_as(&mut self, program: &'static str, module: Module) -> Result<WatchConnection> {
+        let (mut calls, token) = self.transport.connect_grpc().await?;
+        ask(&mut calls, "", &ServerCheckRequest::default()).await?;
+        let module = match module {
+            Module::Config => "config",
+            Module::Naming => "naming",
+        };
+        let setup = ConnectionSetupRequest {
+            client_version: program.into(),
+            labels: [("source".into(), "sdk".into()), ("module".into(), module.into())].into(),
+            ..ConnectionSetupRequest::default()
+        };
+        let (answers, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
+        let first = answers.send(request_payload(&setup, &[], "")).await;
+        first.map_err(|error| broken(&error))?;
+        let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
+        let asker = RequestSender { calls, token };
+        let (mut task, checker) = (JoinSet::new(), asker.clone());
+        task.spawn(async move {
+            let Err(ended) = tokio::select! {
+                ended = checker.calls.clone().stream(waiting, &received) => ended,
+                ended = checker.run_health_checks() => ended,
+            };
+            // If the receiver is gone, the reason is not needed.
+            drop(received.send(Err(ended)).await);
+        });
+        let mut listening = WatchConnection {
+            asker,
+            answers,
+            pushes,
+            _task: task,
+        };
+        listening.wait_until_registered().await?;
+        Ok(listening)
+    }
+
+    /// Logs in again and passes the new token to a connection whose token has expired.
+    ///
+    /// # Errors
+    /// The login failed.
+    pub async fn renew_login(&mut self, asker: &mut RequestSender) -> Result<()> {
+        self.transport.token = None;
+        self.transport.log_in().await?;
+        asker.token = self.transport.token.clone().unwrap_or_default();
+        Ok(())
+    }
+}
+
+impl WatchConnection {
+    async fn wait_until_registered(&mut self) -> Result<()> {
+        let mut cause = String::new();
+        let known = async {
+            while let Err(error) = self.asker.ask(&HealthCheckRequest::default()).await {
+                cause = format!(" ({error})");
+                tokio::time::sleep(REGISTRATION_POLL_INTERVAL).await;
+            }
+        };
+        let known = tokio::time::timeout(REGISTRATION_TIMEOUT, known).await;
+        known.map_err(|_| {
+            broken(&format_args!(
+                "the server did not accept the connection within 5 s{cause}"
+            ))
+        })
+    }
+
+    /// Listens to a config. `md5` is the known version; empty if there is none. Returns whether the config already
+    /// differs from it.
+    ///
+    /// # Errors
+    /// The server rejects the request, or the connection fails.
+    pub async fn watch_config(&mut self, key: Key<'_>, md5: &str) -> Result<bool> {
+        let changed = self.asker.watch_configs(&[(key, md5)]).await?;
+        Ok(!changed.is_empty())
+    }
+
+    /// Subscribes to a service and returns its current instances.
+    ///
+    /// # Errors
+    /// The server rejects the request, or the connection fails.
+    pub async fn watch_service(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
+        self.asker.watch_service(key).await
+    }
+
+    /// Returns a handle for sending requests while the connection waits for notifications.
+    pub fn request_sender(&self) -> RequestSender {
+        self.asker.clone()
+    }
+
+    /// Waits for the next notification.
+    ///
+    /// # Errors
+    /// The connection has ended, or the server asks the client to reconnect.
+    pub async fn next(&mut self) -> Result<ChangeNotification> {
+        loop {
+            let push = self.pushes.recv().await;
+            let push = push.ok_or_else(|| broken(&"the stream was closed"))??;
+            let news = match push.type_name() {
+                ClientDetectionRequest::TYPE => {
+                    self.acknowledge::<ClientDetectionResponse<'_>>(&push).await?;
+                    None
+                }
+                ConfigChangeNotifyRequest::TYPE => {
+                    self.acknowledge::<ConfigChangeNotifyResponse<'_>>(&push).await?;
+                    let request: ConfigChangeNotifyRequest<'_> =
+                        push.read().map_err(|error| broken(&error))?;
+                    Some(ChangeNotification::Config(ConfigName {
+                        namespace: request.tenant.into_owned(),
+                        group: request.group.into_owned(),
+                        data_id: request.data_id.into_owned(),
+                    }))
+                }
+                NotifySubscriberRequest::TYPE => {
+                    self.acknowledge::<NotifySubscriberResponse<'_>>(&push).await?;
+                    let request: NotifySubscriberRequest<'_> = push.read().map_err(|error| broken(&error))?;
+                    let info = request.service_info;
+                    Some(ChangeNotification::Service {
+                        group: info.group_name.to_string(),
+                        service: info.name.to_string(),
+                        instances: instances(info),
+                    })
+                }
+                ConnectResetRequest::TYPE => {
+                    return Err(broken(&"the server asked its clients to reconnect"));
+                }
+                _ => None,
+            };
+            if let Some(news) = news {
+                return Ok(news);
+            }
+        }
+    }
+
+    async fn acknowledge<'p, R: Response<'p> + Message>(&self, push: &'p Payload) -> Result<()> {
+        let asked: Ack<'p> = push.read().map_err(|error| broken(&error))?;
+        let answer = payload(&R::ok().with_request_id(asked.request_id));
+        self.answers.send(answer).await.map_err(|error| broken(&error))
+    }
+}
+
+impl RequestSender {
+    /// Listens to configs; see [`WatchConnection::watch_config`]. Returns those that already differ.
+    ///
+    /// # Errors
+    /// The server rejects the request, or the connection fails.
+    pub async fn watch_configs(&mut self, configs: &[(Key<'_>, &str)]) -> Result<Vec<ConfigName>> {
+        let asked = configs
+            .iter()
+            .map(|((namespace, group, data_id), md5)| ListenContext {
+                data_id: (*data_id).into(),
+                group: (*group).into(),
+                tenant: if *namespace == "public" { "" } else { namespace }.into(),
+                md5: (*md5).into(),
+            });
+        let asked = ConfigBatchListenRequest {
+            listen: true,
+            config_listen_contexts: asked.collect(),
+            ..ConfigBatchListenRequest::default()
+        };
+        let answer = self.ask(&asked).await?;
+        let answer: ConfigChangeBatchListenResponse<'_> = answer.read().map_err(|error| broken(&error))?;
+        let changed = answer.changed_configs.into_iter().map(|config| ConfigName {
+            namespace: config.tenant.into_owned(),
+            group: config.group.into_owned(),
+            data_id: config.data_id.into_owned(),
+        });
+        Ok(changed.collect())
+    }
+
+    /// See [`WatchConnection::watch_service`].
+    ///
+    /// # Errors
+    /// The server rejects the request, or the connection fails.
+    pub async fn watch_service(&mut self, (namespace, group, service): Key<'_>) -> Result<Vec<Instance>> {
+        let asked = SubscribeServiceRequest {
+            namespace: namespace.into(),
+            group_name: group.into(),
+            service_name: service.into(),
+            subscribe: true,
+            ..SubscribeServiceRequest::default()
+        };
+        let answer = self.ask(&asked).await?;
+        let answer: SubscribeServiceResponse<'_> = answer.read().map_err(|error| broken(&error))?;
+        Ok(answer.service_info.map(instances).unwrap_or_default())
+    }
+
+    /// Sends health checks until one fails, and returns that error.
+    async fn run_health_checks(mut self) -> Result<Infallible> {
+        loop {
+            tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
+            let checked = self.ask(&HealthCheckRequest::default()).await;
+            checked.map_err(|error| broken(&error))?;
+        }
+    }
+
+    pub(super) async fn ask<M: Message>(&mut self, message: &M) -> Result<Payload> {
+        ask(&mut self.calls, &self.token, message).await
+    }
+}
+
+/// Sends a request. A rejection is returned as an error.
+async fn ask<M: Message>(calls: &mut GrpcChannel, token: &str, message: &M) -> Result<Payload> {
+    let request = request_payload(message, &[("accessToken", token)], "");
+    let answer = calls.request(request).await?;
+    let ack: Ack<'_> = answer.read().map_err(|error| broken(&error))?;
+    if ack.result_code == SUCCESS {
+        return Ok(answer);
+    }
+    let why = ack.message.unwrap_or_default().into_owned();
+    Err(match ack.error_code {
+        401 | 403 => ClientError::NotAllowed(why),
+        _ => ClientError::Refused(why),
+    })
+}
+
+fn instances(info: ServiceInfo<'_>) -> Vec<Instance> {
+    let found = info.hosts.into_iter().map(|host| Instance {
+        ip: host.ip.into_owned(),
+        port: host.port.to_string(),
+        cluster: host.cluster_name.into_owned(),
+        weight: host.weight.to_string(),
+        healthy: host.healthy.to_string(),
+        enabled: host.enabled.to_string(),
+        ephemeral: host.ephemeral.to_string(),
+        metadata: json!(host.metadata),
+        site: String::new(),
+    });
+    found.collect()
+}

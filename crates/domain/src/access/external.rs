@@ -1,0 +1,200 @@
+//! Users who log in with an external account, from an LDAP directory or an identity provider.
+//!
+//! The external source authenticates the user, and this cluster decides the permissions. An account is identified by
+//! its stable ID, so renaming it at the source has no effect. The node settings map its groups to roles
+//! ([`ExternalUser::roles`]). These roles are stored with the user, not as role bindings, and each login replaces them.
+//!
+//! A user logs in either with a local password or with an external account. If both were allowed, the roles from an
+//! earlier external login would stay valid for password logins.
+
+use std::sync::Arc;
+
+use super::directory::{Directory, DirectoryChange, DirectoryError, ENTRIES_MAX, User};
+use super::password::PasswordHash;
+
+/// Maximum number of roles mapped from the groups of an account.
+pub const MAPPED_ROLES_MAX: usize = 1_000;
+
+/// Source name of LDAP accounts. Accounts of an identity provider use the provider's URL.
+pub const LDAP: &str = "ldap";
+
+/// An account in an LDAP directory or at an identity provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Account {
+    /// [`LDAP`], or the URL of the identity provider.
+    pub source: Arc<str>,
+    /// Stable ID of the account at its source.
+    pub id: Arc<str>,
+    /// Current name of the account at its source, for display.
+    pub name: Arc<str>,
+}
+
+/// Data from the latest login with an external account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExternalUser {
+    /// The account.
+    pub account: Account,
+    /// Roles mapped from the account's groups, in ascending order.
+    pub roles: Arc<[Arc<str>]>,
+    /// The provider did not report the groups, so no roles are mapped.
+    pub lacks_groups: bool,
+    /// Time of the latest stored login, as Unix time in milliseconds; 0 before the first login.
+    pub login_ms: i64,
+    /// The LDAP directory has since reported the account as deleted or disabled. Requires feature level 4.
+    pub has_left: bool,
+}
+
+/// A login with an external account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExternalLogin {
+    /// Name for a new user, in lower case. If the account already has a user, that user keeps its name.
+    pub user: Box<str>,
+    /// The account and its roles, as reported by the source at this login.
+    pub company: ExternalUser,
+}
+
+impl ExternalUser {
+    /// Returns whether `other` has the same data, so that the login need not be stored.
+    pub fn is_same(&self, other: &ExternalUser) -> bool {
+        (&self.account, &self.roles, self.lacks_groups) == (&other.account, &other.roles, other.lacks_groups)
+            && self.has_left == other.has_left
+    }
+}
+
+impl Directory {
+    /// The name of the user who logs in with an account.
+    pub fn user_of_account(&self, source: &str, id: &str) -> Option<&Arc<str>> {
+        self.accounts.get(source)?.get(id)
+    }
+
+    /// Login source of a user: [`LDAP`] or the URL of a provider. `None` for a local password.
+    pub fn source_of(&self, user: &str) -> Option<&Arc<str>> {
+        // Fast path: most clusters have no external users, and this is called for every config change.
+        if self.accounts.is_empty() {
+            return None;
+        }
+        let company = self.user(user)?.company.as_ref()?;
+        Some(&company.account.source)
+    }
+
+    pub(super) fn external_login(
+        &self,
+        login: &ExternalLogin,
+        index: u64,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        // The first administrator must have a local password. Otherwise the first external user to log in could become
+        // administrator.
+        if !self.is_initialized() {
+            return Err(DirectoryError::NotBegun);
+        }
+        let account = &login.company.account;
+        let Some(name) = self.user_of_account(&account.source, &account.id) else {
+            if self
+                .users()
+                .any(|(name, _)| name.eq_ignore_ascii_case(&login.user))
+            {
+                return Err(DirectoryError::NameTaken);
+            }
+            if self.users().count() >= ENTRIES_MAX {
+                return Err(DirectoryError::TooMany);
+            }
+            let user = User {
+                company: Some(Arc::new(login.company.clone())),
+                ..User::new(PasswordHash::none(), index)
+            };
+            return Ok(vec![DirectoryChange::User(
+                login.user.as_ref().into(),
+                Some(user),
+            )]);
+        };
+        let before = self.user(name).ok_or(DirectoryError::NoUser)?;
+        if before.locked {
+            return Err(DirectoryError::Locked);
+        }
+        if before
+            .company
+            .as_ref()
+            .is_some_and(|stored| stored.is_same(&login.company))
+        {
+            return Ok(Vec::new());
+        }
+        let after = User {
+            company: Some(Arc::new(login.company.clone())),
+            ..User::clone(before)
+        };
+        Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
+    }
+
+    /// Records a login without changes or, if `login_ms` is `None`, that the account is deleted or disabled.
+    pub(super) fn record_account_status(
+        &self,
+        account: &Account,
+        login_ms: Option<i64>,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let name = self.user_of_account(&account.source, &account.id);
+        let (name, before) = name
+            .and_then(|name| self.user_with_name(name))
+            .ok_or(DirectoryError::NoUser)?;
+        let mut after = User::clone(before);
+        if let Some(company) = after.company.as_mut().map(Arc::make_mut) {
+            match login_ms {
+                Some(login_ms) => company.login_ms = company.login_ms.max(login_ms),
+                None => company.has_left = true,
+            }
+        }
+        Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
+    }
+
+    /// Links a user to an external account and disables its password.
+    pub(super) fn link(
+        &self,
+        user: &str,
+        account: &Account,
+        index: u64,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
+        if self.user_of_account(&account.source, &account.id).is_some() {
+            return Err(DirectoryError::Exists);
+        }
+        self.ensure_other_administrator(user)?;
+        let company = ExternalUser {
+            account: account.clone(),
+            roles: Arc::default(),
+            lacks_groups: false,
+            login_ms: 0,
+            has_left: false,
+        };
+        let after = User {
+            password: PasswordHash::none(),
+            tokens_since: index,
+            company: Some(Arc::new(company)),
+            ..User::clone(before)
+        };
+        Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
+    }
+
+    /// Locks or unlocks a user. Locking revokes the user's tokens.
+    pub(super) fn lock_user(
+        &self,
+        user: &str,
+        locked: bool,
+        index: u64,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
+        if before.locked == locked {
+            return Ok(Vec::new());
+        }
+        if locked {
+            self.ensure_other_administrator(user)?;
+        }
+        let after = User {
+            locked,
+            tokens_since: if locked { index } else { before.tokens_since },
+            ..User::clone(before)
+        };
+        Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,139 @@
+//! Rewrites service references when an MCP server is copied to another namespace.
+//!
+//! A reference to the server's own namespace moves with the server. A reference to any other namespace is unchanged. To
+//! distinguish them, a stored version records its own namespace in `namespaceId`. Versions written by Nacos or by
+//! earlier releases do not, so their namespace is inferred.
+
+use serde_json::Value;
+
+use super::{ENDPOINTS, SERVERS, ServiceRef, new_id, references, server_name_from_service};
+use crate::ai::{Object, text};
+use crate::model::NamespaceId;
+
+const NAMESPACE: &str = "namespaceId";
+
+/// Rewrites the content of a config for a copy in the namespace `to`; `None` if no change is needed. `from` is the
+/// source namespace, if known.
+pub fn moved(group: &str, content: &str, from: Option<&NamespaceId>, to: &NamespaceId) -> Option<String> {
+    if group != SERVERS {
+        return None;
+    }
+    let mut server: Object = serde_json::from_str(content).ok()?;
+    move_to(&mut server, from, to).then(|| Value::Object(server).to_string())
+}
+
+/// Like [`moved`], for a specification. Returns whether it was modified.
+pub fn move_to(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
+    let mut own: Vec<_> = own_namespace(server).into_iter().chain(from.cloned()).collect();
+    own.retain(|namespace| namespace != to);
+    if own.is_empty() || references(server).is_empty() {
+        return false;
+    }
+    for reference in references_mut(server) {
+        if text(reference, NAMESPACE).is_some_and(|named| own.contains(&NamespaceId::new(named))) {
+            reference.insert(NAMESPACE.to_owned(), to.as_public_str().into());
+        }
+    }
+    set_own_namespace(server, to);
+    true
+}
+
+/// Records the namespace of a version that refers to services.
+pub fn set_own_namespace(server: &mut Object, namespace: &NamespaceId) {
+    if !references(server).is_empty() {
+        server.insert(NAMESPACE.to_owned(), namespace.as_public_str().into());
+    }
+}
+
+/// The namespace for which the references of a version were written.
+fn own_namespace(server: &Object) -> Option<NamespaceId> {
+    if let Some(named) = text(server, NAMESPACE) {
+        return Some(NamespaceId::new(named));
+    }
+    let name = text(server, "name")?;
+    let is_own = |service: &ServiceRef| {
+        // Nacos 3.0 names the service after the server alone.
+        let is_named =
+            service.service == name || server_name_from_service(&service.service).as_deref() == Some(name);
+        let id = new_id(NamespaceId::new(&service.namespace).as_str(), name);
+        (service.group == ENDPOINTS && is_named) || text(server, "id") == Some(&id)
+    };
+    let own = references(server).into_iter().find(is_own)?;
+    Some(NamespaceId::new(&own.namespace))
+}
+
+fn references_mut(server: &mut Object) -> Vec<&mut Object> {
+    let remote = server
+        .get_mut("remoteServerConfig")
+        .and_then(Value::as_object_mut);
+    let mut found = Vec::new();
+    for (field, value) in remote.into_iter().flatten() {
+        match (field.as_str(), value) {
+            ("serviceRef", Value::Object(back)) => found.push(back),
+            ("frontEndpointConfigList", Value::Array(front)) => {
+                let data = front.iter_mut().filter_map(|one| one.get_mut("endpointData"));
+                found.extend(data.filter_map(Value::as_object_mut));
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A version with a backend service in `test`, and frontend services in `test` and `shared`.
+    fn server(group: &str, service: &str) -> Value {
+        let front = |namespace: &str| json!({"endpointType": "REF", "endpointData": {"namespaceId": namespace, "groupName": "g", "serviceName": "gate"}});
+        json!({"name": "stock", "remoteServerConfig": {
+            "serviceRef": {"namespaceId": "test", "groupName": group, "serviceName": service},
+            "frontEndpointConfigList": [front("test"), front("shared")],
+        }})
+    }
+
+    fn copy(server: &Value, from: Option<&str>, to: &str) -> Option<Value> {
+        let from = from.map(NamespaceId::new);
+        let text = moved(SERVERS, &server.to_string(), from.as_ref(), &NamespaceId::new(to))?;
+        serde_json::from_str(&text).ok()
+    }
+
+    fn namespaces(server: Option<Value>) -> Vec<String> {
+        let server = server.expect("it has moved");
+        let all = references(server.as_object().expect("an object"));
+        all.into_iter().map(|service| service.namespace).collect()
+    }
+
+    #[test]
+    fn only_own_namespace_references_are_rewritten() {
+        let plain = server("g", "stock-app");
+        let [mut named, mut by_id] = [plain.clone(), plain.clone()];
+        named["namespaceId"] = "test".into();
+        by_id["id"] = new_id("test", "stock").into();
+        for (server, from) in [
+            (&named, None),
+            (&by_id, None),
+            (&plain, Some("test")),
+            (&server(ENDPOINTS, "stock::1.0"), None),
+            (&server(ENDPOINTS, "stock"), None),
+        ] {
+            assert_eq!(namespaces(copy(server, from, "prod")), ["prod", "prod", "shared"]);
+            assert_eq!(copy(server, from, "test"), None, "{server}");
+        }
+        assert_eq!(copy(&plain, None, "prod"), None, "nothing tells its namespace");
+        let (text, to) = (named.to_string(), NamespaceId::new("prod"));
+        assert_eq!(moved("DEFAULT_GROUP", &text, None, &to), None);
+    }
+
+    #[test]
+    fn repeated_copy_keeps_explicit_reference() {
+        let first = copy(&server("g", "stock-app"), Some("test"), "").expect("it has moved");
+        assert_eq!(namespaces(copy(&first, None, "prod")), ["prod", "prod", "shared"]);
+        let mut chosen = server(ENDPOINTS, "stock::1.0");
+        chosen["namespaceId"] = "prod".into();
+        assert_eq!(copy(&chosen, None, "prod"), None);
+    }
+}

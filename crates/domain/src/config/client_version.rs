@@ -1,0 +1,59 @@
+//! The version of a config that a client has.
+
+use crate::model::Md5;
+
+/// The version of a config that a client reports to have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientConfigVersion {
+    /// The client has no content for the config.
+    Nothing,
+    /// Content with this MD5.
+    Md5(Md5),
+    /// A string that is not an MD5, so it differs from every config.
+    Other,
+}
+
+impl ClientConfigVersion {
+    /// Parses the string sent by a client.
+    pub fn parse(text: &str) -> ClientConfigVersion {
+        if text.trim().is_empty() {
+            return ClientConfigVersion::Nothing;
+        }
+        Md5::from_hex(text.trim()).map_or(ClientConfigVersion::Other, ClientConfigVersion::Md5)
+    }
+
+    /// The MD5 as a string; empty if the client has no content or sent an invalid MD5.
+    pub fn md5_text(self) -> String {
+        match self {
+            ClientConfigVersion::Md5(md5) => md5.to_string(),
+            ClientConfigVersion::Nothing | ClientConfigVersion::Other => String::new(),
+        }
+    }
+
+    /// Returns whether the client has the current version; `current` is `None` if the config does not exist.
+    pub fn is(self, current: Option<Md5>) -> bool {
+        match self {
+            ClientConfigVersion::Nothing => current.is_none(),
+            ClientConfigVersion::Md5(md5) => current == Some(md5),
+            ClientConfigVersion::Other => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn client_version_is_compared_with_current_version() {
+        let md5 = Md5::of(b"1");
+        let seen = ClientConfigVersion::parse(&md5.to_string().to_uppercase());
+        assert!(seen.is(Some(md5)));
+        assert!(!seen.is(Some(Md5::of(b"2"))));
+        assert!(!seen.is(None));
+        assert!(ClientConfigVersion::parse("").is(None));
+        assert!(!ClientConfigVersion::parse(" ").is(Some(md5)));
+        assert!(!ClientConfigVersion::parse("nonsense").is(None));
+        assert!(!ClientConfigVersion::parse("nonsense").is(Some(md5)));
+    }
+}

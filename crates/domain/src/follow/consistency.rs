@@ -1,0 +1,139 @@
+//! Consistency check of the sync: verifies that consumers get the same instances from both registries.
+
+use std::collections::BTreeMap;
+
+use super::Registered;
+use super::remote_copies::without_heartbeat_settings;
+use crate::model::Endpoint;
+
+/// Number of consecutive checks that must find a difference before it is reported. A single check may see a change that
+/// is in flight.
+const CONSECUTIVE_CHECKS_MIN: u8 = 3;
+/// Maximum number of tracked differences.
+const TRACKED_DIFFERENCES_MAX: usize = 1_000;
+
+/// Describes how the instance lists that SDKs get for a service differ; `None` if they match. Instances for which
+/// `may_differ` is true are compared only by presence.
+pub fn difference(
+    theirs: &[(Endpoint, Registered)],
+    ours: &[(Endpoint, Registered)],
+    may_differ: impl Fn(&Endpoint) -> bool,
+) -> Option<String> {
+    let mut both: BTreeMap<&Endpoint, [Vec<&Registered>; 2]> = BTreeMap::new();
+    for (side, list) in [theirs, ours].into_iter().enumerate() {
+        for (endpoint, one) in list
+            .iter()
+            .filter(|(_, one)| one.healthy && !one.instance.is_offline())
+        {
+            both.entry(endpoint).or_default()[side].push(one);
+        }
+    }
+    let mut reasons = both.into_iter().filter_map(|(endpoint, [there, here])| {
+        let why = match (there.first(), here.first()) {
+            (Some(_), None) => "is served only by the remote registry".to_owned(),
+            (None, _) => "is served only by the local cluster".to_owned(),
+            _ if may_differ(endpoint) => return None,
+            (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
+                let (there, here) = (there.instance.weight, here.instance.weight);
+                format!("has weight {there} in the remote registry and {here} in the local cluster")
+            }
+            (Some(there), Some(here))
+                if without_heartbeat_settings(&there.instance)
+                    != without_heartbeat_settings(&here.instance) =>
+            {
+                "has different metadata in the remote registry".to_owned()
+            }
+            _ => return None,
+        };
+        Some((endpoint, why))
+    });
+    let (endpoint, why) = reasons.next()?;
+    Some(match reasons.count() {
+        0 => format!("{endpoint} {why}"),
+        more => format!("{endpoint} {why} (and {more} more with differences)"),
+    })
+}
+
+/// Tracks the differences found by consistency checks, and which of them persist.
+#[derive(Debug)]
+pub struct DifferenceTracker<K>(BTreeMap<K, (u8, String)>);
+
+impl<K> Default for DifferenceTracker<K> {
+    fn default() -> DifferenceTracker<K> {
+        DifferenceTracker(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> DifferenceTracker<K> {
+    /// Records the result of a check.
+    pub fn record_check(&mut self, about: K, found: Option<String>) {
+        let times = self.0.remove(&about).map_or(0, |(times, _)| times);
+        if let Some(why) = found.filter(|_| self.0.len() < TRACKED_DIFFERENCES_MAX) {
+            self.0.insert(about, (times.saturating_add(1), why));
+        }
+    }
+
+    /// Returns the keys that must be checked again soon.
+    pub fn keys_to_recheck(&self) -> impl Iterator<Item = &K> {
+        self.0.keys()
+    }
+
+    /// Returns the persistent differences with their descriptions.
+    pub fn persistent_differences(&self) -> impl Iterator<Item = (&K, &str)> {
+        let lasting = self
+            .0
+            .iter()
+            .filter(|(_, (times, _))| *times >= CONSECUTIVE_CHECKS_MIN);
+        lasting.map(|(about, (_, why))| (about, why.as_str()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::naming::Instance;
+
+    fn served_instance(port: u16, weight: f64, healthy: bool) -> (Endpoint, Registered) {
+        let instance = Arc::new(Instance {
+            weight,
+            ..Instance::default()
+        });
+        (
+            Endpoint::new("10.0.0.1", port, ""),
+            Registered { instance, healthy },
+        )
+    }
+
+    #[test]
+    fn only_instances_with_traffic_are_compared() {
+        let theirs = [
+            served_instance(1, 1.0, true),
+            served_instance(2, 1.0, false),
+            served_instance(3, 0.0, true),
+        ];
+        assert_eq!(difference(&theirs, &theirs[..1], |_| false), None);
+        let ours = [served_instance(1, 2.0, true), served_instance(2, 1.0, true)];
+        assert_eq!(
+            difference(&theirs, &ours, |_| false).as_deref(),
+            Some(
+                "10.0.0.1:1:DEFAULT has weight 1 in the remote registry and 2 in the local cluster (and 1 more with differences)"
+            )
+        );
+        assert_eq!(
+            difference(&theirs, &ours, |_| true).as_deref(),
+            Some("10.0.0.1:2:DEFAULT is served only by the local cluster")
+        );
+    }
+
+    #[test]
+    fn difference_is_reported_after_three_consecutive_checks() {
+        let mut differences = DifferenceTracker::default();
+        let counts = [true, true, false, true, true, true, true, false].map(|differs| {
+            differences.record_check("order", differs.then(String::new));
+            differences.persistent_differences().count()
+        });
+        assert_eq!(counts, [0, 0, 0, 0, 0, 1, 1, 0]);
+    }
+}

@@ -1,0 +1,31 @@
+//! Merges Dubbo's interface-to-application mapping configs.
+//!
+//! Each config in the group `mapping` is named after an interface and contains a comma-separated list of the
+//! applications that provide it. On startup, an application adds itself on the side where it is registered. So both
+//! sides change concurrently during a migration, and both changes are valid.
+
+use std::collections::BTreeSet;
+
+/// The config group of Dubbo's mappings.
+pub const GROUP: &str = "mapping";
+
+/// Returns the union of both lists, sorted so that the result is the same on both sides.
+pub fn merged(theirs: &str, ours: &str) -> String {
+    let names = theirs.split(',').chain(ours.split(','));
+    let names: BTreeSet<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();
+    names.into_iter().collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merge_returns_union_without_duplicates() {
+        assert_eq!(merged("order,pay", "shop, order,"), "order,pay,shop");
+        assert_eq!(merged("", "shop"), "shop");
+        let (one, other) = ("b,a", "c,a");
+        assert_eq!(merged(one, other), merged(other, one));
+        assert_eq!(merged(&merged(one, other), one), merged(one, other));
+    }
+}

@@ -1,0 +1,332 @@
+//! Keeps the weight, `enabled` flag and metadata of an instance in sync while operators and the application change them
+//! on both sides.
+//!
+//! Each field is merged independently: the side that changed it wins, and this cluster wins if both did. Two Nacos
+//! behaviors complicate this:
+//!
+//! * Lists reflect a write only after half a second. Until then, an old value is not a remote change.
+//! * Since version 2, operator edits are stored separately from the registration and override every later registration.
+//!   Only another edit takes effect.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::naming::{Instance, Metadata, MetadataPatch, OverridePatch};
+
+/// Time after which a registration that is still not listed is assumed to be overridden by an edit, in milliseconds.
+const FIRST_RETRY_MS: u64 = 2_000;
+/// Interval between subsequent retries of a write, in milliseconds.
+const WRITE_RETRY_MS: u64 = 10_000;
+/// How long after a write a list may still show earlier writes, in milliseconds.
+const STALE_WRITE_WINDOW_MS: u64 = 3_000;
+/// Maximum number of tracked writes.
+const TRACKED_WRITES_MAX: usize = 16;
+
+/// A part of an instance that can change independently.
+#[derive(Clone, Copy)]
+enum Field<'a> {
+    Weight,
+    Enabled,
+    Metadata(&'a str),
+}
+
+impl Field<'_> {
+    fn is_same(self, one: &Instance, other: &Instance) -> bool {
+        match self {
+            Field::Weight => one.weight == other.weight,
+            Field::Enabled => one.enabled == other.enabled,
+            Field::Metadata(name) => one.metadata.get(name) == other.metadata.get(name),
+        }
+    }
+}
+
+/// Returns `kept` with the selected fields taken from `other`.
+fn with_fields_from(
+    kept: &Arc<Instance>,
+    other: &Instance,
+    is_chosen: impl Fn(Field<'_>) -> bool,
+) -> Arc<Instance> {
+    if **kept == *other {
+        return Arc::clone(kept);
+    }
+    let from = |field| if is_chosen(field) { other } else { kept };
+    let stay = kept.metadata.iter();
+    let stay = stay.filter(|(name, _)| !is_chosen(Field::Metadata(name)));
+    let come = other.metadata.iter();
+    let come = come.filter(|(name, _)| is_chosen(Field::Metadata(name)));
+    Arc::new(Instance {
+        weight: from(Field::Weight).weight,
+        enabled: from(Field::Enabled).enabled,
+        metadata: stay.chain(come).collect(),
+    })
+}
+
+/// Whether a write to the remote registry is a first attempt or a retry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WriteAttempt {
+    /// The value has not been written before.
+    First,
+    /// An earlier write has not appeared in the list.
+    Again,
+}
+
+/// Merge state of an instance that exists on both sides.
+#[derive(Clone, Debug, Default)]
+pub(super) struct InstanceMerge {
+    /// The merge base: the last value of each field that was equal on both sides. `None` until the first comparison.
+    pub(super) base: Option<Arc<Instance>>,
+    /// Remote writes that may still appear in lists, oldest first.
+    sent: Vec<Arc<Instance>>,
+    /// Values that this cluster previously left at the address. They may be listed until both sides are in sync.
+    earlier: Vec<Arc<Instance>>,
+    /// Time of the last write, in milliseconds.
+    sent_ms: u64,
+    /// Whether the last write was a retry.
+    is_repeated: bool,
+    /// Whether the remote registry is known to have an edit for the instance.
+    pub(super) is_edited: bool,
+}
+
+impl InstanceMerge {
+    /// Creates the state for an instance that is new in the remote registry. Any listed value that differs from the
+    /// registration counts as a remote edit. `earlier` contains the values that this cluster previously left at the
+    /// address.
+    pub(super) fn new(
+        registered: &Arc<Instance>,
+        earlier: Vec<Arc<Instance>>,
+        is_edited: bool,
+    ) -> InstanceMerge {
+        InstanceMerge {
+            base: Some(Arc::clone(registered)),
+            earlier,
+            is_edited,
+            ..InstanceMerge::default()
+        }
+    }
+
+    /// Whether both sides have set one field to different values, so that [`InstanceMerge::merge`] discards one of them.
+    pub(super) fn is_conflict(&self, here: &Instance, there: &Instance) -> bool {
+        let Some(base) = &self.base else { return false };
+        let names = here.metadata.iter().chain(there.metadata.iter());
+        let mut fields = names
+            .map(|(name, _)| Field::Metadata(name))
+            .chain([Field::Weight, Field::Enabled]);
+        fields.any(|field| {
+            let is_sent = |side| self.sent.iter().any(|sent| field.is_same(sent, side));
+            let is_changed = |side| !field.is_same(side, base) && !is_sent(side);
+            !field.is_same(here, there) && is_changed(here) && is_changed(there)
+        })
+    }
+
+    /// Merges the current local and remote values, and returns the instance that both sides must have.
+    pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
+        let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
+        let is_echo = |field: Field<'_>| {
+            self.sent
+                .iter()
+                .chain(&self.earlier)
+                .any(|sent| field.is_same(sent, there))
+        };
+        // A third value that appears after the local one was written is newer. If it is not, the local value is listed
+        // next and counts as a remote change.
+        let is_written = |field: Field<'_>| self.sent.last().is_some_and(|last| field.is_same(last, here));
+        let is_newer = |field: Field<'_>| is_written(field) && !field.is_same(there, &base);
+        let merged = with_fields_from(here, there, |field| {
+            (field.is_same(here, &base) || is_newer(field)) && !is_echo(field)
+        });
+        if merged == *there {
+            self.earlier.clear();
+        }
+        if merged != *here {
+            self.is_edited = true;
+            for sent in &mut self.sent {
+                *sent = with_fields_from(sent, &merged, |field| !field.is_same(here, &merged));
+            }
+        }
+        self.base = Some(with_fields_from(&base, there, |field| field.is_same(here, there)));
+        merged
+    }
+
+    /// Decides whether to write `wanted` to the remote registry now, and records the write. `there` is the listed
+    /// instance, if any.
+    pub(super) fn write(
+        &mut self,
+        now_ms: u64,
+        wanted: &Arc<Instance>,
+        there: Option<&Arc<Instance>>,
+    ) -> Option<WriteAttempt> {
+        let is_listed = there == Some(wanted);
+        let waited_ms = now_ms.saturating_sub(self.sent_ms);
+        let attempt = match self.sent.last() {
+            None if is_listed => return None,
+            Some(last) if last == wanted => {
+                if waited_ms >= STALE_WRITE_WINDOW_MS && (is_listed || self.is_repeated) {
+                    self.sent = vec![Arc::clone(wanted)];
+                }
+                if is_listed && self.sent.len() == 1 {
+                    self.sent.clear();
+                }
+                if is_listed
+                    || waited_ms
+                        < if self.is_repeated {
+                            WRITE_RETRY_MS
+                        } else {
+                            FIRST_RETRY_MS
+                        }
+                {
+                    return None;
+                }
+                WriteAttempt::Again
+            }
+            _ => {
+                self.sent.retain(|sent| sent != wanted);
+                self.sent
+                    .drain(..self.sent.len().saturating_sub(TRACKED_WRITES_MAX));
+                self.sent.push(Arc::clone(wanted));
+                WriteAttempt::First
+            }
+        };
+        (self.sent_ms, self.is_repeated) = (now_ms, attempt == WriteAttempt::Again);
+        Some(attempt)
+    }
+
+    /// Returns the remote writes that are not confirmed yet.
+    pub(super) fn unconfirmed_writes(&self) -> &[Arc<Instance>] {
+        &self.sent
+    }
+
+    /// Whether the next list will probably confirm a write.
+    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
+        !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_RETRY_MS
+    }
+}
+
+/// Returns the operator patches that turn `before` into `after`.
+pub(super) fn changes(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
+    let given = after.metadata.iter();
+    let given: Metadata = given
+        .filter(|(name, value)| before.metadata.get(name) != Some(value))
+        .collect();
+    let taken = before.metadata.iter().map(|(name, _)| name);
+    let taken = taken.filter(|name| after.metadata.get(name).is_none());
+    let taken: BTreeSet<Box<str>> = taken.map(Box::from).collect();
+    let first = OverridePatch {
+        weight: (before.weight != after.weight).then_some(after.weight),
+        enabled: (before.enabled != after.enabled).then_some(after.enabled),
+        metadata: match given.is_empty() {
+            true => MetadataPatch::Keep,
+            false => MetadataPatch::Merge(given),
+        },
+        ..OverridePatch::default()
+    };
+    let second = OverridePatch {
+        metadata: match taken.is_empty() {
+            true => MetadataPatch::Keep,
+            false => MetadataPatch::Remove(taken),
+        },
+        ..OverridePatch::default()
+    };
+    let patches = [first, second].into_iter();
+    patches
+        .filter(|patch| *patch != OverridePatch::default())
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn instance_with(weight: f64, enabled: bool) -> Arc<Instance> {
+        Arc::new(Instance {
+            weight,
+            enabled,
+            ..Instance::default()
+        })
+    }
+
+    /// Runs one comparison. Returns the merged instance and whether it is written.
+    fn compare(
+        link: &mut InstanceMerge,
+        now_ms: u64,
+        here: &Arc<Instance>,
+        there: &Arc<Instance>,
+    ) -> (Arc<Instance>, Option<WriteAttempt>) {
+        let merged = link.merge(here, there);
+        let attempt = link.write(now_ms, &merged, Some(there));
+        (merged, attempt)
+    }
+
+    fn synced_state() -> InstanceMerge {
+        InstanceMerge::new(&instance_with(1.0, true), Vec::new(), false)
+    }
+
+    #[test]
+    fn changes_of_different_fields_are_both_kept() {
+        let (merged, attempt) = compare(
+            &mut synced_state(),
+            1,
+            &instance_with(5.0, true),
+            &instance_with(1.0, false),
+        );
+        assert_eq!(
+            (merged, attempt),
+            (instance_with(5.0, false), Some(WriteAttempt::First))
+        );
+    }
+
+    #[test]
+    fn hidden_registration_is_retried() {
+        let (mut link, off, on) = (
+            synced_state(),
+            instance_with(1.0, false),
+            instance_with(1.0, true),
+        );
+        let attempts = [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| compare(&mut link, now_ms, &off, &on));
+        assert!(attempts.iter().all(|(merged, _)| *merged == off));
+        let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Again));
+        assert_eq!(
+            attempts.map(|(_, attempt)| attempt),
+            [first, None, again, None, again]
+        );
+    }
+
+    #[test]
+    fn stale_echo_of_own_write_is_not_remote_change() {
+        let (mut link, off, on) = (
+            synced_state(),
+            instance_with(1.0, false),
+            instance_with(1.0, true),
+        );
+        compare(&mut link, 1, &off, &on);
+        assert_eq!(compare(&mut link, 100, &on, &on).1, Some(WriteAttempt::First));
+        assert_eq!(compare(&mut link, 200, &on, &on), (Arc::clone(&on), None));
+        assert_eq!(compare(&mut link, 500, &on, &off), (Arc::clone(&on), None));
+        assert_eq!(compare(&mut link, 4_000, &on, &on), (Arc::clone(&on), None));
+        assert_eq!(compare(&mut link, 5_000, &on, &off), (off, None));
+    }
+
+    #[test]
+    fn later_remote_change_wins_over_unconfirmed_write() {
+        let mut link = synced_state();
+        compare(&mut link, 1, &instance_with(2.0, true), &instance_with(1.0, true));
+        let (merged, attempt) = compare(
+            &mut link,
+            500,
+            &instance_with(2.0, true),
+            &instance_with(3.0, true),
+        );
+        assert_eq!((merged, attempt), (instance_with(3.0, true), None));
+    }
+
+    #[test]
+    fn change_can_be_reverted_once_listed() {
+        let (mut link, off, on) = (
+            synced_state(),
+            instance_with(1.0, false),
+            instance_with(1.0, true),
+        );
+        compare(&mut link, 1, &off, &on);
+        compare(&mut link, 500, &off, &off);
+        assert_eq!(compare(&mut link, 1_000, &off, &on), (on, None));
+    }
+}

@@ -1,0 +1,130 @@
+//! Local copies of instances that applications registered in the remote registry.
+//!
+//! An application that is registered on both sides also has a copy, which stays hidden until the application
+//! deregisters locally.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use super::instance_merge::InstanceMerge;
+use super::plan::{Comparison, SyncPlan, WriteOperation, WriteTarget};
+use super::remote_copies::{Address, ClassifiedInstances, RemoteCopies, address};
+use super::{Registered, RemovalEffect};
+use crate::model::Endpoint;
+
+/// How long Nacos keeps an instance disabled after it disappears, in milliseconds.
+const DISABLED_RETENTION_MS: u64 = 60_000;
+
+/// Sync state of the local copies, in addition to the data in the registry.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LocalCopies {
+    /// Instances with a local change that is in flight to the remote registry.
+    edited: BTreeMap<Endpoint, InstanceMerge>,
+    /// Copies of disabled instances that disappeared remotely, with the time of disappearance in milliseconds. If the
+    /// application starts locally, such a copy keeps it disabled (`naming::service`) until the remote registry shows
+    /// whether an operator intended that.
+    held: BTreeMap<Endpoint, u64>,
+}
+
+impl LocalCopies {
+    pub(super) fn compare(
+        &mut self,
+        sides: Comparison<'_>,
+        sorted: &ClassifiedInstances<'_>,
+        made: &RemoteCopies,
+        plan: &mut SyncPlan,
+    ) {
+        let here = sides.here;
+        let ours: HashSet<Address<'_>> = here.clients.keys().map(address).collect();
+        let is_elsewhere =
+            |endpoint: &Endpoint| ours.contains(&address(endpoint)) && !here.clients.contains_key(endpoint);
+        let (mut edited, held) = (std::mem::take(&mut self.edited), std::mem::take(&mut self.held));
+        for (&endpoint, &listed) in &sorted.applications {
+            if is_elsewhere(endpoint) {
+                continue;
+            }
+            if here.copies.get(endpoint) != Some(listed) {
+                plan.copies.push((endpoint.clone(), Some(listed.clone())));
+            }
+            let link = edited.remove(endpoint);
+            if !sides.rules.is_read_only && (link.is_some() || here.overrides.contains_key(endpoint)) {
+                let mut link = link.unwrap_or_default();
+                let may_end = made.edit_may_expire(sides.now_ms, endpoint);
+                propagate_edits(sides, endpoint, listed, &mut link, may_end, plan);
+                if !link.unconfirmed_writes().is_empty() || link.is_edited {
+                    self.edited.insert(endpoint.clone(), link);
+                }
+            }
+        }
+        let mut gone = Vec::new();
+        for (endpoint, copy) in &here.copies {
+            if sorted.applications.contains_key(endpoint) && !is_elsewhere(endpoint) {
+                continue;
+            }
+            let has_moved =
+                ours.contains(&address(endpoint)) || sorted.addresses.contains(&address(endpoint));
+            let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_offline();
+            let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
+            // Operator changes are applied before copies are removed.
+            if can_hold && !made.is_listed(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
+                self.held.insert(endpoint.clone(), since_ms);
+            } else if has_moved || can_hold {
+                plan.copies.push((endpoint.clone(), None));
+            } else {
+                gone.push(endpoint.clone());
+            }
+        }
+        let effect = if here.clients.len() >= gone.len() {
+            RemovalEffect::Replaced
+        } else if here.clients.is_empty() && sorted.applications.is_empty() {
+            RemovalEffect::EmptiesService
+        } else {
+            RemovalEffect::LeavesOthers
+        };
+        plan.gone
+            .extend(gone.into_iter().map(|endpoint| (endpoint, effect)));
+    }
+
+    pub(super) fn has_pending_work(&self) -> bool {
+        !(self.edited.is_empty() && self.held.is_empty())
+    }
+
+    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
+        self.edited.values().any(|link| link.awaits_confirmation(now_ms))
+    }
+}
+
+/// Merges local operator overrides with the remotely listed instance. The merge base is the stored copy, which reflects
+/// the previous list. While the remote edit may expire by itself (`may_end`), the local value wins unless the instance
+/// goes offline. The edit is reapplied afterwards.
+fn propagate_edits(
+    sides: Comparison<'_>,
+    endpoint: &Endpoint,
+    listed: &Registered,
+    link: &mut InstanceMerge,
+    may_end: bool,
+    plan: &mut SyncPlan,
+) {
+    let there = &listed.instance;
+    let has_ended = link.is_edited && !may_end;
+    let stored = sides
+        .here
+        .copies
+        .get(endpoint)
+        .filter(|_| !(may_end && there.enabled));
+    let base = stored.map_or(there, |copy| &copy.instance);
+    link.base = Some(Arc::clone(base));
+    let wanted = Registered {
+        instance: link.merge(&sides.here.with_overrides(endpoint, base), there),
+        healthy: listed.healthy,
+    };
+    link.is_edited = may_end;
+    plan.patch(
+        endpoint,
+        &sides.here.with_overrides(endpoint, there),
+        &wanted.instance,
+    );
+    if link.write(sides.now_ms, &wanted.instance, Some(there)).is_some() || has_ended {
+        plan.write(WriteOperation::Edit, WriteTarget::Application, endpoint, &wanted);
+    }
+}

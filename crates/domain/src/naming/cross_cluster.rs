@@ -1,0 +1,146 @@
+//! Instances with the same address in several clusters of a service.
+//!
+//! In Nacos, an HTTP client is identified by its address and has one instance per service. Registering in another
+//! cluster moves the instance, and a deregistration without a cluster removes it from any cluster (nacos-protocol.md,
+//! "Data"). In rnacos, the cluster is part of the instance key, because a gRPC connection may register the same address
+//! in several clusters. This module applies the Nacos rule to HTTP clients.
+
+use crate::model::{Endpoint, ServiceKey, address};
+
+use super::record::{Owner, Record};
+use super::registry::{HEARTBEAT_HOLDOFF_MS, Kind, Registry, RegistryEvent};
+use super::service::Entry;
+
+impl Registry {
+    /// Finds the instances at an address when the client did not specify a cluster: the one at `there` if it exists,
+    /// otherwise those in the other clusters of the service. Only instances of the given kind match, and ephemeral ones
+    /// only if they are kept alive by heartbeats. Returns `there` if nothing matches, so the result is never empty.
+    pub fn find_in_any_cluster(&self, service: &ServiceKey, there: &Endpoint, kind: Kind) -> Vec<Endpoint> {
+        let is_of_kind = |entry: &Entry| match kind {
+            Kind::Ephemeral => {
+                let beats = |record: &Record| record.is_live() && record.owner == Owner::Beats;
+                entry.winner().is_some_and(Record::is_live) && entry.records.iter().any(beats)
+            }
+            Kind::Persistent => entry.persistent.is_some(),
+        };
+        if self.entry(service, there).is_some_and(is_of_kind) {
+            return vec![there.clone()];
+        }
+        let others = self.in_other_clusters(service, there);
+        let found = others.filter(|(_, entry)| is_of_kind(entry));
+        let found: Vec<Endpoint> = found.map(|(endpoint, _)| endpoint.clone()).collect();
+        if found.is_empty() {
+            vec![there.clone()]
+        } else {
+            found
+        }
+    }
+
+    /// Finds the instance at an address, regardless of how it is kept alive: at `there`, or else in another cluster of
+    /// the service. Returns `there` if nothing matches.
+    pub fn find_endpoint(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
+        if self.instance(service, there).is_some() {
+            return there.clone();
+        }
+        let mut others = self.in_other_clusters(service, there).map(|(place, _)| place);
+        let found = others.find(|place| self.instance(service, place).is_some());
+        found.unwrap_or(there).clone()
+    }
+
+    /// Finds the instance that a heartbeat belongs to, which may be in a different cluster than the heartbeat
+    /// specifies. Recently deregistered instances also match, so that a late heartbeat does not recreate them. Returns
+    /// `there` if nothing matches.
+    pub fn heartbeat_target(&self, now_ms: u64, service: &ServiceKey, there: &Endpoint) -> Endpoint {
+        let is_live = |entry: &Entry| entry.winner().is_some_and(Record::is_live);
+        if self.entry(service, there).is_some_and(is_live) {
+            return there.clone();
+        }
+        let found = self
+            .find_in_any_cluster(service, there, Kind::Ephemeral)
+            .swap_remove(0);
+        if found != *there || self.entry(service, there).is_some() {
+            return found;
+        }
+        let has_left = |entry: &Entry| {
+            let winner = entry.winner().filter(|winner| !winner.is_live());
+            winner.is_some_and(|tombstone| now_ms < tombstone.heard_ms + HEARTBEAT_HOLDOFF_MS)
+        };
+        let mut others = self.in_other_clusters(service, there);
+        let left = others.find(|(_, entry)| has_left(entry));
+        left.map_or_else(|| there.clone(), |(place, _)| place.clone())
+    }
+
+    /// Persistent instances with this address in other clusters of the service.
+    pub fn persistent_in_other_clusters(&self, service: &ServiceKey, here: &Endpoint) -> Vec<Endpoint> {
+        let others = self.in_other_clusters(service, here);
+        let persistent = others.filter(|(_, entry)| entry.persistent.is_some());
+        persistent.map(|(endpoint, _)| endpoint.clone()).collect()
+    }
+
+    /// Deregisters an instance for an HTTP client, even if this node does not know it. Registrations by gRPC
+    /// connections are kept (nacos-protocol.md, "When something fails"). If a tombstone must be written, it hides those
+    /// too; each affected connection, on any node, is then probed to confirm that its client is alive
+    /// ([`RegistryEvent::Covered`]).
+    pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+        let me = self.me;
+        let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
+        let live: Vec<&Record> = records
+            .into_iter()
+            .flatten()
+            .filter(|record| record.is_live())
+            .collect();
+        let is_connected = live.iter().any(|record| record.owner != Owner::Beats);
+        let beats_there = live
+            .iter()
+            .any(|record| record.owner == Owner::Beats && record.origin != me);
+        if !is_connected {
+            self.deregister(now_ms, service, endpoint);
+        } else if beats_there {
+            self.write_tombstone(now_ms, service, endpoint);
+            let asked = self
+                .entry(service, endpoint)
+                .map_or_else(Vec::new, |entry| self.own_connections(entry));
+            self.events.extend(asked.into_iter().map(RegistryEvent::Covered));
+        } else {
+            self.remove_own(now_ms, service, endpoint, &Owner::Beats);
+        }
+    }
+
+    /// After an HTTP client has registered at `here`, removes its instances in other clusters of the service. Instances
+    /// that a gRPC connection keeps alive stay.
+    pub fn remove_from_other_clusters(&mut self, now_ms: u64, service: &ServiceKey, here: &Endpoint) {
+        let beats_alone = |entry: &Entry| {
+            let mut live = entry.records.iter().filter(|record| record.is_live());
+            entry.winner().is_some_and(Record::is_live) && live.all(|record| record.owner == Owner::Beats)
+        };
+        let others = self.in_other_clusters(service, here);
+        let left = others.filter(|(_, entry)| beats_alone(entry));
+        let left: Vec<Endpoint> = left.map(|(endpoint, _)| endpoint.clone()).collect();
+        for endpoint in left {
+            self.deregister(now_ms, service, &endpoint);
+        }
+    }
+
+    /// Returns the entries with the same address in other clusters. Endpoints are sorted by address first, so the cost
+    /// depends on the number of matches and not on the size of the service. An IPv6 address requires a full scan,
+    /// because its other spellings also match and can sort anywhere.
+    fn in_other_clusters<'a>(
+        &'a self,
+        service: &ServiceKey,
+        here: &'a Endpoint,
+    ) -> impl Iterator<Item = (&'a Endpoint, &'a Entry)> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        let same = |place: &(&Endpoint, &Entry)| place.0.ip == here.ip && place.0.port == here.port;
+        let entries = self.services.get(service).map(|service| &service.entries);
+        entries.into_iter().flat_map(move |entries| {
+            let below = entries.range::<Endpoint, _>((Unbounded, Excluded(here)));
+            let above = entries.range::<Endpoint, _>((Excluded(here), Unbounded));
+            let below = below.rev().take_while(same);
+            let all = here.ip.contains(':').then_some(entries).into_iter().flatten();
+            let spelled = all.filter(|(place, _)| {
+                place.port == here.port && place.ip != here.ip && address::same_host(&place.ip, &here.ip)
+            });
+            below.chain(above.take_while(same)).chain(spelled)
+        })
+    }
+}

@@ -1,0 +1,67 @@
+//! Deregistration over a gRPC connection.
+
+use std::sync::Arc;
+
+use crate::model::{Endpoint, ServiceKey};
+
+use super::record::{Body, Owner, Record};
+use super::registry::{Registry, RegistryEvent};
+
+impl Registry {
+    /// Deregisters an instance on behalf of a gRPC connection, even if this node does not know the instance.
+    ///
+    /// Several connections may keep the same instance alive, and each deregisters independently: when an SDK switches
+    /// to a new connection, it re-registers instances that the old connection still keeps alive (nacos-protocol.md,
+    /// "When something fails"). Therefore:
+    ///
+    /// 1. Registrations by other connections to this node are kept. Those connections are probed to confirm that their
+    ///    client is alive ([`RegistryEvent::Covered`]), because an old connection of the same client may be half-open.
+    /// 2. A record of another node is kept if it is newer than that of this connection, because the client has moved to
+    ///    that node.
+    /// 3. Otherwise a tombstone hides the record, whether or not this node has received it. Such a record belongs to an
+    ///    old connection of the same client on a node that may be lost or paused, and a deregistered instance must not
+    ///    reappear. If that connection is in fact alive, it proves this to its own node.
+    pub fn deregister_grpc(
+        &mut self,
+        now_ms: u64,
+        connection: &Arc<str>,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) {
+        let owner = Owner::Connection(Arc::clone(connection));
+        let me = self.me;
+        let records = self
+            .entry(service, endpoint)
+            .map(|entry| entry.records.as_slice());
+        let live = records
+            .unwrap_or_default()
+            .iter()
+            .filter(|record| record.is_live());
+        let (own, others): (Vec<&Record>, Vec<&Record>) =
+            live.partition(|record| record.origin == me && record.owner == owner);
+        let said = own.first().map(|record| record.stamp);
+        let lives_here = |record: &Record| record.origin == me && !self.is_retained(record);
+        let stays = others
+            .iter()
+            .any(|record| lives_here(record) || said.is_some_and(|said| record.stamp > said));
+        if stays {
+            self.remove_own(now_ms, service, endpoint, &owner);
+        } else if said.is_some() || !others.is_empty() {
+            self.deregister(now_ms, service, endpoint);
+        }
+        let asked = self
+            .entry(service, endpoint)
+            .map_or_else(Vec::new, |entry| self.own_connections(entry));
+        self.events.extend(asked.into_iter().map(RegistryEvent::Covered));
+    }
+
+    /// Connections of this node that keep an instance alive.
+    pub(super) fn own_connections(&self, entry: &super::service::Entry) -> Vec<Arc<str>> {
+        let own = entry.records.iter().filter(|record| record.origin == self.me);
+        own.filter_map(|record| match (&record.owner, &record.body) {
+            (Owner::Connection(id), Body::Live { .. }) => Some(Arc::clone(id)),
+            _ => None,
+        })
+        .collect()
+    }
+}

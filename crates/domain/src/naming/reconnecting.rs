@@ -1,0 +1,334 @@
+//! Keeps the instances of clients that reconnect after their node was lost.
+//!
+//! The records of a lost node are kept for a grace period and then dropped. Some SDKs take longer to re-register: some
+//! check for state to restore only every 30 s, and others first restore all subscriptions one by one. Their instances
+//! must stay visible during that time, so the node to which such a client reconnects adopts its records.
+//!
+//! 1. *Matching.* A record identifies its client by a connection ID, `<ms>_<address>_<port>`. Only the address survives
+//!    a reconnect, so the records of all clients at an address are kept while any of them is reconnecting.
+//! 2. *Reconnect window.* A client counts as reconnecting for [`RECONNECT_WINDOW_MS`] after it connects. Each subscription or
+//!    registration shows that it is still restoring its state, and extends the window to at least [`RESTORE_GAP_MAX_MS`] from
+//!    then.
+//! 3. *Adoption.* Shortly before the grace period ends, the node copies the lost node's records of reconnecting clients
+//!    into its own records, which are replicated as usual. Adopted records keep their stamps, so readers see no change,
+//!    and any later report from the client has a higher stamp and overrides them.
+//! 4. *Release.* An adopted record is dropped after any node reports a newer record of the instance, usually because
+//!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
+//!    reconnecting, and at the latest after [`ADOPTION_MAX_MS`].
+//!
+//! The node can also [hold](Registry::hold) the records of one of its own closed connections. Newer records replace
+//! them in the same way, but the caller decides when to release them.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use crate::model::{Endpoint, ServiceKey};
+
+use super::bugs::{Bug, is_bug_enabled};
+use super::changes::BUCKETS;
+use super::record::{Body, Origin, Owner, Record};
+use super::registry::Registry;
+use super::service::Entry;
+use super::stamp::Stamp;
+
+/// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
+/// to 30 s.
+const RECONNECT_WINDOW_MS: u64 = 45_000;
+/// Maximum gap between two services that a client restores one by one, in milliseconds.
+const RESTORE_GAP_MAX_MS: u64 = 15_000;
+/// Maximum time for which records are kept for reconnecting clients, in milliseconds. Together with the preceding grace
+/// period, this is three minutes, as in Nacos.
+const ADOPTION_MAX_MS: u64 = 150_000;
+/// How long before the last contact with its previous node a client may have connected to this node, in milliseconds. A
+/// node that shuts down disconnects its clients first.
+const EARLY_RECONNECT_MS: u64 = 10_000;
+/// How long an adopted record is kept after another node reports a newer one, in milliseconds. Otherwise peers could
+/// receive the removal before the newer record, and show no instance in between.
+const SUPERSEDED_GRACE_MS: u64 = 2_000;
+/// Interval between scans for expired records, in milliseconds.
+const SWEEP_MS: u64 = 1_000;
+/// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
+const SCAN_BATCH_SIZE: usize = 20_000;
+/// Maximum number of records that are adopted or dropped in one call. Each takes about 3 µs.
+const ADOPTION_BATCH_SIZE: usize = 1_000;
+/// When the registry is at its memory limit, a node that owns this many records adopts no more, to leave space for its
+/// own clients.
+const OWN_RECORDS_MAX: usize = 500_000;
+/// Time that a recovered node needs to resend its records after it was considered lost, in milliseconds.
+const RECOVERY_RESYNC_MS: u64 = 10_000;
+
+/// Reconnecting clients and the records that are kept for them.
+#[derive(Debug, Default)]
+pub(super) struct ReconnectTracker {
+    /// Addresses from which clients have connected recently.
+    addresses: HashMap<Box<str>, ReconnectWindow>,
+    /// Total number of connections so far. If it has changed since the records of a lost node were scanned, they must
+    /// be scanned again.
+    arrivals: u64,
+    /// Connections of lost nodes whose records this node has adopted.
+    kept: HashMap<Arc<str>, AdoptedConnection>,
+    /// Closed connections of this node whose records are being held.
+    held: HashSet<Arc<str>>,
+    /// Progress of the scan through the records of each lost node.
+    scans: HashMap<Origin, Scan>,
+    /// Instances for which another node has reported a newer record, with the time at which their adopted records are
+    /// dropped.
+    superseded: HashMap<(ServiceKey, Endpoint), u64>,
+    swept_ms: u64,
+}
+
+/// The clients at one address.
+#[derive(Debug)]
+struct ReconnectWindow {
+    /// Monotonic time of the latest connection, in milliseconds.
+    connected_ms: u64,
+    /// Monotonic time at which the reconnect window ends, in milliseconds.
+    until_ms: u64,
+}
+
+/// The adopted records of one connection of a lost node.
+#[derive(Debug)]
+struct AdoptedConnection {
+    /// The lost node.
+    lost: Origin,
+    /// Monotonic deadline for dropping the records, in milliseconds.
+    until_ms: u64,
+}
+
+/// A scan through all buckets.
+#[derive(Debug)]
+struct Scan {
+    bucket: usize,
+    /// Value of [`ReconnectTracker::arrivals`] when the scan started.
+    arrivals: u64,
+}
+
+/// Extracts the address from a connection ID.
+fn address_of(connection: &str) -> Option<&str> {
+    let (_, rest) = connection.split_once('_')?;
+    Some(rest.rsplit_once('_')?.0)
+}
+
+impl Registry {
+    /// Records that a client has connected, possibly after losing its previous node.
+    pub fn on_client_connected(&mut self, now_ms: u64, connection: &str) {
+        let Some(address) = address_of(connection) else {
+            return;
+        };
+        self.returning.arrivals += 1;
+        let until_ms = now_ms + RECONNECT_WINDOW_MS;
+        let known = ReconnectWindow {
+            connected_ms: now_ms,
+            until_ms,
+        };
+        self.returning.addresses.insert(address.into(), known);
+    }
+
+    /// Records that a client has subscribed to a service or registered an instance.
+    pub fn on_client_restoring(&mut self, now_ms: u64, connection: &str) {
+        let addresses = &mut self.returning.addresses;
+        if let Some(known) = address_of(connection).and_then(|address| addresses.get_mut(address)) {
+            known.until_ms = known.until_ms.max(now_ms + RESTORE_GAP_MAX_MS);
+        }
+    }
+
+    /// Returns the number of connections whose instances this node keeps for reconnecting clients.
+    pub fn adopted_connection_count(&self) -> usize {
+        self.returning.kept.len() + self.returning.held.len()
+    }
+
+    /// Holds the instances of a closed connection until each is registered again or [`Registry::release_some`] is
+    /// called.
+    pub fn hold(&mut self, now_ms: u64, connection: &Arc<str>) {
+        let Some(records) = self.connections.get(connection) else {
+            return;
+        };
+        let keys = records
+            .iter()
+            .take(ADOPTION_BATCH_SIZE)
+            .filter_map(|id| self.own.get(*id));
+        let keys: Vec<_> = keys.cloned().collect();
+        self.returning.held.insert(Arc::clone(connection));
+        // The client may have re-registered before its old connection was detected as closed.
+        for key in keys {
+            self.supersede_retained(now_ms, &key.service, &key.endpoint);
+        }
+    }
+
+    /// Removes some of the instances that are held for a connection. Returns true if more remain.
+    pub fn release_some(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
+        let has_more = self.disconnect_some(now_ms, connection, ADOPTION_BATCH_SIZE);
+        if !has_more {
+            self.returning.held.remove(connection);
+        }
+        has_more
+    }
+
+    /// True if an instance is only listed because this node holds it.
+    pub fn is_held(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        let winner = self.entry(service, endpoint).and_then(Entry::winner);
+        winner.is_some_and(
+            |record| matches!(&record.owner, Owner::Connection(id) if self.returning.held.contains(id)),
+        )
+    }
+
+    /// Adopts the records of a lost node that belong to clients reconnecting to this node. `heard_ms` is the time of
+    /// the last contact with the lost node, or 0 for never. The work is incremental, so call this repeatedly until the
+    /// records of the lost node are dropped.
+    pub fn adopt_records(&mut self, now_ms: u64, lost: Origin, heard_ms: u64) {
+        if is_bug_enabled(Bug::NothingTakenOver) {
+            return;
+        }
+        let arrivals = self.returning.arrivals;
+        let first = Scan { bucket: 0, arrivals };
+        let scan = self.returning.scans.entry(lost).or_insert(first);
+        if scan.bucket == BUCKETS {
+            if scan.arrivals == arrivals {
+                return;
+            }
+            *scan = Scan { bucket: 0, arrivals };
+        }
+        let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
+        while bucket < BUCKETS && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
+            for service in self.services.in_bucket(bucket) {
+                seen += service.entries.len();
+                let entries = service.entries.iter();
+                let wanted = entries.filter_map(|(endpoint, entry)| {
+                    let record = self.adoptable_record(now_ms, lost, heard_ms, entry)?;
+                    Some((service.key.clone(), endpoint.clone(), record.clone()))
+                });
+                found.extend(wanted);
+            }
+            bucket += 1;
+        }
+        if let Some(scan) = self.returning.scans.get_mut(&lost) {
+            scan.bucket = bucket;
+        }
+        let room = self.remaining_capacity(OWN_RECORDS_MAX);
+        for (service, endpoint, record) in found.into_iter().take(room) {
+            if let Owner::Connection(id) = &record.owner {
+                let until_ms = now_ms + ADOPTION_MAX_MS;
+                let kept = AdoptedConnection { lost, until_ms };
+                self.returning.kept.entry(Arc::clone(id)).or_insert(kept);
+            }
+            self.write_own(
+                now_ms,
+                &service,
+                &endpoint,
+                &record.owner,
+                record.stamp,
+                record.body,
+            );
+        }
+    }
+
+    /// Records that a node that was considered lost has recovered and will resend the records of its clients.
+    pub fn on_node_recovered(&mut self, now_ms: u64, origin: Origin) {
+        let kept = self.returning.kept.values_mut();
+        for kept in kept.filter(|kept| kept.lost == origin) {
+            kept.until_ms = kept.until_ms.min(now_ms + RECOVERY_RESYNC_MS);
+        }
+    }
+
+    /// Returns the record of a lost node if it is the winning record of this instance and its client is reconnecting.
+    fn adoptable_record<'a>(
+        &self,
+        now_ms: u64,
+        lost: Origin,
+        heard_ms: u64,
+        entry: &'a Entry,
+    ) -> Option<&'a Record> {
+        let record = entry.winner().filter(|record| record.origin == lost)?;
+        let (Owner::Connection(id), Body::Live { .. }) = (&record.owner, &record.body) else {
+            return None;
+        };
+        let address = self.returning.addresses.get(address_of(id)?)?;
+        let comes_back = address.until_ms > now_ms && address.connected_ms + EARLY_RECONNECT_MS >= heard_ms;
+        let is_new = entry.record(self.me, &record.owner).is_none();
+        (comes_back && is_new).then_some(record)
+    }
+
+    /// Drops adopted records whose clients have re-registered or are no longer reconnecting.
+    pub(super) fn expire_adopted(&mut self, now_ms: u64) {
+        if now_ms < self.returning.swept_ms + SWEEP_MS {
+            return;
+        }
+        self.returning.swept_ms = now_ms;
+        self.drop_superseded(now_ms);
+        let ReconnectTracker {
+            addresses,
+            kept,
+            scans,
+            ..
+        } = &mut self.returning;
+        addresses.retain(|_, address| address.until_ms > now_ms);
+        scans.retain(|lost, _| self.copies.contains_key(lost));
+        let is_over = |id: &str, until_ms: u64| {
+            until_ms <= now_ms || address_of(id).is_none_or(|address| !addresses.contains_key(address))
+        };
+        let over = kept.iter().filter(|(id, kept)| is_over(id, kept.until_ms));
+        let over: Vec<Arc<str>> = over
+            .map(|(id, _)| Arc::clone(id))
+            .take(ADOPTION_BATCH_SIZE)
+            .collect();
+        for id in over {
+            if self.disconnect_some(now_ms, &id, ADOPTION_BATCH_SIZE) {
+                return;
+            }
+            self.returning.kept.remove(&id);
+        }
+    }
+
+    /// Whether this node keeps the record for a reconnecting client.
+    pub(super) fn is_retained(&self, record: &Record) -> bool {
+        let Owner::Connection(id) = &record.owner else {
+            return false;
+        };
+        record.origin == self.me && (self.returning.kept.contains_key(id) || self.returning.held.contains(id))
+    }
+
+    /// Drops a kept record after any node has reported a newer record of the instance.
+    pub(super) fn supersede_retained(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+        if self.returning.kept.is_empty() && self.returning.held.is_empty() {
+            return;
+        }
+        let (old, is_ours) = self.superseded(service, endpoint);
+        if is_ours {
+            // Peers receive the newer record first, since it is in the same stream.
+            for owner in old {
+                self.remove_own(now_ms, service, endpoint, &owner);
+            }
+        } else if !old.is_empty() {
+            let place = (service.clone(), endpoint.clone());
+            let due_ms = now_ms + SUPERSEDED_GRACE_MS;
+            self.returning.superseded.entry(place).or_insert(due_ms);
+        }
+    }
+
+    fn drop_superseded(&mut self, now_ms: u64) {
+        let due = self
+            .returning
+            .superseded
+            .extract_if(|_, due_ms| *due_ms <= now_ms);
+        let due: Vec<_> = due.take(ADOPTION_BATCH_SIZE).map(|(place, _)| place).collect();
+        for (service, endpoint) in due {
+            for owner in self.superseded(&service, &endpoint).0 {
+                self.remove_own(now_ms, &service, &endpoint, &owner);
+            }
+        }
+    }
+
+    /// Returns the owners of the kept records of an instance that are older than its newest record, and whether this
+    /// node owns the newest record.
+    fn superseded(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
+        let Some(entry) = self.entry(service, endpoint) else {
+            return (Vec::new(), false);
+        };
+        let newest: Stamp = entry.highest_stamp();
+        let is_ours = |record: &Record| record.stamp == newest && record.origin == self.me;
+        let kept = entry.records.iter().filter(|record| self.is_retained(record));
+        let old = kept.filter(|record| record.stamp < newest);
+        let owners = old.map(|record| record.owner.clone()).collect();
+        (owners, entry.records.iter().any(is_ours))
+    }
+}

@@ -1,0 +1,157 @@
+//! Copies of instances from a remote registry, and the view of a service that the sync worker needs (`crate::follow`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::model::{Endpoint, ServiceKey};
+
+use super::instance::Instance;
+use super::overlay::InstanceOverride;
+use super::record::Body;
+use super::registry::Registry;
+use super::service::StoredInstance;
+use super::stamp::Stamp;
+
+/// The local instances of a service as registered, grouped by source.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct LocalInstances {
+    /// Ephemeral instances registered by clients.
+    pub clients: BTreeMap<Endpoint, StoredInstance>,
+    /// Copies of remote instances.
+    pub copies: BTreeMap<Endpoint, StoredInstance>,
+    /// Persistent instances.
+    pub persistent: BTreeMap<Endpoint, StoredInstance>,
+    /// Operator overrides.
+    pub overrides: BTreeMap<Endpoint, InstanceOverride>,
+}
+
+impl LocalInstances {
+    /// Returns an instance with the operator overrides for its endpoint applied.
+    pub fn with_overrides(&self, endpoint: &Endpoint, registered: &Arc<Instance>) -> Arc<Instance> {
+        match self.overrides.get(endpoint) {
+            Some(set) => set.apply_to(registered),
+            None => Arc::clone(registered),
+        }
+    }
+}
+
+/// Combines a client's instance with a copy at the same endpoint. An instance that is offline in the remote registry
+/// stays offline when its application migrates to this cluster.
+pub(crate) fn merged_with_copy(registered: &Arc<Instance>, copy: Option<&StoredInstance>) -> Arc<Instance> {
+    match copy.map(|copy| &copy.instance).filter(|copy| copy.is_offline()) {
+        None => Arc::clone(registered),
+        Some(copy) => Arc::new(Instance {
+            weight: if copy.weight > 0.0 { registered.weight } else { 0.0 },
+            enabled: registered.enabled && copy.enabled,
+            metadata: registered.metadata.clone(),
+        }),
+    }
+}
+
+impl Registry {
+    /// Sets the copy of an instance; `None` removes it. If a client has registered the instance locally, readers see
+    /// the client's data, as adjusted by `merged_with_copy`.
+    pub fn set_copy(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        copy: Option<StoredInstance>,
+    ) {
+        if copy.is_some() || self.services.contains_key(service) {
+            self.edit(now_ms, service, endpoint, Stamp::default(), |entry| {
+                entry.copy = copy.map(Box::new);
+            });
+        }
+    }
+
+    /// Returns the instances of a service, grouped by source.
+    pub fn local_instances(&self, service: &ServiceKey) -> LocalInstances {
+        let mut sides = LocalInstances::default();
+        let Some(service) = self.services.get(service) else {
+            return sides;
+        };
+        for (endpoint, entry) in &service.entries {
+            if let Some(copy) = &entry.copy {
+                sides.copies.insert(endpoint.clone(), (**copy).clone());
+            }
+            if let Some(Body::Live { instance, healthy }) = entry.winner().map(|record| &record.body) {
+                let (instance, healthy) = (Arc::clone(instance), *healthy);
+                sides
+                    .clients
+                    .insert(endpoint.clone(), StoredInstance { instance, healthy });
+            } else if let Some(persistent) = &entry.persistent {
+                sides
+                    .persistent
+                    .insert(endpoint.clone(), StoredInstance::clone(persistent));
+            }
+        }
+        sides.overrides.clone_from(&service.overlay.instances);
+        sides
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::NamespaceId;
+    use crate::naming::{Filter, Kind, Origin, Owner, RegistryEvent, StampClock};
+
+    #[test]
+    fn replacing_copy_with_registration_emits_event() {
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
+        let endpoint = Endpoint::new("10.0.0.1", 80, "");
+        let copy = StoredInstance {
+            instance: Arc::default(),
+            healthy: true,
+        };
+        registry.set_copy(1, &service, &endpoint, Some(copy));
+        drop(registry.take_events());
+        let same = Instance::default();
+        let said = registry.register(2, &Owner::Beats, &service, &endpoint, same, true);
+        assert_eq!(said, Ok(()));
+        assert_eq!(registry.take_events(), [RegistryEvent::Replaced(service.clone())]);
+        registry.deregister(3, &service, &endpoint);
+        assert_eq!(registry.take_events(), [RegistryEvent::Replaced(service)]);
+    }
+
+    #[test]
+    fn client_registration_always_hides_copy() {
+        let me = Origin { node: 1, boot: 1 };
+        let mut registry = Registry::new(me, StampClock::new(1_000, 0));
+        let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
+        let endpoint = Endpoint::new("10.0.0.1", 80, "");
+        let weighing = |weight| Instance {
+            weight,
+            ..Instance::default()
+        };
+        let copy = |weight| StoredInstance {
+            instance: Arc::new(weighing(weight)),
+            healthy: true,
+        };
+        let seen = |registry: &Registry| {
+            let view = registry.view(&service, &Filter::default()).unwrap_or_default();
+            let hosts = view.hosts.into_iter();
+            hosts
+                .map(|(_, seen)| (seen.instance.weight, seen.ephemeral))
+                .collect::<Vec<_>>()
+        };
+        registry.set_copy(1, &service, &endpoint, Some(copy(2.0)));
+        assert_eq!(seen(&registry), [(2.0, true)]);
+        assert_eq!(registry.kind(&service), Some(Kind::Ephemeral));
+        let said = registry.register(2, &Owner::Beats, &service, &endpoint, weighing(3.0), true);
+        assert_eq!(said, Ok(()));
+        registry.set_copy(3, &service, &endpoint, Some(copy(4.0)));
+        assert_eq!(seen(&registry), [(3.0, true)], "the copy is newer and loses");
+        registry.set_copy(3, &service, &endpoint, Some(copy(0.0)));
+        assert_eq!(seen(&registry), [(0.0, true)], "unless it gets no traffic there");
+        registry.set_copy(3, &service, &endpoint, Some(copy(4.0)));
+        let sides = registry.local_instances(&service);
+        assert_eq!((sides.clients.len(), sides.copies.len()), (1, 1));
+        registry.deregister(4, &service, &endpoint);
+        assert_eq!(seen(&registry), [(4.0, true)], "it is still registered there");
+        registry.set_copy(5, &service, &endpoint, None);
+        assert_eq!(seen(&registry), []);
+    }
+}

@@ -1,0 +1,181 @@
+//! Fair-share throttling for a node that is under pressure.
+//!
+//! All clients have the same maximum rate, the *quota*. It is below the rate of the busiest client while work is
+//! queuing on the node, and rises otherwise. So the busiest clients get the capacity that the others leave. The
+//! pressure ends when the node keeps up although no request is delayed.
+//!
+//! A new quota takes effect late, because the delayed requests are already scheduled. So it is tied to the actual rate
+//! of the busiest client. A quota that only rose and fell by fixed factors would oscillate far beyond the node's
+//! capacity.
+//!
+//! A slow machine looks like an overloaded one. So the quota never falls below the mean rate of all clients, below
+//! twice the rate of the quietest one, or below [`QUOTA_MIN`]. A single client, or clients with equal rates, are
+//! therefore never delayed.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use super::rate_limiter::GcraLimiter;
+use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, cost};
+
+/// Minimum quota, in cost per second.
+pub(super) const QUOTA_MIN: f64 = 500.0;
+/// Burst allowance of a quota: this much time's worth of requests may pass without delay.
+const BURST: Duration = Duration::from_millis(250);
+/// Time for which a node must be overloaded before it is under pressure.
+const PRESSURE_BEGINS_AFTER: Duration = Duration::from_millis(100);
+/// Time without overload and without a delay after which the pressure ends.
+const PRESSURE_ENDS_AFTER: Duration = Duration::from_secs(1);
+/// Administrator requests per second and address that bypass the quota. Additional ones are treated as ordinary
+/// requests, because entire fleets log in as an administrator.
+const PRIVILEGED_MAX: u32 = 64;
+/// A client is evicted when its decayed cost falls below this value. That takes 5 s after one read, the request
+/// interval of an idle SDK.
+const EVICTION_THRESHOLD: f64 = 0.005;
+
+/// Load level of a node since the last measurement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoadLevel {
+    /// The node is mostly idle.
+    Idle,
+    /// The node keeps up with its work.
+    Busy,
+    /// Work is starting to queue. This causes no pressure, but lowers an existing quota.
+    Tight,
+    /// Work is queuing for a long time, or a limit shared by all clients is nearly reached.
+    Over,
+}
+
+/// The pressure state, and each client's usage since the pressure began.
+#[derive(Debug, Default)]
+pub(super) struct FairShareThrottle {
+    /// Since when all measurements were [`LoadLevel::Over`].
+    over_since: Option<Duration>,
+    /// When the node was last overloaded or last delayed a request. `None` without pressure.
+    pressed: Option<Duration>,
+    /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
+    share: Option<f64>,
+    /// Empty without pressure.
+    accounts: HashMap<Client, Account>,
+    /// Length of the accounting period in seconds, decayed like the costs.
+    seconds: f64,
+    ticked: Duration,
+}
+
+#[derive(Debug, Default)]
+struct Account {
+    /// Cost of the client's requests. It decays to 1/e in one second.
+    used: f64,
+    pace: GcraLimiter,
+    /// A second, and the number of administrator requests in that second.
+    privileged: (u64, u32),
+}
+
+impl FairShareThrottle {
+    pub(super) fn has_pressure(&self) -> bool {
+        self.pressed.is_some()
+    }
+
+    pub(super) fn tick(&mut self, now: Duration, strain: LoadLevel) {
+        let passed = now.saturating_sub(std::mem::replace(&mut self.ticked, now));
+        self.over_since = (strain == LoadLevel::Over).then(|| self.over_since.unwrap_or(now));
+        let Some(pressed) = self.pressed else {
+            // One late measurement does not indicate pressure: the process may have been paused.
+            let has_lasted = self
+                .over_since
+                .is_some_and(|since| now >= since + PRESSURE_BEGINS_AFTER);
+            self.pressed = has_lasted.then_some(now);
+            return;
+        };
+        if strain != LoadLevel::Over && now >= pressed + PRESSURE_ENDS_AFTER {
+            *self = FairShareThrottle {
+                ticked: now,
+                ..FairShareThrottle::default()
+            };
+            return;
+        }
+        self.seconds += passed.as_secs_f64();
+        let share = self.next_quota(strain);
+        if let (None, Some(share)) = (self.share, share) {
+            // Clients above the initial quota get no burst, because their requests already fill the queues.
+            let busy = self.accounts.values_mut();
+            busy.filter(|account| account.used > share * self.seconds)
+                .for_each(|account| account.pace = GcraLimiter::paid_until(now + BURST));
+        }
+        self.share = share;
+        if strain == LoadLevel::Over {
+            self.pressed = Some(now);
+        }
+        self.decay(now, (-passed.as_secs_f64()).exp());
+    }
+
+    fn next_quota(&self, strain: LoadLevel) -> Option<f64> {
+        if self.accounts.len() < 2 || self.seconds == 0.0 {
+            return None;
+        }
+        let rates = || self.accounts.values().map(|account| account.used / self.seconds);
+        let (quietest, busiest) = (rates().fold(f64::MAX, f64::min), rates().fold(0.0, f64::max));
+        let mean = rates().sum::<f64>() / self.accounts.len() as f64;
+        let lowest = mean.max(2.0 * quietest).max(QUOTA_MIN);
+        let share = match (strain, self.share) {
+            (LoadLevel::Over, None) if busiest <= lowest => return None,
+            (LoadLevel::Over, share) => (share.unwrap_or(busiest) * 0.93).min(busiest * 0.5),
+            (LoadLevel::Tight, share) => share?.min(busiest * 0.7),
+            (LoadLevel::Busy, share) => (busiest * 1.04).clamp(share?, share? * 1.01),
+            (LoadLevel::Idle, share) => (busiest * 1.5).clamp(share?, share? * 1.2),
+        };
+        Some(share.max(lowest))
+    }
+
+    fn decay(&mut self, now: Duration, factor: f64) {
+        // A full table evicts more clients, to free space for a busy client that is not tracked yet.
+        let forgotten_below = match self.accounts.len() >= CLIENTS_MAX {
+            true => QUOTA_MIN / 10.0 * self.seconds * factor,
+            false => EVICTION_THRESHOLD,
+        };
+        self.seconds *= factor;
+        self.accounts.retain(|_, account| {
+            account.used *= factor;
+            account.used >= forgotten_below || account.pace.wait(now, 0, QUOTA_MIN, BURST) > Duration::ZERO
+        });
+    }
+
+    /// How long a request must wait under its client's quota.
+    pub(super) fn wait(&mut self, request: &Request<'_>, now: Duration) -> Duration {
+        let (Some(share), Some(account)) = (self.share, self.accounts.get_mut(&request.client)) else {
+            return Duration::ZERO;
+        };
+        if request.is_administrator {
+            let (second, count) = account.privileged;
+            let count = if second == now.as_secs() { count } else { 0 };
+            if count < PRIVILEGED_MAX {
+                account.privileged = (now.as_secs(), count + 1);
+                return Duration::ZERO;
+            }
+        }
+        let wait = account.pace.wait(now, cost(request), share, BURST);
+        if !wait.is_zero() {
+            self.pressed = Some(now);
+        }
+        wait
+    }
+
+    pub(super) fn charge(&mut self, client: Client, cost: u32, now: Duration) {
+        let is_full = self.accounts.len() >= CLIENTS_MAX && !self.accounts.contains_key(&client);
+        if !self.has_pressure() || is_full {
+            return;
+        }
+        let account = self.accounts.entry(client).or_default();
+        account.used += f64::from(cost);
+        if let Some(share) = self.share {
+            account.pace.charge(now, cost, share);
+            // One large response must not block its client for long.
+            account.pace.cap_debt(now + BURST + WAIT_MAX);
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn clients(&self) -> usize {
+        self.accounts.len()
+    }
+}

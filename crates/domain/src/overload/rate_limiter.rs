@@ -1,0 +1,41 @@
+//! Per-client rate limiting with the generic cell rate algorithm (GCRA), a token bucket stored in a single number.
+
+use std::time::Duration;
+
+/// The rate limiter state of one client.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct GcraLimiter {
+    /// The time at which all charged costs are paid off (the theoretical arrival time in GCRA).
+    paid: Duration,
+}
+
+impl GcraLimiter {
+    pub(super) fn paid_until(paid: Duration) -> GcraLimiter {
+        GcraLimiter { paid }
+    }
+
+    /// How long a request must wait at `rate` per second, with a burst allowance of `burst`.
+    pub(super) fn wait(self, now: Duration, cost: u32, rate: f64, burst: Duration) -> Duration {
+        self.paid_with(now, cost, rate).saturating_sub(now + burst)
+    }
+
+    pub(super) fn charge(&mut self, now: Duration, cost: u32, rate: f64) {
+        self.paid = self.paid_with(now, cost, rate);
+    }
+
+    /// Caps the debt so that it is paid off by this time.
+    pub(super) fn cap_debt(&mut self, time: Duration) {
+        self.paid = self.paid.min(time);
+    }
+
+    /// True if there is no debt, so that a new limiter would behave the same.
+    pub(super) fn is_idle(self, now: Duration) -> bool {
+        self.paid <= now
+    }
+
+    fn paid_with(self, now: Duration, cost: u32, rate: f64) -> Duration {
+        // At a rate of 0, the debt is never paid off.
+        let takes = Duration::try_from_secs_f64(f64::from(cost) / rate).unwrap_or(Duration::MAX);
+        self.paid.max(now).saturating_add(takes)
+    }
+}

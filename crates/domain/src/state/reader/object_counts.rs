@@ -1,0 +1,92 @@
+//! Counts the objects of each kind in a namespace.
+
+use std::collections::BTreeMap;
+
+use storage::Table;
+
+use super::{ReadError, Reader};
+use crate::kinds::{StorageLocation, StoredKind, document, tables};
+use crate::model::NamespaceId;
+use crate::proposal::{Phase, Proposal};
+
+impl Reader {
+    /// Returns the number of objects in a namespace for each [namespaced kind](StoredKind::is_namespaced). Only open
+    /// proposals are counted.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn object_counts(&self, namespace: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>, ReadError> {
+        let kinds = StoredKind::ALL.iter().filter(|kind| kind.is_namespaced());
+        kinds
+            .map(|&kind| Ok((kind, self.count(kind, namespace)?)))
+            .collect()
+    }
+
+    fn count(&self, kind: StoredKind, namespace: &NamespaceId) -> Result<usize, ReadError> {
+        use StoredKind as K;
+        let id = namespace.as_str();
+        Ok(match kind {
+            K::Namespace => usize::from(!namespace.is_default() && self.namespace(namespace).is_some()),
+            K::Config | K::McpServer | K::Agent => {
+                let is_counted = |group: &str| match kind.storage_location() {
+                    StorageLocation::Groups(groups) => groups.first() == Some(&group),
+                    StorageLocation::Tables(_) | StorageLocation::Prefix(..) => K::of_group(group) == kind,
+                };
+                let mut count = 0;
+                self.for_each_key(namespace, |key| count += usize::from(is_counted(key.group())));
+                count
+            }
+            K::Variant => self.count_rows(tables::GRAYS, &[id])?,
+            K::History => self.count_rows(tables::HISTORY_HEADS, &[id])?,
+            K::Prompt => self.count_rows(tables::RESOURCES, &["prompt", id])?,
+            K::Skill => self.count_rows(tables::RESOURCES, &["skill", id])?,
+            K::Service => self.count_rows(tables::SERVICES, &[id])?,
+            K::Instance => self.count_rows(tables::INSTANCES, &[id])?,
+            K::Override => self.count_rows(tables::OVERRIDES, &[id])?,
+            K::Proposal => {
+                let is_counted =
+                    |one: &&Proposal| one.phase == Phase::Open && affects_namespace(one, namespace);
+                self.proposals()?.iter().filter(is_counted).count()
+            }
+            K::ApprovalRule => self.approval_rules().of(namespace).len(),
+            K::SyntaxRule | K::NamespaceSetting | K::Quota => {
+                let is_counted =
+                    |name: &&str| document::namespace_in(name) == Some(namespace.as_public_str());
+                self.documents().names(kind).filter(is_counted).count()
+            }
+            K::Membership
+            | K::Session
+            | K::Switch
+            | K::Webhook
+            | K::ClientLimit
+            | K::User
+            | K::Role
+            | K::Permission
+            | K::Token
+            | K::LoginSetting
+            | K::SigningSecret
+            | K::Audit
+            | K::Lock
+            | K::Follow => 0,
+        })
+    }
+
+    /// Returns the number of rows whose keys start with these strings, each followed by a zero byte.
+    fn count_rows(&self, table: Table, parts: &[&str]) -> Result<usize, ReadError> {
+        let prefix = parts.join("\0") + "\0";
+        let mut count = 0;
+        for row in self.tables()?.scan(table, prefix.as_bytes()) {
+            row?;
+            count += 1;
+        }
+        self.check_not_reloading(count)
+    }
+}
+
+fn affects_namespace(proposal: &Proposal, namespace: &NamespaceId) -> bool {
+    let of_configs = proposal.configs.iter().map(|config| &config.namespace_id);
+    let of_rules = proposal.rules.iter().map(|rules| &rules.namespace_id);
+    of_configs
+        .chain(of_rules)
+        .any(|id| NamespaceId::new(id) == *namespace)
+}

@@ -1,0 +1,120 @@
+//! A node's usage of each limit, as reported to operators and other nodes.
+
+use serde::{Deserialize, Serialize};
+
+/// Fraction of a limit at which operators are warned.
+const WARNING_THRESHOLD: f64 = 0.8;
+
+/// Usage of one limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LimitUsage {
+    /// Name of the limit: one of the constants below, or a name added by a later version.
+    pub of: String,
+    /// Amount in use: a count for connections, otherwise bytes.
+    pub used: u64,
+    /// The limit, in the same unit as `used`.
+    pub max: u64,
+}
+
+impl LimitUsage {
+    /// Resident memory of the process. This limit is not enforced.
+    pub const MEMORY: &str = "memory";
+    /// gRPC connections of clients.
+    pub const CONNECTIONS: &str = "connections";
+    /// Instances of all nodes.
+    pub const REGISTRY: &str = "registry";
+    /// Listeners and subscriptions.
+    pub const LISTENERS: &str = "listeners";
+    /// Cached instance list responses. At this limit the oldest are evicted, which is normal.
+    pub const ANSWERS: &str = "answers";
+
+    /// Creates the usage of the limit named `of`.
+    pub fn new(of: &str, used: usize, max: usize) -> LimitUsage {
+        LimitUsage {
+            of: of.to_owned(),
+            used: used as u64,
+            max: max as u64,
+        }
+    }
+
+    /// The fraction in use, from 0 to 1.
+    pub fn fraction_used(&self) -> f64 {
+        (self.used as f64 / self.max.max(1) as f64).min(1.0)
+    }
+
+    /// Returns a notice for operators if usage is close to the limit. The notice contains no amounts, so that it is
+    /// logged only once.
+    pub fn notice(&self) -> Option<String> {
+        let sentence = format!(
+            "over 80 % of the capacity for {} is in use: see docs/operations.md, \"Capacity\"",
+            self.of
+        );
+        (self.of != LimitUsage::ANSWERS && self.fraction_used() > WARNING_THRESHOLD).then_some(sentence)
+    }
+}
+
+/// Returns a notice for operators if the remaining members could not absorb the clients of a failed member. `members`
+/// contains the ID and usage of each member. Also returns `None` if a member has not reported its usage.
+pub fn lost_node_notice(members: &[(u64, &[LimitUsage])]) -> Option<String> {
+    if members.len() < 2 {
+        return None;
+    }
+    // Every node already stores all instances, so only these resources move with the clients.
+    [LimitUsage::CONNECTIONS, LimitUsage::LISTENERS].into_iter().find_map(|of| {
+        let mut shares = Vec::new();
+        for (id, all) in members {
+            shares.push((*id, all.iter().find(|share| share.of == of)?));
+        }
+        let used: u128 = shares.iter().map(|(_, share)| u128::from(share.used)).sum();
+        let max: u128 = shares.iter().map(|(_, share)| u128::from(share.max)).sum();
+        // The worst case is the loss of the largest node, or of the most loaded one among nodes of equal size.
+        let (id, lost) = shares.iter().max_by_key(|(_, share)| (share.max, share.used))?;
+        let sentence = format!(
+            "if node {id} fails, the other nodes do not have enough capacity for its {of}: add a node, or give the \
+             nodes more memory"
+        );
+        (used > max - u128::from(lost.max)).then_some(sentence)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn notice_of(connections: &[(usize, usize)]) -> Option<String> {
+        let share = |(used, max): &(usize, usize)| [LimitUsage::new(LimitUsage::CONNECTIONS, *used, *max)];
+        let shares: Vec<[LimitUsage; 1]> = connections.iter().map(share).collect();
+        let members: Vec<(u64, &[LimitUsage])> = (1..).zip(shares.iter().map(|shares| &shares[..])).collect();
+        lost_node_notice(&members)
+    }
+
+    #[test]
+    fn nearly_reached_limit_is_reported() {
+        assert_eq!(LimitUsage::new(LimitUsage::REGISTRY, 80, 100).notice(), None);
+        let notice = LimitUsage::new(LimitUsage::REGISTRY, 81, 100).notice();
+        assert!(notice.is_some_and(|sentence| sentence.contains("for registry")));
+        assert_eq!(LimitUsage::new(LimitUsage::ANSWERS, 100, 100).notice(), None);
+        assert_eq!(LimitUsage::new(LimitUsage::MEMORY, 300, 100).fraction_used(), 1.0);
+    }
+
+    #[test]
+    fn remaining_nodes_must_absorb_clients_of_any_node() {
+        assert_eq!(notice_of(&[(60, 100), (70, 100), (70, 100)]), None);
+        let equal = notice_of(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
+        assert!(
+            equal.starts_with(
+                "if node 2 fails, the other nodes do not have enough capacity for its connections"
+            )
+        );
+        let unequal = notice_of(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
+        assert!(unequal.starts_with("if node 3 fails"), "{unequal}");
+        assert_eq!(notice_of(&[(99, 100)]), None);
+    }
+
+    #[test]
+    fn no_notice_if_member_usage_is_unknown() {
+        let full = [LimitUsage::new(LimitUsage::CONNECTIONS, 100, 100)];
+        assert_eq!(lost_node_notice(&[(1, &full), (2, &full), (3, &[])]), None);
+    }
+}

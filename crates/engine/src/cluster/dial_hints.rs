@@ -1,0 +1,102 @@
+//! Caches, for each address that this node dials, whether the peer uses TLS and which cluster token it accepts. Only
+//! the first connection to a node therefore pays for a failed attempt.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Maximum number of cached addresses. A cluster has at most 64 members. The cache is cleared when this limit is
+/// exceeded.
+const ADDRESSES_MAX: usize = 1_024;
+
+/// Consecutive failures after which a node that used TLS before may be dialled in plaintext, since its certificate may
+/// have been removed. A restart causes a single failure.
+const PLAINTEXT_FALLBACK_FAILURES: u32 = 2;
+
+/// Dial hints by address. Clones share the same cache.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DialHints(Arc<Mutex<HashMap<String, DialHint>>>);
+
+/// Dial hint for one address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct DialHint {
+    /// Index of the most recently accepted secret, in the order of the settings.
+    pub(super) secret: usize,
+    /// Whether the peer has used TLS before.
+    pub(super) speaks_tls: bool,
+    /// Number of consecutive failed connections.
+    broken: u32,
+}
+
+impl DialHints {
+    /// Returns the hint for an address.
+    pub(super) fn get(&self, address: &str) -> DialHint {
+        self.lock().get(address).copied().unwrap_or_default()
+    }
+
+    /// Records that a connection was established with this secret.
+    pub(super) fn record_accepted_secret(&self, address: &str, secret: usize) {
+        self.update(address, |place| place.secret = secret);
+    }
+
+    /// Records that a TLS connection was established, or that the node rejected a connection over TLS.
+    pub(super) fn record_tls(&self, address: &str) {
+        self.update(address, |place| {
+            place.speaks_tls = true;
+            place.broken = 0;
+        });
+    }
+
+    /// Records that the connection failed, either before TLS was established or (`tls_settings`) afterwards. Returns whether
+    /// to fall back to plaintext.
+    pub(super) fn record_failure(&self, address: &str, in_tls: bool) -> bool {
+        let mut may = false;
+        self.update(address, |place| {
+            place.broken = place.broken.saturating_add(1);
+            place.speaks_tls |= in_tls;
+            may = !place.speaks_tls || place.broken >= PLAINTEXT_FALLBACK_FAILURES;
+            // After this many failures, assume that the peer no longer has a certificate.
+            place.speaks_tls &= in_tls || !may;
+        });
+        may
+    }
+
+    fn update(&self, address: &str, change: impl FnOnce(&mut DialHint)) {
+        let mut places = self.lock();
+        if places.len() >= ADDRESSES_MAX && !places.contains_key(address) {
+            places.clear();
+        }
+        change(places.entry(address.to_owned()).or_default());
+    }
+
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<String, DialHint>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn restart_does_not_trigger_plaintext_fallback() {
+        let known = DialHints::default();
+        assert!(known.record_failure("a:1", false), "it may have no certificate");
+        for in_tls in [false, true] {
+            known.record_tls("a:1");
+            assert!(!known.record_failure("a:1", in_tls));
+            assert!(known.record_failure("a:1", in_tls));
+            assert_eq!(known.get("a:1").speaks_tls, in_tls);
+        }
+    }
+
+    #[test]
+    fn address_count_is_limited() {
+        let known = DialHints::default();
+        for port in 0..3 * ADDRESSES_MAX {
+            known.record_accepted_secret(&format!("a:{port}"), 1);
+            assert!(known.lock().len() <= ADDRESSES_MAX);
+            assert_eq!(known.get(&format!("a:{port}")).secret, 1);
+        }
+        assert_eq!(known.get("b:1"), DialHint::default());
+    }
+}

@@ -1,0 +1,316 @@
+//! Reasons why a node rejects a caller, with messages that tell the operator what to change.
+
+use raft::{Boot, Incarnation, NodeId};
+use storage::ClusterId;
+
+use super::identity::{ExpectedPeer, Identity};
+use super::limits::{ADDRESS_BYTES_MAX, VERSION, VERSION_MIN};
+use proto::cluster as pb;
+
+/// Reason why a node rejected a caller. The first variants are sent without a proof, as a number only, so any process
+/// at that address could send them. They are hints for the operator: a joining node stops and prints them, and a member
+/// retries as after any failed connection.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum HandshakeRejection {
+    /// The called node has no token and the caller is on another machine.
+    #[error(
+        "the remote node has no cluster token, so it accepts only nodes on the same machine: set \
+         RNACOS_CLUSTER_TOKEN to the same secret on every node"
+    )]
+    LoopbackOnly,
+    /// The caller used a token, but the called node has none.
+    #[error(
+        "the remote node has no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on \
+         every node"
+    )]
+    TokenUnset,
+    /// The called node has a token, but the caller used none.
+    #[error(
+        "the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+    )]
+    TokenMissing,
+    /// The caller's token differs.
+    #[error("cluster token mismatch: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
+    TokenWrong,
+    /// The caller's message does not follow the protocol.
+    #[error("failed to decode the handshake: the versions of the two nodes are incompatible")]
+    Malformed,
+    /// The caller did not use TLS, which is required.
+    #[error("the remote node requires TLS: set RNACOS_PEER_TLS=prefer or require on this node")]
+    TlsNeeded,
+    /// A reason that this version does not know.
+    #[error("unknown rejection code {0}: check that the node versions are compatible")]
+    Unknown(u32),
+
+    /// The called node supports other versions of the protocol.
+    #[error(
+        "the remote node supports peer protocol versions {min} to {max}, and this node supports {VERSION_MIN} to \
+         {VERSION}: upgrade the older node"
+    )]
+    Version {
+        /// Oldest version supported by the called node.
+        min: u32,
+        /// Newest version supported by the called node.
+        max: u32,
+    },
+    /// The called node is not part of a cluster yet.
+    #[error("node {node} is not part of a cluster yet")]
+    NotFormed {
+        /// The called node.
+        node: NodeId,
+        /// Incarnation of the called node.
+        incarnation: Incarnation,
+    },
+    /// The called node belongs to another cluster.
+    #[error(
+        "node {node} belongs to cluster {}, not to {}: the address was reused, or the cluster was recovered and the \
+         calling node still has its old data. To join another cluster, a node needs an empty data directory and \
+         RNACOS_RAFT_JOIN_ADDR set to a member of that cluster",
+        hex(.theirs), hex(.ours)
+    )]
+    OtherCluster {
+        /// The cluster that the caller expected.
+        ours: Option<ClusterId>,
+        /// The cluster of the called node.
+        theirs: Option<ClusterId>,
+        /// The called node.
+        node: NodeId,
+    },
+    /// The called node has left the caller's cluster, because it was recovered as the only member of a new one.
+    #[error(
+        "node {node} has left cluster {}: that cluster lost its quorum, and the node was recovered as cluster {}. \
+         The calling node still has its old data: stop it, empty its data directory, then start it with \
+         RNACOS_RAFT_JOIN_ADDR={address} and RNACOS_RAFT_AUTO_INIT=false",
+        hex(.ours), hex(.theirs)
+    )]
+    LeftBehind {
+        /// The caller's cluster, which the called node has left.
+        ours: Option<ClusterId>,
+        /// The cluster of the called node.
+        theirs: Option<ClusterId>,
+        /// The called node.
+        node: NodeId,
+        /// The address at which it accepts joining nodes.
+        address: String,
+    },
+    /// A different node responds at that address.
+    #[error(
+        "expected node {expected} at this address, found node {found}: the address was reused or is wrong"
+    )]
+    OtherNode {
+        /// The expected node.
+        expected: NodeId,
+        /// The node that responded.
+        found: NodeId,
+    },
+    /// The node has the expected ID but a different incarnation.
+    #[error(
+        "node {node} has a different data directory than when it joined the cluster: if the original is lost, remove \
+         the member (rnacos cluster remove {node}) and let the node join again"
+    )]
+    OtherIncarnation {
+        /// The node.
+        node: NodeId,
+        /// The expected incarnation.
+        expected: Incarnation,
+        /// The incarnation that responded.
+        found: Incarnation,
+    },
+    /// The caller has the same ID as the called node.
+    #[error("both nodes have the ID {0}: give each node a unique ID (RNACOS_RAFT_NODE_ID)")]
+    SameNode(NodeId),
+    /// Another process with the caller's identity is connected to the called node.
+    #[error(
+        "another process is running as node {node} on a copy of this data directory: boot number {boot} at \
+         {address}, connected from {remote}. Stop the copy (the one that was never set up as a member) and delete \
+         its data directory"
+    )]
+    Twice {
+        /// The node ID used by both processes.
+        node: NodeId,
+        /// Boot number of the other process.
+        boot: Boot,
+        /// The advertised address of the other process.
+        address: String,
+        /// The address from which the other process connects.
+        remote: String,
+    },
+    /// Another process has already used the boot number of the caller, or of the called node.
+    #[error(
+        "the data directory of node {node} is an outdated copy: the node reports boot number {boot}, but previously \
+         reported {seen}"
+    )]
+    OldCopy {
+        /// The node that owns the data directory.
+        node: NodeId,
+        /// The boot number that the node reports.
+        boot: Boot,
+        /// The newest boot number seen for this node.
+        seen: Boot,
+    },
+}
+
+impl HandshakeRejection {
+    /// The reason given to a member of cluster `caller` by a node of another cluster.
+    pub(super) fn for_cluster(caller: Option<ClusterId>, door: &Identity) -> HandshakeRejection {
+        let (ours, theirs, node) = (caller, door.cluster_id, door.node_id);
+        if ours.is_some() && ours == door.former_cluster_id {
+            let address = door.address.clone();
+            return HandshakeRejection::LeftBehind {
+                ours,
+                theirs,
+                node,
+                address,
+            };
+        }
+        HandshakeRejection::OtherCluster { ours, theirs, node }
+    }
+
+    /// Returns whether the reason is that the responding node is not the listed member. Such a rejection is meaningless
+    /// if the member list is stale.
+    pub(super) fn is_member_mismatch(&self) -> bool {
+        matches!(
+            self,
+            HandshakeRejection::OtherNode { .. } | HandshakeRejection::OtherIncarnation { .. }
+        )
+    }
+
+    /// Returns whether the rejection persists until an operator stops a node or changes its settings.
+    pub(super) fn needs_operator(&self) -> bool {
+        matches!(
+            self,
+            HandshakeRejection::OtherCluster { .. }
+                | HandshakeRejection::LeftBehind { .. }
+                | HandshakeRejection::SameNode(_)
+                | HandshakeRejection::Twice { .. }
+                | HandshakeRejection::OldCopy { .. }
+        )
+    }
+
+    /// The number sent without a proof. `None` for reasons that are only sent to authenticated callers.
+    pub(super) fn unauthenticated_code(&self) -> Option<u8> {
+        match self {
+            HandshakeRejection::LoopbackOnly => Some(1),
+            HandshakeRejection::TokenUnset => Some(2),
+            HandshakeRejection::TokenMissing => Some(3),
+            HandshakeRejection::TokenWrong => Some(4),
+            HandshakeRejection::Malformed => Some(5),
+            HandshakeRejection::TlsNeeded => Some(6),
+            _ => None,
+        }
+    }
+
+    /// Inverse of [`Refused::unauthenticated_code`].
+    pub(super) fn from_unauthenticated_code(number: u8) -> HandshakeRejection {
+        match number {
+            1 => HandshakeRejection::LoopbackOnly,
+            2 => HandshakeRejection::TokenUnset,
+            3 => HandshakeRejection::TokenMissing,
+            4 => HandshakeRejection::TokenWrong,
+            5 => HandshakeRejection::Malformed,
+            6 => HandshakeRejection::TlsNeeded,
+            other => HandshakeRejection::Unknown(u32::from(other)),
+        }
+    }
+
+    pub(super) fn to_proto(&self, door: &Identity) -> pb::Refused {
+        let reason = match self {
+            HandshakeRejection::Version { .. } => 16,
+            HandshakeRejection::NotFormed { .. } => 17,
+            HandshakeRejection::OtherCluster { .. } | HandshakeRejection::LeftBehind { .. } => 18,
+            HandshakeRejection::OtherNode { .. } => 19,
+            HandshakeRejection::OtherIncarnation { .. } => 20,
+            HandshakeRejection::SameNode(_) => 21,
+            HandshakeRejection::Twice { .. } => 22,
+            HandshakeRejection::OldCopy { .. } => 23,
+            HandshakeRejection::Unknown(number) => *number,
+            early => early.unauthenticated_code().map_or(0, u32::from),
+        };
+        let known = |boot: Boot, address: &str| {
+            let known = Identity {
+                boot,
+                address: address.to_owned(),
+                ..Identity::operator()
+            };
+            Some(known.to_proto())
+        };
+        let (known, known_remote) = match self {
+            HandshakeRejection::Twice {
+                boot,
+                address,
+                remote,
+                ..
+            } => (known(*boot, address), remote.clone()),
+            HandshakeRejection::OldCopy { seen, .. } => (known(*seen, ""), String::new()),
+            _ => (None, String::new()),
+        };
+        pb::Refused {
+            reason,
+            door: Some(door.to_proto()),
+            version_min: VERSION_MIN,
+            version_max: VERSION,
+            known,
+            known_remote,
+        }
+    }
+
+    /// Decodes the reason sent by the called node. `caller` and `target` supply the details that the response omits.
+    pub(super) fn from_proto(
+        refused: &pb::Refused,
+        caller: &Identity,
+        target: &ExpectedPeer,
+    ) -> HandshakeRejection {
+        let door = refused.door.clone().and_then(Identity::from_proto);
+        let door = door.unwrap_or_else(Identity::operator);
+        let (node, incarnation) = (door.node_id, door.incarnation);
+        match refused.reason {
+            16 => HandshakeRejection::Version {
+                min: refused.version_min,
+                max: refused.version_max,
+            },
+            17 => HandshakeRejection::NotFormed { node, incarnation },
+            18 => HandshakeRejection::for_cluster(target.cluster_id, &door),
+            19 => HandshakeRejection::OtherNode {
+                expected: target.node_id.unwrap_or_default(),
+                found: node,
+            },
+            20 => HandshakeRejection::OtherIncarnation {
+                node,
+                expected: target.incarnation.unwrap_or_default(),
+                found: incarnation,
+            },
+            21 => HandshakeRejection::SameNode(node),
+            22 | 23 => {
+                let known = refused.known.clone().and_then(Identity::from_proto);
+                let known = known.unwrap_or_else(Identity::operator);
+                HandshakeRejection::from_boot_conflict(refused, caller, known)
+            }
+            number => match u8::try_from(number) {
+                Ok(number) => HandshakeRejection::from_unauthenticated_code(number),
+                Err(_) => HandshakeRejection::Unknown(number),
+            },
+        }
+    }
+}
+
+impl HandshakeRejection {
+    fn from_boot_conflict(refused: &pb::Refused, caller: &Identity, known: Identity) -> HandshakeRejection {
+        match refused.reason {
+            22 => HandshakeRejection::Twice {
+                node: caller.node_id,
+                boot: known.boot,
+                address: known.address,
+                remote: refused.known_remote.chars().take(ADDRESS_BYTES_MAX).collect(),
+            },
+            _ => HandshakeRejection::OldCopy {
+                node: caller.node_id,
+                boot: caller.boot,
+                seen: known.boot,
+            },
+        }
+    }
+}
+
+fn hex(id: &Option<ClusterId>) -> String {
+    id.map_or_else(|| "none".to_owned(), |id| format!("{:032x}", id.0))
+}

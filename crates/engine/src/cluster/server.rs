@@ -1,0 +1,592 @@
+//! The server side of the peer protocol. It decides what an incoming connection may do.
+//!
+//! A new connection is unauthenticated. It can use only one path of this module, the handshake, and only once. All
+//! other paths get the same response as unknown paths, so a port scanner cannot detect them. They become available
+//! after the handshake:
+//!
+//! | path | caller | content |
+//! |---|---|---|
+//! | `/rnacos.cluster.Peer/Handshake` | unauthenticated | [`super::handshake`] |
+//! | `/rnacos.cluster.Peer/Raft` | member | message frames, unidirectional, until either side closes the stream |
+//! | `/rnacos.cluster.Peer/Call` | depends on the call | one `cluster.Call`, one `cluster.CallReply` |
+//! | `/rnacos.cluster.Peer/Distro`, `/Forward` | member | [`super::link`]: frames, bidirectional |
+
+use std::future::poll_fn;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use bytes::{Bytes, BytesMut};
+use h2::server::SendResponse;
+use h2::{Ping, PingPong, RecvStream};
+use http::{Request, Response, StatusCode};
+use raft::NodeId;
+use tokio::sync::{Mutex as AsyncMutex, watch};
+use tokio::time::timeout;
+use tracing::{debug, info, warn};
+
+use super::boots::{KnownBoots, LIVENESS_PING_TIMEOUT};
+use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
+use super::failures::FailureLogLimiter;
+use super::handshake::{self, Frame, HandshakeResult};
+use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
+use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, VERSION};
+use super::link::{LinkKind, Links};
+use super::peer::InboundSecurity;
+use super::rejection::HandshakeRejection;
+use super::service::{BoxFuture, PeerService};
+use super::stream::{StreamError, next_chunk, next_frame, read_all, send_all};
+use super::token::{ClusterToken, fresh_nonce};
+use super::transport::Transport;
+use super::wire::{self, DecodeError, MessageFrameDecoder};
+use crate::clock;
+use crate::shutdown::Shutdown;
+use crate::tls::peer::ChannelBinding;
+use crate::urgent::urgent;
+
+pub(super) const HANDSHAKE_PATH: &str = "/rnacos.cluster.Peer/Handshake";
+pub(super) const RAFT_PATH: &str = "/rnacos.cluster.Peer/Raft";
+pub(super) const CALL_PATH: &str = "/rnacos.cluster.Peer/Call";
+
+/// Returns whether an address belongs to this machine.
+pub type IsLocal = fn(IpAddr) -> bool;
+
+/// The default [`IsLocal`]: loopback addresses.
+pub fn is_loopback(ip: IpAddr) -> bool {
+    ip.to_canonical().is_loopback()
+}
+
+/// The server side of the peer protocol, shared by all connections.
+pub struct PeerServer {
+    local: LocalIdentity,
+    token: ClusterToken,
+    service: Arc<dyn PeerService>,
+    /// Notified of callers, so that it can respond to nodes that are not (yet) in the local membership. `None` while
+    /// this node is not part of a cluster.
+    transport: Option<Transport>,
+    /// Handles the link paths. While it is `None`, these paths do not exist.
+    links: Option<Links>,
+    is_local: IsLocal,
+    starts: KnownBoots,
+    failures: FailureLogLimiter<IpAddr>,
+    /// Callers that authenticated but were rejected, for rate-limiting log lines.
+    strangers: FailureLogLimiter<(IpAddr, NodeId)>,
+    counts: PeerServerCounters,
+    stop: Shutdown,
+}
+
+/// Counters since the start of the process.
+#[derive(Debug, Default)]
+pub struct PeerServerCounters {
+    /// Connections that were authenticated and accepted.
+    pub admitted: AtomicU64,
+    /// Handshakes that were rejected or not completed.
+    pub refused: AtomicU64,
+    /// Raft messages delivered to the service.
+    pub messages: AtomicU64,
+    /// Bytes of received frames.
+    pub bytes: AtomicU64,
+    /// Messages of unknown kinds. They are ignored, because a newer version may send them.
+    pub unknown: AtomicU64,
+    /// Streams closed because of malformed data.
+    pub malformed: AtomicU64,
+}
+
+impl PeerServer {
+    /// Creates the peer server for this node. `stop` closes all open streams.
+    pub fn new(
+        local: LocalIdentity,
+        token: ClusterToken,
+        service: Arc<dyn PeerService>,
+        transport: Option<Transport>,
+        stop: Shutdown,
+    ) -> PeerServer {
+        PeerServer {
+            local,
+            token,
+            service,
+            transport,
+            links: None,
+            is_local: is_loopback,
+            starts: KnownBoots::new(Vec::new()),
+            failures: FailureLogLimiter::new(),
+            strangers: FailureLogLimiter::new(),
+            counts: PeerServerCounters::default(),
+            stop,
+        }
+    }
+
+    /// Overrides the check for local addresses. For tests, in which all addresses are local.
+    #[must_use]
+    pub fn with_is_local(mut self, is_local: IsLocal) -> PeerServer {
+        self.is_local = is_local;
+        self
+    }
+
+    /// Sets the already known boots of members.
+    #[must_use]
+    pub fn with_starts(mut self, starts: KnownBoots) -> PeerServer {
+        self.starts = starts;
+        self
+    }
+
+    /// Allows members to open links.
+    #[must_use]
+    pub fn with_links(mut self, links: Links) -> PeerServer {
+        self.links = Some(links);
+        self
+    }
+
+    /// Counters since the start of the process.
+    pub fn counts(&self) -> &PeerServerCounters {
+        &self.counts
+    }
+
+    /// Registers a new connection from `remote`, which is not authenticated yet.
+    pub fn register_connection(self: &Arc<PeerServer>, remote: SocketAddr) -> Arc<InboundConnection> {
+        let (standing, _) = watch::channel(PeerAuthState::Stranger);
+        Arc::new(InboundConnection {
+            door: self.clone(),
+            remote,
+            standing,
+            channel: OnceLock::new(),
+            used: AtomicBool::new(false),
+            arrived: OnceLock::new(),
+            pings: AsyncMutex::new(None),
+        })
+    }
+
+    /// Logs at most one line per minute for each source. The data that the source sent is not logged.
+    fn log_failure(&self, remote: SocketAddr, why: &str) {
+        self.counts.refused.fetch_add(1, Ordering::Relaxed);
+        if let Some(silent) = self.failures.record(remote.ip(), clock::now()) {
+            warn!(%remote, silent, "incoming peer connection failed: {why}");
+        }
+    }
+}
+
+/// Authentication state of a connection.
+#[derive(Clone, Debug)]
+pub enum PeerAuthState {
+    /// Not authenticated.
+    Stranger,
+    /// Authenticated and accepted.
+    Proven(Arc<PeerIdentity>),
+    /// The handshake failed; the connection must be closed.
+    Failed,
+}
+
+/// State of one incoming connection, for its entire lifetime.
+pub struct InboundConnection {
+    door: Arc<PeerServer>,
+    remote: SocketAddr,
+    standing: watch::Sender<PeerAuthState>,
+    /// Identifies the TLS session, if the connection uses TLS.
+    channel: OnceLock<ChannelBinding>,
+    /// Set when the handshake begins. Only one handshake is allowed per connection.
+    used: AtomicBool,
+    /// The member reported to the transport. The transport is notified again when the connection closes.
+    arrived: OnceLock<Arc<PeerIdentity>>,
+    /// Sends pings to check whether the caller is still alive.
+    pings: AsyncMutex<Option<PingPong>>,
+}
+
+/// A request and its response handle.
+pub type Exchange = (Request<RecvStream>, SendResponse<Bytes>);
+
+impl InboundConnection {
+    /// Marks the connection as using TLS. `channel` binds the authentication to this TLS session.
+    pub fn set_tls_binding(&self, channel: ChannelBinding) {
+        let _first = self.channel.set(channel);
+    }
+
+    /// Subscribes to the authentication state.
+    pub fn auth_state(&self) -> watch::Receiver<PeerAuthState> {
+        self.standing.subscribe()
+    }
+
+    /// Attaches the handle for pinging the caller. Called by the task that drives the connection.
+    pub fn attach_pings(&self, pings: PingPong) {
+        if let Ok(mut place) = self.pings.try_lock() {
+            *place = Some(pings);
+        }
+    }
+
+    /// Returns whether the remote process responds to a ping. `None` if the connection is closed or too new to be
+    /// pinged.
+    pub(super) async fn responds_to_ping(&self) -> Option<bool> {
+        let mut pings = self.pings.lock().await;
+        let pings = pings.as_mut()?;
+        // An error means that an earlier ping is still outstanding; its response is just as good.
+        let _ = pings.send_ping(Ping::opaque());
+        match timeout(LIVENESS_PING_TIMEOUT, poll_fn(|cx| pings.poll_pong(cx))).await {
+            Ok(Ok(_)) => Some(true),
+            Ok(Err(_)) => None,
+            Err(_) => Some(false),
+        }
+    }
+
+    /// Address of the caller.
+    pub(super) fn remote(&self) -> SocketAddr {
+        self.remote
+    }
+
+    /// Closes the connection.
+    pub(super) fn close(&self) {
+        self.standing.send_replace(PeerAuthState::Failed);
+    }
+
+    /// Returns the future that handles this request.
+    ///
+    /// # Errors
+    /// Returns the request if this connection may not use its path. It must then be treated like a request for an
+    /// unknown path.
+    pub fn route(
+        self: &Arc<InboundConnection>,
+        exchange: Exchange,
+    ) -> Result<BoxFuture<'static, ()>, Box<Exchange>> {
+        let path = exchange.0.uri().path();
+        let standing = self.standing.borrow().clone();
+        match standing {
+            PeerAuthState::Stranger if path == HANDSHAKE_PATH && self.try_begin_handshake() => {
+                Ok(Box::pin(self.clone().run_server_handshake(exchange)))
+            }
+            PeerAuthState::Proven(from) if path == RAFT_PATH && from.kind == CallerKind::Member => {
+                Ok(Box::pin(urgent(self.clone().receive_messages(from, exchange))))
+            }
+            PeerAuthState::Proven(from) if path == CALL_PATH => {
+                Ok(Box::pin(self.clone().handle_call(from, exchange)))
+            }
+            PeerAuthState::Proven(from) if from.kind == CallerKind::Member => self.route_link(from, exchange),
+            _ => Err(Box::new(exchange)),
+        }
+    }
+
+    fn route_link(
+        &self,
+        from: Arc<PeerIdentity>,
+        exchange: Exchange,
+    ) -> Result<BoxFuture<'static, ()>, Box<Exchange>> {
+        match (&self.door.links, LinkKind::of_path(exchange.0.uri().path())) {
+            (Some(links), Some(kind)) => Ok(Box::pin(links.clone().accept(from, kind, exchange))),
+            _ => Err(Box::new(exchange)),
+        }
+    }
+
+    /// True on the first call only.
+    fn try_begin_handshake(&self) -> bool {
+        !self.used.swap(true, Ordering::AcqRel)
+    }
+
+    async fn run_server_handshake(self: Arc<InboundConnection>, exchange: Exchange) {
+        let standing = match timeout(PEER_HANDSHAKE_TIMEOUT, self.try_handshake(exchange)).await {
+            Ok(Ok(Some(peer))) => PeerAuthState::Proven(peer),
+            Ok(Ok(None)) => PeerAuthState::Failed,
+            Ok(Err(error)) => {
+                self.door.log_failure(
+                    self.remote,
+                    &format!("the connection was closed during the handshake: {error}"),
+                );
+                PeerAuthState::Failed
+            }
+            Err(_) => {
+                self.door.log_failure(self.remote, "the handshake timed out");
+                PeerAuthState::Failed
+            }
+        };
+        self.standing.send_replace(standing);
+    }
+
+    /// Returns `None` if the caller was rejected. In that case the reason has been sent to the caller, and the failure
+    /// has been logged.
+    async fn try_handshake(
+        self: &Arc<InboundConnection>,
+        exchange: Exchange,
+    ) -> Result<Option<Arc<PeerIdentity>>, StreamError> {
+        let (request, mut respond) = exchange;
+        let mut body = request.into_body();
+        let mut reply = respond.send_response(Response::new(()), false)?;
+        if !self.door.token.is_set() && !(self.door.is_local)(self.remote.ip()) {
+            self.door.log_failure(
+                self.remote,
+                "the peer is on another machine and this node has no cluster token: set RNACOS_CLUSTER_TOKEN to the \
+                 same secret on every node",
+            );
+            send_all(
+                &mut reply,
+                Frame::Refused(HandshakeRejection::LoopbackOnly).to_bytes(),
+                true,
+            )
+            .await?;
+            return Ok(None);
+        }
+        let (channel, is_remote) = (self.channel.get(), !(self.door.is_local)(self.remote.ip()));
+        let needs_tls = self.door.token.tls().is_some_and(|tls| tls.is_required());
+        if needs_tls && is_remote && channel.is_none() {
+            self.door.log_failure(
+                self.remote,
+                "the peer does not use TLS, but this node has RNACOS_PEER_TLS=require",
+            );
+            send_all(
+                &mut reply,
+                Frame::Refused(HandshakeRejection::TlsNeeded).to_bytes(),
+                true,
+            )
+            .await?;
+            return Ok(None);
+        }
+        let challenge = fresh_nonce();
+        send_all(&mut reply, Frame::Challenge(challenge).to_bytes(), false).await?;
+        let Frame::Hello(proof, hello) = next_frame(&mut body, &mut BytesMut::new()).await? else {
+            return Err(StreamError::BadFrame);
+        };
+        let door = self.door.local.get();
+        let token = &self.door.token.bound_to_channel(channel);
+        let mut verdict = handshake::verify(token, &door, &challenge, &proof, &hello);
+        if let (Ok(_), Some((CallerKind::Member, caller, _))) = (&verdict.result, &verdict.caller)
+            && let Err(refused) = self.door.starts.check_caller(self, caller).await
+        {
+            verdict.result = Err(refused);
+            let proved = token.with_only_secret(verdict.secret);
+            verdict.reply = handshake::respond(&proved, &door, &challenge, &hello, &verdict.result);
+        }
+        let frame = verdict.reply.to_bytes();
+        let peer = self.report_handshake_result(verdict);
+        if let Some(peer) = &peer {
+            // Set before the response is sent, so that the caller's next request is accepted.
+            self.standing.send_replace(PeerAuthState::Proven(peer.clone()));
+        }
+        send_all(&mut reply, frame, true).await?;
+        Ok(peer)
+    }
+
+    /// Reports the result of a handshake to the service and the log.
+    fn report_handshake_result(&self, verdict: HandshakeResult) -> Option<Arc<PeerIdentity>> {
+        let Some((kind, identity, target)) = verdict.caller else {
+            let why = verdict
+                .result
+                .err()
+                .map(|refused| rejection_log_reason(&refused))
+                .unwrap_or_default();
+            self.door.log_failure(self.remote, why);
+            return None;
+        };
+        let version = verdict.result.as_ref().copied().unwrap_or(VERSION);
+        let peer = Arc::new(PeerIdentity {
+            kind,
+            version,
+            identity,
+            remote: self.remote,
+        });
+        if let Err(refused) = verdict.result {
+            self.report_rejected_caller(&peer, &target, &refused);
+            return None;
+        }
+        self.door.counts.admitted.fetch_add(1, Ordering::Relaxed);
+        debug!(node = peer.identity.node_id.0, kind = ?peer.kind, remote = %self.remote, "accepted peer connection");
+        if kind == CallerKind::Member {
+            if let Some(seen) = target.conflicting_boot(&self.door.local.get()) {
+                self.door
+                    .service
+                    .on_stale_data_directory(peer.identity.node_id, seen);
+            }
+            if let Some(transport) = &self.door.transport
+                && self.arrived.set(peer.clone()).is_ok()
+            {
+                let arrival = InboundSecurity {
+                    in_clear_text: self.channel.get().is_none(),
+                    with_old_token: self.door.token.is_old(verdict.secret),
+                };
+                transport.on_peer_connected(&peer, arrival);
+            }
+            self.door.service.on_peer_authenticated(&peer);
+        }
+        Some(peer)
+    }
+
+    fn report_rejected_caller(
+        &self,
+        peer: &PeerIdentity,
+        target: &ExpectedPeer,
+        refused: &HandshakeRejection,
+    ) {
+        self.door.counts.refused.fetch_add(1, Ordering::Relaxed);
+        let who = (self.remote.ip(), peer.identity.node_id);
+        if let Some(silent) = self.door.strangers.record(who, clock::now()) {
+            let (node, address) = (peer.identity.node_id.0, &peer.identity.address);
+            let (kind, remote) = (peer.kind, self.remote);
+            if refused.needs_operator() {
+                warn!(
+                    node,
+                    address,
+                    ?kind,
+                    %remote,
+                    silent,
+                    "rejected peer connection; this node continues to serve. Response sent to the peer: {refused}"
+                );
+            } else {
+                info!(
+                    node,
+                    address,
+                    ?kind,
+                    %remote,
+                    silent,
+                    "rejected peer connection. Response sent to the peer: {refused}"
+                );
+            }
+        }
+        self.door.service.on_caller_rejected(peer, target, refused);
+    }
+
+    /// Reads frames until the stream ends. A malformed frame closes only this stream, not the connection.
+    async fn receive_messages(self: Arc<InboundConnection>, from: Arc<PeerIdentity>, exchange: Exchange) {
+        let (request, mut respond) = exchange;
+        let mut body = request.into_body();
+        let Ok(mut reply) = respond.send_response(Response::new(()), false) else {
+            return;
+        };
+        let mut unframer = MessageFrameDecoder::default();
+        let stop = self.door.stop.begun();
+        tokio::pin!(stop);
+        loop {
+            let chunk = tokio::select! {
+                chunk = next_chunk(&mut body) => chunk,
+                () = &mut stop => break,
+            };
+            let Ok(Some(chunk)) = chunk else { break };
+            if matches!(*self.standing.borrow(), PeerAuthState::Failed) {
+                break;
+            }
+            if let Err(error) = self.process_chunk(&from, &mut unframer, &chunk) {
+                self.door.counts.malformed.fetch_add(1, Ordering::Relaxed);
+                if let Some(silent) = self.door.failures.record(self.remote.ip(), clock::now()) {
+                    let node = from.identity.node_id.0;
+                    warn!(
+                        node,
+                        remote = %self.remote,
+                        silent,
+                        "closed peer stream because of invalid data: {error}"
+                    );
+                }
+                reply.send_reset(h2::Reason::PROTOCOL_ERROR);
+                return;
+            }
+        }
+        let _ = reply.send_data(Bytes::new(), true);
+    }
+
+    fn process_chunk(
+        &self,
+        from: &Arc<PeerIdentity>,
+        unframer: &mut MessageFrameDecoder,
+        chunk: &[u8],
+    ) -> Result<(), DecodeError> {
+        let counts = &self.door.counts;
+        let mut messages = Vec::new();
+        let result = unframer.feed(chunk, |frame| match wire::decode(frame) {
+            Ok(message) if is_from(from, &message) => {
+                messages.push(message);
+                Ok(())
+            }
+            Ok(_) => Err(DecodeError::Malformed(
+                "the sender of the message does not match the peer",
+            )),
+            Err(DecodeError::Unknown) => {
+                counts.unknown.fetch_add(1, Ordering::Relaxed);
+                Ok(())
+            }
+            Err(error) => Err(error),
+        });
+        counts.bytes.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        // The messages before the malformed one are valid.
+        if !messages.is_empty() {
+            counts
+                .messages
+                .fetch_add(messages.len() as u64, Ordering::Relaxed);
+            self.door.service.raft(from, messages);
+        }
+        result
+    }
+
+    async fn handle_call(self: Arc<InboundConnection>, from: Arc<PeerIdentity>, exchange: Exchange) {
+        let (request, mut respond) = exchange;
+        let mut body = request.into_body();
+        let work = async {
+            let bytes = read_all(&mut body, CALL_BYTES_MAX).await?;
+            let reply = self.call(&from, &bytes).await;
+            let mut stream = respond.send_response(Response::new(()), false)?;
+            send_all(&mut stream, Bytes::from(reply.encode()), true).await
+        };
+        let outcome = tokio::select! {
+            outcome = timeout(PEER_CALL_TIMEOUT, work) => outcome,
+            () = self.door.stop.begun() => return,
+        };
+        match outcome {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                debug!(remote = %self.remote, "failed to respond to peer request: {error}")
+            }
+            Err(_) => {
+                let mut late = Response::new(());
+                *late.status_mut() = StatusCode::GATEWAY_TIMEOUT;
+                let _ = respond.send_response(late, true);
+            }
+        }
+    }
+
+    async fn call(&self, from: &PeerIdentity, bytes: &[u8]) -> CallReply {
+        let call = match Call::decode(bytes) {
+            Ok(call) => call,
+            Err(error @ CallDecodeError::Unknown) => {
+                return CallReply::rejected(
+                    CallRejectionReason::UnknownCall,
+                    format!("{error}: upgrade the node that received the request"),
+                );
+            }
+            Err(error @ CallDecodeError::Malformed) => {
+                return CallReply::rejected(CallRejectionReason::UnknownCall, error.to_string());
+            }
+        };
+        if !call.is_allowed_for(from.kind) {
+            return CallReply::rejected(
+                CallRejectionReason::NotAllowed,
+                "this type of caller is not allowed to send this request",
+            );
+        }
+        self.door.service.call(from, call).await
+    }
+}
+
+impl Drop for InboundConnection {
+    fn drop(&mut self) {
+        if let (Some(peer), Some(transport)) = (self.arrived.get(), &self.door.transport) {
+            transport.on_peer_disconnected(peer);
+        }
+    }
+}
+
+/// Returns whether the sender in a message is the authenticated caller: the same node, incarnation and boot.
+fn is_from(peer: &PeerIdentity, message: &raft::Message) -> bool {
+    let (identity, sender) = (&peer.identity, &message.sender);
+    sender.id == identity.node_id
+        && sender.incarnation == identity.incarnation
+        && sender.boot == identity.boot
+}
+
+/// The reason to write to this node's log. The caller gets the message of [`Refused`].
+fn rejection_log_reason(refused: &HandshakeRejection) -> &'static str {
+    match refused {
+        HandshakeRejection::TokenUnset => {
+            "the peer uses a cluster token, but this node has none: set RNACOS_CLUSTER_TOKEN to the same secret on \
+             every node"
+        }
+        HandshakeRejection::TokenMissing => {
+            "the peer has no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on \
+             every node"
+        }
+        HandshakeRejection::TokenWrong => {
+            "the peer has a different cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
+        }
+        _ => "failed to decode the handshake of the peer: check that the node versions are compatible",
+    }
+}

@@ -1,0 +1,257 @@
+//! Which callers are rejected, and the reasons reported to each side.
+
+use super::support::*;
+use crate::cluster::*;
+use raft::{Incarnation, Member, NodeId};
+use storage::ClusterId;
+
+#[tokio::test]
+async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
+    let first = TestNode::with(TestNodeConfig {
+        token: ClusterToken::new("other"),
+        ..TestNodeConfig::new(1)
+    });
+    let second = TestNode::start(2);
+    first
+        .transport
+        .set_members(&membership(&[first.member(), second.member()]));
+    let why = first
+        .wait_for("a refusal", |event| match event {
+            PeerEvent::RefusedBy(_, why) => Some(why),
+            PeerEvent::Met(_) => panic!("let in"),
+            _ => None,
+        })
+        .await;
+    assert_eq!(why, HandshakeRejection::TokenWrong);
+    assert_eq!(
+        second
+            .door
+            .counts()
+            .admitted
+            .load(std::sync::atomic::Ordering::Relaxed),
+        0
+    );
+    let view = first.transport.peers().remove(0);
+    assert!(view.last_error.unwrap().contains("RNACOS_CLUSTER_TOKEN"));
+    let third = TestNode::start(3);
+    connect_nodes(&second, &third).await;
+}
+
+#[tokio::test]
+async fn server_without_token_accepts_only_local_callers() {
+    let unset = || TestNodeConfig {
+        token: ClusterToken::unset(),
+        ..TestNodeConfig::new(1)
+    };
+    let near = TestNode::with(unset());
+    assert!(call(&near, ClusterToken::unset()).await.is_ok());
+    let far = TestNode::with(TestNodeConfig {
+        is_local: is_never_local,
+        ..unset()
+    });
+    for token in [ClusterToken::unset(), ClusterToken::new("secret")] {
+        let error = call(&far, token).await.err().unwrap();
+        assert_eq!(rejection_in(&error), Some(&HandshakeRejection::LoopbackOnly));
+        assert!(error.to_string().contains("RNACOS_CLUSTER_TOKEN"), "{error}");
+    }
+    // Without a token, this node does not connect to another machine either, because it could not authenticate the
+    // peer.
+    let credentials = operator(ClusterToken::unset()).with_is_local(is_never_local);
+    let address = near.address.to_string();
+    let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
+        .await
+        .err()
+        .unwrap();
+    assert!(matches!(error, DialError::TokenNeeded { .. }));
+    assert!(error.to_string().contains("RNACOS_CLUSTER_TOKEN"), "{error}");
+}
+
+#[tokio::test]
+async fn missing_token_is_attributed_to_correct_side() {
+    let with = TestNode::start(1);
+    let without = TestNode::with(TestNodeConfig {
+        token: ClusterToken::unset(),
+        ..TestNodeConfig::new(2)
+    });
+    let error = call(&with, ClusterToken::unset()).await.err().unwrap();
+    assert_eq!(
+        rejection_in(&error),
+        Some(&HandshakeRejection::TokenMissing),
+        "{error:?}"
+    );
+    let error = call(&without, ClusterToken::new("secret")).await.err().unwrap();
+    assert_eq!(rejection_in(&error), Some(&HandshakeRejection::TokenUnset));
+}
+
+/// A member's address is now used by another node, or by the same node after it lost its data.
+#[tokio::test]
+async fn different_node_at_member_address_gets_no_messages() {
+    let (first, second) = (TestNode::start(1), TestNode::start(2));
+    let wrong_id = Member {
+        id: NodeId(3),
+        ..second.member()
+    };
+    first
+        .transport
+        .set_members(&membership(&[first.member(), wrong_id]));
+    let why = wait_for_rejection_by(&first, NodeId(3)).await;
+    assert_eq!(
+        why,
+        HandshakeRejection::OtherNode {
+            expected: NodeId(3),
+            found: NodeId(2)
+        }
+    );
+    let wrong_life = Member {
+        incarnation: Incarnation(5),
+        ..second.member()
+    };
+    first
+        .transport
+        .set_members(&membership(&[first.member(), wrong_life]));
+    let why = wait_for_rejection_by(&first, NodeId(2)).await;
+    let expected = Incarnation(5);
+    assert_eq!(
+        why,
+        HandshakeRejection::OtherIncarnation {
+            node: NodeId(2),
+            expected,
+            found: Incarnation(1002)
+        }
+    );
+}
+
+/// A member of an existing cluster calls a node with an empty disk, which thereby learns that it is listed there and
+/// must not bootstrap another cluster.
+#[tokio::test]
+async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
+    let member = TestNode::start(1);
+    let mut setup = TestNodeConfig::new(2);
+    setup.identity.cluster_id = None;
+    let founder = TestNode::with(setup);
+    member
+        .transport
+        .set_members(&membership(&[member.member(), founder.member()]));
+    let (caller, target, why) = wait_for_rejected_caller(&founder).await;
+    assert_eq!(
+        (caller.kind, caller.identity.cluster_id),
+        (CallerKind::Member, Some(CLUSTER))
+    );
+    assert_eq!(
+        (target.node_id, target.cluster_id),
+        (Some(NodeId(2)), Some(CLUSTER))
+    );
+    assert!(matches!(
+        why,
+        HandshakeRejection::NotFormed { node: NodeId(2), .. }
+    ));
+    assert!(matches!(
+        wait_for_rejection_by(&member, NodeId(2)).await,
+        HandshakeRejection::NotFormed { .. }
+    ));
+}
+
+#[tokio::test]
+async fn member_learns_of_other_cluster_that_lists_it() {
+    let member = TestNode::start(1);
+    let mut setup = TestNodeConfig::new(2);
+    setup.identity.cluster_id = Some(ClusterId(0xbad));
+    let other = TestNode::with(setup);
+    member
+        .transport
+        .set_members(&membership(&[member.member(), other.member()]));
+    let (caller, target, why) = wait_for_rejected_caller(&other).await;
+    assert_eq!(
+        (caller.identity.cluster_id, target.node_id),
+        (Some(CLUSTER), Some(NodeId(2)))
+    );
+    assert!(matches!(why, HandshakeRejection::OtherCluster { .. }));
+    let expected = HandshakeRejection::OtherCluster {
+        ours: Some(CLUSTER),
+        theirs: Some(ClusterId(0xbad)),
+        node: NodeId(2),
+    };
+    assert_eq!(wait_for_rejection_by(&member, NodeId(2)).await, expected);
+}
+
+#[tokio::test]
+async fn non_peer_port_is_reported() {
+    let shutdown = crate::shutdown::Shutdown::new();
+    let address = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
+    let listener = crate::listener::Listener::bind(address, Default::default()).unwrap();
+    let address = listener.local_address().to_string();
+    listener.serve_until(
+        None,
+        std::sync::Arc::new(crate::listener::Unimplemented),
+        &shutdown,
+    );
+    let credentials = operator(ClusterToken::new("secret"));
+    let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
+        .await
+        .err()
+        .unwrap();
+    assert!(
+        matches!(
+            error,
+            DialError::Handshake {
+                source: HandshakeError::NoDoor,
+                ..
+            }
+        ),
+        "{error:?}"
+    );
+    shutdown.begin();
+    let error = PeerClient::connect("127.0.0.1:1", &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
+        .await
+        .err();
+    assert!(matches!(error, Some(DialError::Connect { .. })), "{error:?}");
+    let error = PeerClient::connect(
+        "nowhere.invalid:1",
+        &credentials,
+        ExpectedPeer::default(),
+        TEST_TIMEOUT,
+    )
+    .await
+    .err();
+    assert!(matches!(error, Some(DialError::Resolve { .. })), "{error:?}");
+}
+
+fn operator(token: ClusterToken) -> Credentials {
+    Credentials::new(token, CallerKind::Operator, Identity::operator())
+}
+
+async fn call(to: &TestNode, token: ClusterToken) -> Result<PeerClient, DialError> {
+    PeerClient::connect(
+        &to.address.to_string(),
+        &operator(token),
+        ExpectedPeer::default(),
+        TEST_TIMEOUT,
+    )
+    .await
+}
+
+fn rejection_in(error: &DialError) -> Option<&HandshakeRejection> {
+    match error {
+        DialError::Handshake {
+            source: HandshakeError::Refused(refused),
+            ..
+        } => Some(refused),
+        _ => None,
+    }
+}
+
+async fn wait_for_rejection_by(node: &TestNode, by: NodeId) -> HandshakeRejection {
+    node.wait_for("a refusal", |event| match event {
+        PeerEvent::RefusedBy(peer, why) if peer == by => Some(why),
+        _ => None,
+    })
+    .await
+}
+
+async fn wait_for_rejected_caller(node: &TestNode) -> (PeerIdentity, ExpectedPeer, HandshakeRejection) {
+    node.wait_for("someone to be turned away", |event| match event {
+        PeerEvent::TurnedAway(caller, target, why) => Some((caller, target, why)),
+        _ => None,
+    })
+    .await
+}

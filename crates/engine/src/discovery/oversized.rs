@@ -1,0 +1,95 @@
+//! Tracks services whose instance lists are close to or above the size limit of some SDKs. A list is never truncated,
+//! so operators must be warned.
+
+use std::collections::BTreeMap;
+
+use domain::model::ServiceKey;
+use domain::naming::{Registry, Stamp};
+
+/// Size at which an instance list is reported as oversized. Several SDKs accept at most 4 MiB.
+pub const OVERSIZED_LIST_BYTES: usize = 3 << 20;
+/// Maximum number of reported services. Additional ones are ignored.
+const SERVICES_MAX: usize = 20;
+/// A service that has changed is no longer reported if no oversized list was rendered for this many sweeps.
+const IDLE_SWEEPS: u8 = 3;
+
+/// The services for which this node has rendered an oversized list.
+#[derive(Debug, Default)]
+pub(super) struct OversizedServices(BTreeMap<ServiceKey, OversizedList>);
+
+#[derive(Debug)]
+struct OversizedList {
+    /// Size of the list, in bytes.
+    bytes: usize,
+    /// Stamp of the service state that the list reflects.
+    content: Stamp,
+    /// Number of sweeps since the list was rendered.
+    idle: u8,
+}
+
+impl OversizedServices {
+    /// Records that a list was rendered. `is_whole` is true if no filter has excluded instances.
+    pub(super) fn record(&mut self, service: &ServiceKey, content: Stamp, bytes: usize, is_whole: bool) {
+        if bytes < OVERSIZED_LIST_BYTES {
+            if is_whole {
+                self.0.remove(service);
+            }
+        } else if self.0.len() < SERVICES_MAX || self.0.contains_key(service) {
+            self.0.insert(
+                service.clone(),
+                OversizedList {
+                    bytes,
+                    content,
+                    idle: 0,
+                },
+            );
+        }
+    }
+
+    /// Removes services whose size is no longer known.
+    pub(super) fn sweep(&mut self, registry: &Registry) {
+        self.0.retain(|service, wide| {
+            wide.idle = wide.idle.saturating_add(1);
+            let content = registry.version(service).map(|(content, _)| content);
+            wide.idle < IDLE_SWEEPS || content == Some(wide.content)
+        });
+    }
+
+    /// Each service with the size of its list in bytes.
+    pub(super) fn all(&self) -> Vec<(ServiceKey, usize)> {
+        self.0
+            .iter()
+            .map(|(service, wide)| (service.clone(), wide.bytes))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use domain::model::{Endpoint, NamespaceId};
+    use domain::naming::{Instance, Origin, Owner, StampClock};
+
+    #[test]
+    fn service_is_reported_until_smaller_or_size_unknown() {
+        let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let register = |registry: &mut Registry, port| {
+            let place = Endpoint::new("10.0.0.1", port, "");
+            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            assert_eq!(done, Ok(()));
+            registry.version(&service).expect("a service").0
+        };
+        let (mut wide, content) = (OversizedServices::default(), register(&mut registry, 1));
+        wide.record(&service, content, OVERSIZED_LIST_BYTES, true);
+        wide.record(&service, content, 100, false);
+        (0..300).for_each(|_| wide.sweep(&registry));
+        assert_eq!(wide.all(), [(service.clone(), OVERSIZED_LIST_BYTES)]);
+        let content = register(&mut registry, 2);
+        wide.sweep(&registry);
+        assert_eq!(wide.all(), []);
+        wide.record(&service, content, OVERSIZED_LIST_BYTES, false);
+        wide.record(&service, content, OVERSIZED_LIST_BYTES - 1, true);
+        assert_eq!(wide.all(), []);
+    }
+}

@@ -1,0 +1,202 @@
+//! The on-disk high-water mark of stamps. It guarantees that stamps keep increasing after a restart.
+
+use storage::{Watermark, WatermarkFile};
+
+/// How far the mark is set ahead of the logical clock, in milliseconds.
+const AHEAD_MS: u64 = 60_000;
+/// The mark is raised when the clock is within this many milliseconds of it.
+const RENEW_MS: u64 = 30_000;
+/// The offset between the operation clock and the wall clock is written again when it has changed by more than this
+/// many milliseconds.
+const OFFSET_TOLERANCE_MS: u64 = 500;
+
+/// State recovered from the previous run.
+#[derive(Debug)]
+pub(super) struct PreviousRun {
+    /// Writes the mark of this run.
+    pub(super) reserve: StampWatermark,
+    /// First list stamp: the wall clock or the mark, whichever is higher.
+    pub(super) floor: u64,
+    /// First operation stamp, as if the operation clock had kept running.
+    pub(super) records_floor: u64,
+    /// True if clients of the previous run are expected to register again.
+    pub(super) held: bool,
+    /// Wall-clock time since the previous run ended, in milliseconds, accurate to a minute.
+    pub(super) away_ms: u64,
+}
+
+/// State that is persisted for the next run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RestartInfo {
+    /// Current time of the list clock.
+    pub(super) lists_ms: u64,
+    /// How far the operation clock is ahead of the wall clock, in milliseconds. This happens if other nodes' clocks are
+    /// ahead or the local one was set back.
+    pub(super) ahead_ms: u64,
+    /// True if this node has instances that clients will register again.
+    pub(super) in_use: bool,
+}
+
+/// Tracks the content of the watermark file, and when it has to be rewritten.
+#[derive(Debug)]
+pub(super) struct StampWatermark {
+    file: WatermarkFile,
+    /// The last content that was written.
+    stored: Watermark,
+    /// True if the last write failed and was logged.
+    failed: bool,
+}
+
+impl StampWatermark {
+    /// Reads the mark of the previous run and writes a higher one for this run. Blocks.
+    ///
+    /// # Errors
+    /// Reading or writing the mark failed with an I/O error. A full volume is not an error.
+    pub(super) fn open(file: WatermarkFile, wall_ms: u64) -> Result<PreviousRun, storage::StorageError> {
+        let last = match file.load() {
+            Ok(last) => last.unwrap_or_default(),
+            Err(error) if error.is_os_error() => return Err(error),
+            Err(error) => {
+                tracing::error!(
+                    %error,
+                    "failed to read the last timestamp of the service registry from the file `naming` in the data \
+                     directory: using the system clock, and waiting for the clients of the previous run"
+                );
+                Watermark {
+                    reserved: 0,
+                    in_use: true,
+                    ahead_ms: 0,
+                }
+            }
+        };
+        let floor = last.reserved.max(wall_ms);
+        let stored = Watermark {
+            reserved: floor + AHEAD_MS,
+            ..last
+        };
+        let stored = match file.store(stored) {
+            // The old mark is due for renewal, which is retried until there is free space.
+            Err(error) if error.is_full() => Watermark { reserved: 0, ..last },
+            written => written.map(|()| stored)?,
+        };
+        let reserve = StampWatermark {
+            file,
+            stored,
+            failed: false,
+        };
+        Ok(PreviousRun {
+            reserve,
+            floor,
+            records_floor: wall_ms.saturating_add(last.ahead_ms),
+            held: last.in_use,
+            away_ms: wall_ms.saturating_sub(last.reserved.saturating_sub(AHEAD_MS)),
+        })
+    }
+
+    /// True if the file has to be rewritten. If the node no longer has any instances, recording that can wait until the
+    /// next regular write.
+    pub(super) fn is_due(&self, known: RestartInfo) -> bool {
+        known.lists_ms + RENEW_MS >= self.stored.reserved
+            || (known.in_use && !self.stored.in_use)
+            || known.ahead_ms.abs_diff(self.stored.ahead_ms) > OFFSET_TOLERANCE_MS
+    }
+
+    /// Lowers the mark to the last stamp at the end of a run. Otherwise every graceful restart would move the clock
+    /// further ahead of the wall clock. Blocks.
+    pub(super) fn release_unused(&mut self, known: RestartInfo) {
+        // The clients may have been disconnected already. They return after the restart.
+        let in_use = known.in_use || self.stored.in_use;
+        self.write(known.lists_ms + 1, RestartInfo { in_use, ..known });
+    }
+
+    /// Raises the mark. Blocks. If the write fails, clients can still register, and the write is retried. Stamps then
+    /// increase across a restart only if the wall clock does.
+    pub(super) fn renew(&mut self, known: RestartInfo) {
+        self.write(known.lists_ms + AHEAD_MS, known);
+    }
+
+    fn write(&mut self, reserved: u64, known: RestartInfo) {
+        let wanted = Watermark {
+            reserved,
+            in_use: known.in_use,
+            ahead_ms: known.ahead_ms,
+        };
+        match self.file.store(wanted) {
+            Ok(()) => {
+                self.stored = wanted;
+                self.failed = false;
+            }
+            Err(error) if !self.failed => {
+                self.failed = true;
+                tracing::error!(
+                    %error,
+                    "failed to write the last timestamp of the service registry to the file `naming` in the data \
+                     directory; will retry. Check the disk"
+                );
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn restart_begins_above_issued_stamps() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(folder.path());
+        let left = StampWatermark::open(file.clone(), 1_000_000).unwrap();
+        assert_eq!((left.floor, left.held), (1_000_000, false));
+        let mut reserve = left.reserve;
+        let known = |lists_ms, in_use| RestartInfo {
+            lists_ms,
+            ahead_ms: 7,
+            in_use,
+        };
+        assert!(!reserve.is_due(known(1_000_001, false)));
+        assert!(
+            reserve.is_due(known(1_000_001, true)),
+            "that there is something is told at once"
+        );
+        reserve.renew(known(1_040_000, true));
+        assert!(!reserve.is_due(known(1_050_000, true)));
+        assert!(!reserve.is_due(known(1_050_000, false)));
+        assert!(reserve.is_due(known(1_070_000, true)));
+        let moved = RestartInfo {
+            ahead_ms: 600,
+            ..known(1_050_000, true)
+        };
+        assert!(reserve.is_due(moved), "by that much acts would be out of order");
+        // The wall clock was set back.
+        let left = StampWatermark::open(file.clone(), 5).unwrap();
+        assert_eq!((left.floor, left.held, left.away_ms), (1_100_000, true, 0));
+        assert_eq!(
+            left.records_floor, 12,
+            "what is reserved does not matter for records"
+        );
+        let left = StampWatermark::open(file, 2_000_000).unwrap();
+        assert_eq!(left.away_ms, 900_000, "it began at 1,100,000 by its own clock");
+    }
+
+    #[test]
+    fn graceful_restarts_do_not_advance_clock() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(folder.path());
+        let mut wall_ms = 1_000_000;
+        for _ in 0..100 {
+            let left = StampWatermark::open(file.clone(), wall_ms).unwrap();
+            assert!(left.floor <= wall_ms + 1, "{} at {wall_ms}", left.floor);
+            let mut reserve = left.reserve;
+            wall_ms += 15;
+            let last = RestartInfo {
+                lists_ms: left.floor + 10,
+                ahead_ms: 0,
+                in_use: false,
+            };
+            reserve.release_unused(last);
+            assert!(file.load().unwrap().unwrap().reserved > last.lists_ms);
+        }
+    }
+}

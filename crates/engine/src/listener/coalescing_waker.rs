@@ -1,0 +1,146 @@
+//! The waker that a connection's task passes to HTTP/2.
+//!
+//! Most responses are produced while that task is running, and each of them wakes the task. The runtime's waker would
+//! schedule the task again and wake a second thread, only to find nothing to do. With this waker, the task sees before
+//! it returns that it has to poll again.
+
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Wake, Waker};
+
+/// The task is running.
+const RUNNING: u8 = 1;
+/// The task was woken since [`CoalescingWaker::clear_wakeups`].
+const WOKEN: u8 = 2;
+
+/// A waker that does not reschedule its task while the task is running.
+pub(super) struct CoalescingWaker {
+    state: AtomicU8,
+    /// The runtime's waker for the task.
+    task: Mutex<Waker>,
+}
+
+impl CoalescingWaker {
+    pub(super) fn new() -> Arc<CoalescingWaker> {
+        Arc::new(CoalescingWaker {
+            state: AtomicU8::new(0),
+            task: Mutex::new(Waker::noop().clone()),
+        })
+    }
+
+    /// Must be called when the task starts running.
+    pub(super) fn begin_poll(&self, task: &Waker) {
+        let mut known = self.task.lock().unwrap_or_else(PoisonError::into_inner);
+        known.clone_from(task);
+        drop(known);
+        self.clear_wakeups();
+    }
+
+    /// Must be called before the task polls anything: only later events have to wake it.
+    pub(super) fn clear_wakeups(&self) {
+        self.state.swap(RUNNING, Ordering::AcqRel);
+    }
+
+    /// Returns whether the task may return from its poll. Otherwise it was woken since it last checked.
+    pub(super) fn try_park(&self) -> bool {
+        self.state
+            .compare_exchange(RUNNING, 0, Ordering::AcqRel, Ordering::Acquire)
+            .is_ok()
+    }
+
+    /// Yields: reschedules the task behind other tasks.
+    pub(super) fn yield_now(&self, task: &Waker) {
+        self.state.swap(0, Ordering::AcqRel);
+        task.wake_by_ref();
+    }
+}
+
+impl Wake for CoalescingWaker {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        // If the task is running, it sees this flag. If it was woken before, it has not run since then.
+        if self.state.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
+            let task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
+            task.wake_by_ref();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::AtomicUsize;
+
+    use super::*;
+
+    #[derive(Default)]
+    struct WakeCounter(AtomicUsize);
+
+    impl Wake for WakeCounter {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    #[test]
+    fn running_task_polls_again_without_rescheduling() {
+        let woken = Arc::new(WakeCounter::default());
+        let times = || woken.0.load(Ordering::Relaxed);
+        let (own, task) = (CoalescingWaker::new(), Waker::from(woken.clone()));
+        let waker = Waker::from(own.clone());
+        own.begin_poll(&task);
+        waker.wake_by_ref();
+        assert!(!own.try_park(), "something has happened");
+        own.clear_wakeups();
+        assert!(own.try_park());
+        assert_eq!(times(), 0);
+        waker.wake_by_ref();
+        waker.wake_by_ref();
+        assert_eq!(times(), 1, "once is enough");
+        own.begin_poll(&task);
+        own.yield_now(&task);
+        assert_eq!(times(), 2);
+    }
+
+    /// With two threads, every counted event is seen by the task, which runs only when woken.
+    #[test]
+    fn no_event_is_missed() {
+        const EVENTS: usize = 200_000;
+        let (own, events) = (CoalescingWaker::new(), Arc::new(AtomicUsize::new(0)));
+        let task = Waker::from(Arc::new(Unpark(std::thread::current())));
+        let sender = std::thread::spawn({
+            let (waker, events) = (Waker::from(own.clone()), events.clone());
+            move || {
+                for _ in 0..EVENTS {
+                    events.fetch_add(1, Ordering::Relaxed);
+                    waker.wake_by_ref();
+                }
+            }
+        });
+        let mut seen = 0;
+        while seen < EVENTS {
+            own.begin_poll(&task);
+            loop {
+                own.clear_wakeups();
+                seen = events.load(Ordering::Relaxed);
+                if own.try_park() {
+                    break;
+                }
+            }
+            if seen < EVENTS {
+                std::thread::park();
+            }
+        }
+        sender.join().unwrap();
+    }
+
+    struct Unpark(std::thread::Thread);
+
+    impl Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+}

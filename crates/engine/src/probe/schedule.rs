@@ -1,0 +1,589 @@
+//! Schedule and results of health checks, as a plain value without a clock.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use domain::model::{Endpoint, ServiceKey};
+use domain::naming::{Checker, ClusterMetadata, Replicated};
+
+/// Number of consecutive equal results that change the health of an instance (Nacos: `checkTimes`).
+const HEALTH_CHANGE_THRESHOLD: u8 = 3;
+/// Delay before the first check of an instance, in milliseconds. Up to [`INITIAL_JITTER_MS`] is added.
+const INITIAL_DELAY_MS: u64 = 2_000;
+/// Range of the jitter, in milliseconds. It depends on a hash of the instance, so that the first checks after startup
+/// are spread over time.
+const INITIAL_JITTER_MS: u64 = 5_000;
+/// Interval at which an instance is reconsidered while another node is responsible for it, in milliseconds.
+const OWNERSHIP_RECHECK_MS: u64 = 5_000;
+
+/// Identifies an instance.
+pub type InstanceKey = (ServiceKey, Endpoint);
+
+/// Why a check has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CheckFailure {
+    /// The connection was refused.
+    #[error("connection refused")]
+    Refused,
+    /// The connection attempt timed out, or the network reported an error.
+    #[error("no connection")]
+    NoConnection,
+    /// The host name could not be resolved.
+    #[error("host name not found")]
+    UnknownHost,
+    /// The instance accepted the connection, but did not respond in time, or not with HTTP.
+    #[error("no HTTP response")]
+    NoResponse,
+    /// The response has an unexpected status.
+    #[error("HTTP status {0}")]
+    Status(u16),
+}
+
+/// The most recent check of an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastCheck {
+    /// Time of the check, in milliseconds on the schedule's clock.
+    pub at_ms: u64,
+    /// Why the check failed; `None` if it passed.
+    pub failure: Option<CheckFailure>,
+    /// Number of consecutive failed checks.
+    pub failures: u32,
+}
+
+/// Result of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbeResult {
+    /// The instance responded as expected.
+    Well {
+        /// Response time, in milliseconds.
+        took_ms: u64,
+    },
+    /// The instance did not respond in time, or reported that it is busy.
+    Ill(CheckFailure),
+    /// The connection was refused, or the response was unexpected.
+    Dead(CheckFailure),
+    /// The check was skipped because the operator does not allow it. The health is unchanged.
+    Forbidden,
+    /// The check was skipped because too many name lookups are in progress. The health is unchanged.
+    Unasked,
+}
+
+/// A check that is due.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Probe {
+    /// The instance.
+    pub place: InstanceKey,
+    /// Port to contact.
+    pub port: u16,
+    /// Kind of check.
+    pub checker: Arc<Checker>,
+    /// Distinguishes this check from others of the same instance.
+    pub number: u64,
+}
+
+/// All persistent instances and the schedule of their checks.
+#[derive(Debug, Default)]
+pub struct ProbeSchedule {
+    clusters: BTreeMap<(ServiceKey, Arc<str>), Cluster>,
+    instances: BTreeMap<InstanceKey, CheckedInstance>,
+    /// Checks by due time and sequence number. An entry is stale if its instance has a different number.
+    due: BTreeMap<(u64, u64), InstanceKey>,
+    /// The last sequence number assigned.
+    newest: u64,
+    /// Number of clusters seen so far with a checker of type MYSQL, which is not supported.
+    pub mysql_seen: u64,
+}
+
+#[derive(Debug)]
+struct Cluster {
+    checker: Arc<Checker>,
+    /// Port for checks; `None` to use the instance's port.
+    port: Option<u16>,
+}
+
+#[derive(Debug)]
+struct CheckedInstance {
+    /// Health in the replicated state.
+    healthy: bool,
+    /// The last result, and how many consecutive checks had it.
+    equal: (bool, u8),
+    /// Moving average of the response time within the bounds of the checker, in milliseconds. It is also the interval
+    /// between checks.
+    normal_ms: u64,
+    /// Sequence number of the check that is due or in progress.
+    number: u64,
+    last: Option<LastCheck>,
+}
+
+impl CheckedInstance {
+    fn record(&mut self, at_ms: u64, found: ProbeResult) {
+        let failure = match found {
+            ProbeResult::Well { .. } => None,
+            ProbeResult::Ill(failure) | ProbeResult::Dead(failure) => Some(failure),
+            ProbeResult::Forbidden | ProbeResult::Unasked => return,
+        };
+        let before = self.last.map_or(0, |last| last.failures);
+        self.last = Some(LastCheck {
+            at_ms,
+            failure,
+            failures: failure.map_or(0, |_| before.saturating_add(1)),
+        });
+    }
+}
+
+/// Parameters of the interval between checks (Nacos `SwitchDomain.*HealthParams`).
+struct IntervalBounds {
+    least_ms: u64,
+    most_ms: u64,
+    /// Weight of the previous average, in percent.
+    inertia: u64,
+}
+
+impl IntervalBounds {
+    fn of(checker: &Checker) -> IntervalBounds {
+        match checker {
+            Checker::Http(_) => IntervalBounds {
+                least_ms: 500,
+                most_ms: 5_000,
+                inertia: 85,
+            },
+            Checker::Tcp | Checker::None | Checker::Mysql => IntervalBounds {
+                least_ms: 1_000,
+                most_ms: 5_000,
+                inertia: 75,
+            },
+        }
+    }
+
+    fn next(&self, normal_ms: u64, took_ms: u64) -> u64 {
+        let mixed = (normal_ms * self.inertia + took_ms.min(self.most_ms * 2) * (100 - self.inertia)) / 100;
+        mixed.clamp(self.least_ms, self.most_ms)
+    }
+}
+
+impl ProbeSchedule {
+    /// Applies a change of the replicated state.
+    pub fn apply_change(&mut self, now_ms: u64, change: &Replicated) {
+        match change {
+            Replicated::Cluster {
+                service,
+                cluster,
+                set,
+            } => {
+                self.set_cluster(service, cluster, set.as_ref());
+                self.schedule_cluster(now_ms, service, cluster);
+            }
+            Replicated::Instance {
+                service,
+                endpoint,
+                set,
+            } => {
+                let place = (service.clone(), endpoint.clone());
+                let Some(set) = set else {
+                    self.instances.remove(&place);
+                    return;
+                };
+                if let Some(known) = self.instances.get_mut(&place) {
+                    if set.healthy != known.healthy && set.healthy != known.equal.0 {
+                        // The health does not come from a check: the instance was registered again. Counting restarts.
+                        known.equal.1 = 0;
+                    }
+                    known.healthy = set.healthy;
+                    return;
+                }
+                let checked = CheckedInstance {
+                    healthy: set.healthy,
+                    equal: (set.healthy, 0),
+                    normal_ms: 0,
+                    number: 0,
+                    last: None,
+                };
+                self.instances.insert(place.clone(), checked);
+                self.schedule_first(now_ms, place);
+            }
+            Replicated::Service { .. } | Replicated::Override { .. } | Replicated::Copy { .. } => {}
+        }
+    }
+
+    /// Replaces all entries with the current replicated state.
+    pub fn replace_all(&mut self, now_ms: u64, rows: impl IntoIterator<Item = Replicated>) {
+        self.clusters.clear();
+        self.instances.clear();
+        self.due.clear();
+        for row in rows {
+            self.apply_change(now_ms, &row);
+        }
+    }
+
+    fn set_cluster(&mut self, service: &ServiceKey, cluster: &Arc<str>, set: Option<&ClusterMetadata>) {
+        let place = (service.clone(), Arc::clone(cluster));
+        let Some(set) = set else {
+            self.clusters.remove(&place);
+            return;
+        };
+        // The checker was validated before it was stored. If it still cannot be parsed, no checks are run.
+        let checker = Checker::parse(&set.checker).unwrap_or(Checker::None);
+        self.mysql_seen += u64::from(checker == Checker::Mysql);
+        let cluster = Cluster {
+            checker: Arc::new(checker),
+            port: (!set.use_instance_port).then_some(set.check_port),
+        };
+        self.clusters.insert(place, cluster);
+    }
+
+    /// Schedules checks after the settings of a cluster have changed, for instances that had none before.
+    fn schedule_cluster(&mut self, now_ms: u64, service: &ServiceKey, cluster: &Arc<str>) {
+        let first = Endpoint {
+            ip: "".into(),
+            port: 0,
+            cluster: "".into(),
+        };
+        let from = Bound::Included((service.clone(), first));
+        let of_service = self.instances.range((from, Bound::Unbounded));
+        let of_service = of_service.take_while(|((other, _), _)| other == service);
+        let of_cluster = of_service.filter(|((_, endpoint), _)| endpoint.cluster == *cluster);
+        let places: Vec<InstanceKey> = of_cluster.map(|(place, _)| place.clone()).collect();
+        for place in places {
+            self.schedule_first(now_ms, place);
+        }
+    }
+
+    fn schedule_first(&mut self, now_ms: u64, place: InstanceKey) {
+        let hash = xxhash_rust::xxh3::xxh3_64_with_seed(
+            place.1.ip.as_bytes(),
+            xxhash_rust::xxh3::xxh3_64_with_seed(place.0.as_bytes(), place.1.port.into()),
+        );
+        self.schedule_at(now_ms + INITIAL_DELAY_MS + hash % INITIAL_JITTER_MS, place);
+    }
+
+    /// Schedules the next check of an instance if its cluster has checks. This invalidates any other check of it.
+    fn schedule_at(&mut self, at_ms: u64, place: InstanceKey) {
+        let checker = self.checker_and_port(&place).0;
+        let Some(checked) = self.instances.get_mut(&place) else {
+            return;
+        };
+        self.newest += 1;
+        checked.number = self.newest;
+        if !matches!(*checker, Checker::None | Checker::Mysql) {
+            self.due.insert((at_ms, self.newest), place);
+        }
+    }
+
+    fn checker_and_port(&self, place: &InstanceKey) -> (Arc<Checker>, u16) {
+        let (service, endpoint) = place;
+        let cluster = (service.clone(), Arc::clone(&endpoint.cluster));
+        match self.clusters.get(&cluster) {
+            Some(cluster) => (
+                Arc::clone(&cluster.checker),
+                cluster.port.unwrap_or(endpoint.port),
+            ),
+            None => (Arc::default(), endpoint.port),
+        }
+    }
+
+    /// When the next check is due. It may turn out to be outdated by then.
+    pub fn next_due_ms(&self) -> Option<u64> {
+        self.due.keys().next().map(|(at_ms, _)| *at_ms)
+    }
+
+    /// Takes the next check that is due and belongs to a service that this node is responsible for.
+    pub fn take_due(&mut self, now_ms: u64, is_ours: impl Fn(&ServiceKey) -> bool) -> Option<Probe> {
+        loop {
+            let entry = self.due.first_entry()?;
+            if entry.key().0 > now_ms {
+                return None;
+            }
+            let ((_, number), place) = entry.remove_entry();
+            if self
+                .instances
+                .get(&place)
+                .is_none_or(|checked| checked.number != number)
+            {
+                continue;
+            }
+            if !is_ours(&place.0) {
+                if let Some(checked) = self.instances.get_mut(&place) {
+                    checked.equal.1 = 0;
+                    checked.last = None;
+                }
+                self.schedule_at(now_ms + OWNERSHIP_RECHECK_MS, place);
+                continue;
+            }
+            let (checker, port) = self.checker_and_port(&place);
+            return Some(Probe {
+                place,
+                port,
+                checker,
+                number,
+            });
+        }
+    }
+
+    /// Records the result of a check. Returns the new health if the replicated state has to change.
+    pub fn record_result(
+        &mut self,
+        now_ms: u64,
+        probe: Probe,
+        found: ProbeResult,
+    ) -> Option<(InstanceKey, bool)> {
+        let bounds = IntervalBounds::of(&probe.checker);
+        let checked = self.instances.get_mut(&probe.place)?;
+        if checked.number != probe.number {
+            return None;
+        }
+        let (well, took_ms) = match found {
+            ProbeResult::Well { took_ms } => (true, took_ms),
+            ProbeResult::Ill(_) => (false, checked.normal_ms * 2),
+            ProbeResult::Dead(_) | ProbeResult::Forbidden | ProbeResult::Unasked => (false, bounds.most_ms),
+        };
+        checked.record(now_ms, found);
+        checked.normal_ms = bounds.next(checked.normal_ms, took_ms);
+        let asked = !matches!(found, ProbeResult::Forbidden | ProbeResult::Unasked);
+        if !asked {
+            checked.normal_ms = bounds.most_ms;
+        } else if checked.equal.0 == well {
+            checked.equal.1 = checked.equal.1.saturating_add(1);
+        } else {
+            checked.equal = (well, 1);
+        }
+        let sure = checked.equal.1 >= HEALTH_CHANGE_THRESHOLD || matches!(found, ProbeResult::Dead(_));
+        let is_change = sure && asked && checked.healthy != well;
+        let at_ms = now_ms + checked.normal_ms;
+        self.schedule_at(at_ms, probe.place.clone());
+        // Returned with every later result until the replicated state has changed, because a proposal may fail.
+        is_change.then_some((probe.place, well))
+    }
+
+    /// The last check of an instance, if this node ran it and no other node has become responsible since.
+    pub fn last_check(&self, place: &InstanceKey) -> Option<LastCheck> {
+        self.instances.get(place)?.last
+    }
+
+    /// Number of known instances.
+    pub fn len(&self) -> usize {
+        self.instances.len()
+    }
+
+    /// True if no instance is known.
+    pub fn is_empty(&self) -> bool {
+        self.instances.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use domain::model::NamespaceId;
+    use domain::naming::StoredInstance;
+
+    const ILL: ProbeResult = ProbeResult::Ill(CheckFailure::NoConnection);
+    const DEAD: ProbeResult = ProbeResult::Dead(CheckFailure::Refused);
+
+    fn service() -> ServiceKey {
+        ServiceKey::new(&NamespaceId::default(), "g", "s")
+    }
+
+    fn instance(port: u16, healthy: Option<bool>) -> Replicated {
+        Replicated::Instance {
+            service: service(),
+            endpoint: Endpoint::new("10.0.0.1", port, "c"),
+            set: healthy.map(|healthy| StoredInstance {
+                instance: Arc::default(),
+                healthy,
+            }),
+        }
+    }
+
+    fn cluster(checker: &str, port: Option<u16>) -> Replicated {
+        Replicated::Cluster {
+            service: service(),
+            cluster: "c".into(),
+            set: Some(ClusterMetadata {
+                check_port: port.unwrap_or_default(),
+                use_instance_port: port.is_none(),
+                checker: checker.into(),
+                metadata: Default::default(),
+            }),
+        }
+    }
+
+    /// The next check, whenever it is due.
+    fn next(plan: &mut ProbeSchedule) -> (u64, Probe) {
+        let at_ms = plan.next_due_ms().expect("something is due");
+        (at_ms, plan.take_due(at_ms, |_| true).expect("it is due"))
+    }
+
+    fn is_change(plan: &mut ProbeSchedule, found: ProbeResult) -> Option<bool> {
+        let (at_ms, probe) = next(plan);
+        let is_change = plan.record_result(at_ms, probe, found);
+        is_change.map(|(_, healthy)| healthy)
+    }
+
+    #[test]
+    fn three_equal_results_change_health_until_replicated() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance(1, Some(true)));
+        let (at_ms, probe) = next(&mut plan);
+        assert!(
+            (INITIAL_DELAY_MS..INITIAL_DELAY_MS + INITIAL_JITTER_MS).contains(&at_ms),
+            "{at_ms}"
+        );
+        assert_eq!((probe.port, &*probe.checker), (1, &Checker::Tcp));
+        assert_eq!(plan.next_due_ms(), None, "one at a time");
+        assert_eq!(plan.record_result(at_ms, probe, ILL), None);
+        let well = ProbeResult::Well { took_ms: 3 };
+        assert_eq!(is_change(&mut plan, well), None);
+        for _ in 0..2 {
+            assert_eq!(is_change(&mut plan, ILL), None);
+        }
+        assert_eq!(is_change(&mut plan, ILL), Some(false));
+        assert_eq!(is_change(&mut plan, ILL), Some(false), "the proposal was lost");
+        plan.apply_change(1, &instance(1, Some(false)));
+        assert_eq!(is_change(&mut plan, ILL), None);
+        for _ in 0..2 {
+            assert_eq!(is_change(&mut plan, well), None);
+        }
+        assert_eq!(is_change(&mut plan, well), Some(true));
+    }
+
+    #[test]
+    fn refused_connection_fails_immediately_and_forbidden_check_is_ignored() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance(1, Some(true)));
+        for _ in 0..5 {
+            assert_eq!(is_change(&mut plan, ProbeResult::Forbidden), None);
+            assert_eq!(is_change(&mut plan, ProbeResult::Unasked), None);
+        }
+        assert_eq!(is_change(&mut plan, DEAD), Some(false));
+        plan.apply_change(0, &instance(1, Some(false)));
+        assert_eq!(is_change(&mut plan, DEAD), None);
+    }
+
+    #[test]
+    fn last_check_reports_consecutive_failures() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance(1, Some(true)));
+        let last = |plan: &ProbeSchedule| {
+            let last = plan.last_check(&(service(), Endpoint::new("10.0.0.1", 1, "c")))?;
+            Some((last.failure, last.failures))
+        };
+        assert_eq!(last(&plan), None);
+        let refused = Some(CheckFailure::Refused);
+        for (found, told) in [
+            (ILL, (Some(CheckFailure::NoConnection), 1)),
+            (DEAD, (refused, 2)),
+            (ProbeResult::Forbidden, (refused, 2)),
+            (ProbeResult::Well { took_ms: 1 }, (None, 0)),
+            (DEAD, (refused, 1)),
+        ] {
+            let _change = is_change(&mut plan, found);
+            assert_eq!(last(&plan), Some(told), "{found:?}");
+        }
+        let due_ms = plan.next_due_ms().expect("the next");
+        assert_eq!(plan.take_due(due_ms, |_| false), None);
+        assert_eq!(last(&plan), None, "another node knows newer ones");
+    }
+
+    #[test]
+    fn reregistration_resets_result_count() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance(1, Some(true)));
+        for result in [None, None, Some(false)] {
+            assert_eq!(is_change(&mut plan, ILL), result);
+        }
+        plan.apply_change(1, &instance(1, Some(false)));
+        plan.apply_change(2, &instance(1, Some(true)));
+        for result in [None, None, Some(false)] {
+            assert_eq!(is_change(&mut plan, ILL), result);
+        }
+    }
+
+    #[test]
+    fn interval_tracks_response_time_within_bounds() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance(1, Some(true)));
+        let gap = |plan: &mut ProbeSchedule, found| {
+            let (at_ms, probe) = next(plan);
+            drop(plan.record_result(at_ms, probe, found));
+            plan.next_due_ms().expect("the next") - at_ms
+        };
+        let quick = ProbeResult::Well { took_ms: 1 };
+        assert_eq!(gap(&mut plan, quick), 1_000);
+        let grown: Vec<u64> = (0..20).map(|_| gap(&mut plan, DEAD)).collect();
+        assert!(grown.is_sorted() && grown[0] > 1_000, "{grown:?}");
+        assert!(grown[19] > 4_900 && grown[19] <= 5_000, "{grown:?}");
+        assert!(gap(&mut plan, quick) < 5_000);
+        plan.apply_change(0, &cluster("{\"type\":\"HTTP\"}", None));
+        let least = (0..20).map(|_| gap(&mut plan, quick)).min();
+        assert_eq!(least, Some(500));
+    }
+
+    #[test]
+    fn cluster_settings_select_checker_and_port() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &cluster("{\"type\":\"NONE\"}", None));
+        plan.apply_change(0, &instance(1, Some(true)));
+        assert_eq!(plan.next_due_ms(), None, "somebody tells");
+        plan.apply_change(0, &cluster("{\"type\":\"HTTP\",\"path\":\"/up\"}", Some(99)));
+        let (at_ms, probe) = next(&mut plan);
+        assert_eq!(probe.port, 99);
+        assert!(matches!(&*probe.checker, Checker::Http(check) if &*check.path == "/up"));
+        // The settings change during the check, so its result must be ignored.
+        plan.apply_change(at_ms, &cluster("{\"type\":\"MYSQL\"}", None));
+        assert_eq!(plan.record_result(at_ms, probe, DEAD), None);
+        assert_eq!((plan.next_due_ms(), plan.mysql_seen), (None, 1));
+        let gone = Replicated::Cluster {
+            service: service(),
+            cluster: "c".into(),
+            set: None,
+        };
+        plan.apply_change(at_ms, &gone);
+        assert_eq!(*next(&mut plan).1.checker, Checker::Tcp);
+    }
+
+    #[test]
+    fn removed_and_unowned_instances_are_not_checked() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &instance(1, Some(true)));
+        let far_ms = INITIAL_DELAY_MS + INITIAL_JITTER_MS;
+        assert_eq!(plan.take_due(far_ms, |_| false), None);
+        assert_eq!(plan.next_due_ms(), Some(far_ms + OWNERSHIP_RECHECK_MS));
+        let probe = plan
+            .take_due(far_ms + OWNERSHIP_RECHECK_MS, |_| true)
+            .expect("now ours");
+        plan.apply_change(0, &instance(1, None));
+        assert_eq!(plan.record_result(far_ms, probe, DEAD), None);
+        plan.apply_change(0, &instance(2, Some(true)));
+        plan.apply_change(0, &instance(2, None));
+        assert_eq!(plan.take_due(u64::MAX / 2, |_| true), None);
+        assert!(plan.is_empty());
+    }
+
+    #[test]
+    fn snapshot_replaces_all_entries() {
+        let mut plan = ProbeSchedule::default();
+        plan.apply_change(0, &cluster("{\"type\":\"NONE\"}", None));
+        plan.apply_change(0, &instance(1, Some(true)));
+        plan.replace_all(10, [instance(2, Some(true))]);
+        assert_eq!(next(&mut plan).1.port, 2);
+        assert_eq!(plan.len(), 1);
+    }
+
+    #[test]
+    fn first_checks_are_spread() {
+        let mut plan = ProbeSchedule::default();
+        for port in 0..1_000 {
+            plan.apply_change(0, &instance(port, Some(true)));
+        }
+        let mut by_second = [0; 5];
+        while let Some(at_ms) = plan.next_due_ms() {
+            drop(plan.take_due(at_ms, |_| true));
+            by_second[usize::try_from((at_ms - INITIAL_DELAY_MS) / 1_000).expect("small")] += 1;
+        }
+        assert!(
+            by_second.iter().all(|count| (120..280).contains(count)),
+            "{by_second:?}"
+        );
+    }
+}

@@ -1,0 +1,196 @@
+//! Notifies clients that have connected but not yet registered their listeners. Until they do, they are notified of
+//! every config in their namespace that changes or has changed shortly before.
+//!
+//! This is needed for the Rust SDK (0.8.3): after a lost connection it sends its list of configs only with its next
+//! comparison, a minute later. The node that knew the list may be down. The SDK ignores notifications for configs that
+//! it does not listen to.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::config::ConfigPush;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::seeded::{self, Bug};
+
+/// Maximum number of remembered changes. Above it the oldest are dropped; clients then detect them at their next
+/// comparison.
+const CHANGES_MAX: usize = 1_024;
+
+/// Clients are notified of changes up to this long before they connected. It is the longest time for which they are
+/// disconnected when their node fails.
+const LOOKBACK_WINDOW: Duration = Duration::from_secs(60);
+
+/// The most recently changed configs, in order. Does not read the clock.
+#[derive(Debug, Default)]
+pub(super) struct RecentChanges {
+    changes: VecDeque<(Instant, ConfigKey)>,
+    /// Total number of changes recorded so far, which is also the sequence number of the last one in `changes`.
+    noted: u64,
+}
+
+impl RecentChanges {
+    /// Records a change.
+    pub(super) fn record(&mut self, key: ConfigKey, now: Instant) {
+        if self.changes.len() >= CHANGES_MAX {
+            self.changes.pop_front();
+        }
+        self.changes.push_back((now, key));
+        self.noted += 1;
+    }
+
+    /// Sequence number of the last change.
+    pub(super) fn last_sequence(&self) -> u64 {
+        self.noted
+    }
+
+    /// The remembered configs that changed after this sequence number and not before `since`. The newest come first; a
+    /// config may occur twice.
+    fn after(&self, number: u64, since: Option<Instant>) -> impl Iterator<Item = &ConfigKey> {
+        let count = usize::try_from(self.noted.saturating_sub(number)).unwrap_or(usize::MAX);
+        let newest = self.changes.iter().rev().take(count);
+        newest
+            .take_while(move |(at, _)| since.is_none_or(|since| *at >= since))
+            .map(|(_, key)| key)
+    }
+}
+
+/// A client that has not registered its listeners yet.
+#[derive(Debug)]
+pub struct NewClient {
+    push: Arc<ConfigPush>,
+    namespace: NamespaceId,
+    /// Sequence number of the last change that was processed.
+    looked_at: u64,
+    /// The first call of [`NewClient::changes`] ignores changes before this time.
+    since: Option<Instant>,
+    /// Sequence number of the last change that new clients must be notified of.
+    last_change: watch::Receiver<u64>,
+}
+
+impl NewClient {
+    pub(super) fn new(
+        push: Arc<ConfigPush>,
+        namespace: NamespaceId,
+        last_change: watch::Receiver<u64>,
+        now: Instant,
+    ) -> NewClient {
+        NewClient {
+            push,
+            namespace,
+            looked_at: 0,
+            since: now.checked_sub(LOOKBACK_WINDOW),
+            last_change,
+        }
+    }
+
+    /// Waits for changes in the client's namespace and returns them. The first call also returns those from shortly
+    /// before the client connected.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped: changes are taken in the poll that returns them.
+    pub async fn changes(&mut self) -> Vec<ConfigKey> {
+        loop {
+            let changes = self.take();
+            if !changes.is_empty() && !seeded::has(Bug::NeverNotified) {
+                return changes;
+            }
+            if self.last_change.changed().await.is_err() {
+                // Cannot happen: `push` holds the sender.
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    fn take(&mut self) -> Vec<ConfigKey> {
+        let shared = self.push.lock();
+        let changes = shared.recent.after(self.looked_at, self.since.take());
+        let mut changes: Vec<_> = changes
+            .filter(|key| key.namespace() == self.namespace.as_str())
+            .cloned()
+            .collect();
+        self.looked_at = shared.recent.last_sequence();
+        drop(shared);
+        changes.sort_unstable();
+        changes.dedup();
+        changes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft::Index;
+
+    use super::*;
+    use crate::clock;
+    use domain::config::Versions;
+    use domain::state::Event;
+
+    fn key(namespace: &str, name: &str) -> ConfigKey {
+        ConfigKey::new(&NamespaceId::new(namespace), "g", name)
+    }
+
+    fn change(push: &Arc<ConfigPush>, namespace: &str, name: &str) {
+        push.on_change(vec![Event::ConfigChanged {
+            key: key(namespace, name),
+            index: Index(1),
+            before: Versions::default(),
+            after: Versions::default(),
+        }]);
+    }
+
+    async fn notified(push: &Arc<ConfigPush>, newcomer: &mut NewClient) -> Option<Vec<String>> {
+        let changes = tokio::select! {
+            changes = tokio::time::timeout(Duration::from_secs(1), newcomer.changes()) => changes.ok()?,
+            () = Arc::clone(push).run() => unreachable!("the pusher does not end"),
+        };
+        Some(changes.iter().map(|key| key.data_id().to_owned()).collect())
+    }
+
+    fn names(names: &[&str]) -> Option<Vec<String>> {
+        Some(names.iter().map(|name| (*name).to_owned()).collect())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn new_client_is_notified_of_recent_changes_in_its_namespace() {
+        let push = ConfigPush::new(Arc::default());
+        change(&push, "dev", "old");
+        tokio::time::advance(LOOKBACK_WINDOW / 2).await;
+        change(&push, "dev", "lately");
+        change(&push, "other", "foreign");
+        tokio::time::advance(LOOKBACK_WINDOW / 2 + Duration::from_secs(1)).await;
+        let mut newcomer = push.register_new_client("dev");
+        assert_eq!(notified(&push, &mut newcomer).await, names(&["lately"]));
+        assert_eq!(notified(&push, &mut newcomer).await, None);
+        for name in ["b", "a", "b"] {
+            change(&push, "dev", name);
+        }
+        change(&push, "other", "foreign");
+        assert_eq!(notified(&push, &mut newcomer).await, names(&["a", "b"]));
+        change(&push, "other", "foreign");
+        assert_eq!(notified(&push, &mut newcomer).await, None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unwatched_changes_wake_no_client_and_are_bounded() {
+        let push = ConfigPush::new(Arc::default());
+        for number in 0..2 * CHANGES_MAX {
+            change(&push, "dev", &format!("{number:05}"));
+        }
+        let mut newcomer = push.register_new_client("dev");
+        let notified = notified(&push, &mut newcomer).await.expect("changes");
+        assert_eq!(notified.len(), CHANGES_MAX);
+        assert_eq!(notified.first(), Some(&format!("{CHANGES_MAX:05}")), "the newest");
+        assert_eq!(push.lock().recent.changes.len(), CHANGES_MAX);
+        let now = clock::now();
+        push.lock().recent.record(key("dev", "x"), now);
+        assert_eq!(
+            push.lock().recent.after(0, Some(now)).count(),
+            CHANGES_MAX,
+            "all at one moment"
+        );
+    }
+}

@@ -1,0 +1,374 @@
+//! Settings of the LDAP directory.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use super::{GroupRoles, StoredSecret, group_roles, parse_or_report, parse_r_nacos_role, stored_secret};
+use crate::settings::{Sources, value};
+
+const ENABLE: &str = "RNACOS_LDAP_ENABLE";
+const URL: &str = "RNACOS_LDAP_URL";
+const STARTTLS: &str = "RNACOS_LDAP_STARTTLS";
+const CA_FILE: &str = "RNACOS_LDAP_CA_FILE";
+const BIND_DN: &str = "RNACOS_LDAP_BIND_DN";
+const BIND_PASSWORD: &str = "RNACOS_LDAP_BIND_PASSWORD";
+const BIND_PASSWORD_FILE: &str = "RNACOS_LDAP_BIND_PASSWORD_FILE";
+const USER_BASE_DN: &str = "RNACOS_LDAP_USER_BASE_DN";
+const USER_FILTER: &str = "RNACOS_LDAP_USER_FILTER";
+const USER_DN: &str = "RNACOS_LDAP_USER_DN";
+const GROUP_BASE_DN: &str = "RNACOS_LDAP_GROUP_BASE_DN";
+const GROUP_FILTER: &str = "RNACOS_LDAP_GROUP_FILTER";
+const ROLES: &str = "RNACOS_LDAP_ROLES";
+const DEVELOPERS: &str = "RNACOS_LDAP_USER_DEVELOPER_GROUP";
+const MANAGERS: &str = "RNACOS_LDAP_USER_ADMIN_GROUP";
+const DEFAULT_ROLE: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
+
+/// The LDAP directory, and how to look up users and their groups in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ldap {
+    /// The LDAP servers. All have the same accounts; they are tried in this order.
+    pub urls: Vec<LdapUrl>,
+    /// Whether connections without TLS are upgraded before anything is sent.
+    pub starttls: bool,
+    /// PEM file with the CA certificates for verifying the servers; defaults to the system trust store.
+    pub authorities: Option<PathBuf>,
+    /// How users are authenticated.
+    pub login: LdapLogin,
+    /// Base DN for users.
+    pub user_base: String,
+    /// Base DN for groups.
+    pub group_base: Option<String>,
+    /// Filter that finds the groups of a member, whose DN replaces `%s`. Without it, groups are read from the
+    /// `memberOf` attribute.
+    pub group_filter: Option<String>,
+    /// Roles by group: the full DN, or the `cn` of a group directly below `group_base`.
+    pub roles: GroupRoles,
+}
+
+/// How users are authenticated against the LDAP directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LdapLogin {
+    /// A service account searches for the user's entry, and the user then binds.
+    Search {
+        /// DN of the service account.
+        dn: String,
+        /// Password of the service account.
+        password: StoredSecret,
+        /// Filter that finds the user, whose name replaces `%s`.
+        filter: String,
+    },
+    /// The user binds with a DN that is built from the user name.
+    Direct {
+        /// DN templates, tried in order; the user name replaces `%s`.
+        dns: Vec<String>,
+        /// Filter that the entry must match; the name replaces `%s`.
+        filter: Option<String>,
+    },
+}
+
+/// Address of an LDAP server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LdapUrl {
+    /// Whether the connection begins with TLS.
+    pub is_tls: bool,
+    /// Name or address; IPv6 addresses in brackets.
+    pub host: String,
+    /// Port.
+    pub port: u16,
+}
+
+impl fmt::Display for LdapUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scheme = if self.is_tls { "ldaps" } else { "ldap" };
+        write!(f, "{scheme}://{}:{}", self.host, self.port)
+    }
+}
+
+impl Ldap {
+    /// The settings that determine user identities, as a comparable string.
+    pub(super) fn identity_rules(&self) -> String {
+        let login = match &self.login {
+            LdapLogin::Search { filter, .. } => ("", Some(filter)),
+            // Nodes of version 0.3 have only `cn=…` as their default, and must produce the same string.
+            LdapLogin::Direct { dns, filter } => {
+                (dns.iter().min().map_or("", String::as_str), filter.as_ref())
+            }
+        };
+        let groups = (&self.group_base, &self.group_filter);
+        let roles: Vec<_> = self.roles.groups().collect();
+        format!(
+            "{:?}",
+            (login, &self.user_base, groups, roles, &self.roles.of_all)
+        )
+    }
+
+    /// Returns a warning if passwords are sent in plaintext.
+    pub fn exposure_warning(&self) -> Option<String> {
+        let url = self.urls.iter().find(|url| !url.is_tls && !self.starttls)?;
+        Some(format!(
+            "passwords are sent to the LDAP server {url} in plaintext: use ldaps://, or set {STARTTLS}=true"
+        ))
+    }
+}
+
+/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
+struct RawLdapSettings {
+    is_off: bool,
+    url: Option<String>,
+    starttls: Option<String>,
+    ca_file: Option<String>,
+    bind_dn: Option<String>,
+    password: Option<StoredSecret>,
+    user_base: Option<String>,
+    user_filter: Option<String>,
+    user_dn: Option<String>,
+    group_base: Option<String>,
+    group_filter: Option<String>,
+    roles: Option<String>,
+    developers: Option<String>,
+    managers: Option<String>,
+    default_role: Option<String>,
+}
+
+impl RawLdapSettings {
+    fn take(sources: &mut Sources) -> RawLdapSettings {
+        let enabled = sources.take_optional(ENABLE, value::boolean);
+        let password = stored_secret(sources, BIND_PASSWORD, BIND_PASSWORD_FILE);
+        let mut text = |name| sources.take_optional(name, value::text);
+        let texts = RawLdapSettings {
+            is_off: enabled == Some(false),
+            url: text(URL),
+            starttls: text(STARTTLS),
+            ca_file: text(CA_FILE),
+            bind_dn: text(BIND_DN),
+            password,
+            user_base: text(USER_BASE_DN),
+            user_filter: text(USER_FILTER),
+            user_dn: text(USER_DN),
+            group_base: text(GROUP_BASE_DN),
+            group_filter: text(GROUP_FILTER),
+            roles: text(ROLES),
+            developers: text(DEVELOPERS),
+            managers: text(MANAGERS),
+            default_role: text(DEFAULT_ROLE),
+        };
+        if enabled == Some(true) && texts.url.is_none() {
+            sources.report_error(URL, "the URL of the LDAP server is missing");
+        }
+        texts
+    }
+
+    /// Returns a setting that has no effect without the LDAP URL. The r-nacos variables do not count: they have no
+    /// effect there either.
+    fn orphaned_setting(&self) -> Option<&'static str> {
+        let given = [
+            (BIND_DN, self.bind_dn.is_some()),
+            (BIND_PASSWORD, self.password.is_some()),
+            (USER_DN, self.user_dn.is_some()),
+            (GROUP_BASE_DN, self.group_base.is_some()),
+            (GROUP_FILTER, self.group_filter.is_some()),
+            (ROLES, self.roles.is_some()),
+        ];
+        given
+            .into_iter()
+            .find_map(|(name, is_given)| is_given.then_some(name))
+    }
+}
+
+/// Reads the LDAP settings. `None` if LDAP is not configured.
+pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
+    let texts = RawLdapSettings::take(sources);
+    if texts.is_off {
+        return None;
+    }
+    let Some(url) = &texts.url else {
+        if let Some(name) = texts.orphaned_setting() {
+            sources.report_error(URL, &format!("required when {name} is set"));
+        }
+        return None;
+    };
+    let urls = parse_or_report(sources, URL, url, urls).unwrap_or_default();
+    let starttls = texts.starttls.as_deref();
+    let starttls = starttls.and_then(|text| parse_or_report(sources, STARTTLS, text, value::boolean));
+    let starttls = starttls.unwrap_or(false);
+    if starttls && urls.iter().any(|url| url.is_tls) {
+        sources.report_error(
+            STARTTLS,
+            "ldaps:// connections already use TLS: use ldap://, or remove this setting",
+        );
+    }
+    let is_clear = |url: &LdapUrl| !url.is_tls && !starttls;
+    if texts.ca_file.is_some() && urls.iter().any(is_clear) {
+        sources.report_error(
+            CA_FILE,
+            "the LDAP connection does not use TLS: use ldaps://, or set RNACOS_LDAP_STARTTLS=true",
+        );
+    }
+    let Some(user_base) = texts.user_base.clone() else {
+        sources.report_error(USER_BASE_DN, "the base DN for users is missing");
+        return None;
+    };
+    Some(Ldap {
+        urls,
+        starttls,
+        authorities: texts.ca_file.as_ref().map(PathBuf::from),
+        login: login(sources, &texts, &user_base)?,
+        roles: roles(sources, &texts)?,
+        group_filter: group_filter(sources, &texts),
+        group_base: texts.group_base,
+        user_base,
+    })
+}
+
+fn login(sources: &mut Sources, texts: &RawLdapSettings, user_base: &str) -> Option<LdapLogin> {
+    let filter = texts.user_filter.as_deref();
+    let filter = match filter {
+        Some(text) => Some(parse_or_report(sources, USER_FILTER, text, filter_with_name)?),
+        None => None,
+    };
+    match (&texts.bind_dn, &texts.password) {
+        (Some(dn), Some(password)) => {
+            if texts.user_dn.is_some() {
+                sources.report_error(
+                    USER_DN,
+                    "conflicts with RNACOS_LDAP_BIND_DN, which is used to search for the user: remove one of them",
+                );
+            }
+            Some(LdapLogin::Search {
+                dn: dn.clone(),
+                password: password.clone(),
+                filter: filter.unwrap_or_else(|| "(uid=%s)".to_owned()),
+            })
+        }
+        (None, None) => {
+            let Some(dn) = &texts.user_dn else {
+                // r-nacos binds with `uid` since version 0.7.9, and with `cn` before.
+                let mut dns = ["cn", "uid"]
+                    .map(|name| format!("{name}=%s,{user_base}"))
+                    .to_vec();
+                if filter
+                    .as_ref()
+                    .is_some_and(|filter| filter.to_ascii_lowercase().contains("(uid=%s)"))
+                {
+                    dns.reverse();
+                }
+                return Some(LdapLogin::Direct { dns, filter });
+            };
+            let dn = parse_or_report(sources, USER_DN, dn, |text| {
+                let expected = "expected a DN with %s in place of the username";
+                let has_name = text.contains("=%s");
+                has_name
+                    .then(|| text.to_owned())
+                    .ok_or_else(|| expected.to_owned())
+            })?;
+            Some(LdapLogin::Direct {
+                dns: vec![dn],
+                filter,
+            })
+        }
+        (Some(_), None) => {
+            let expected =
+                format!("{BIND_DN} requires a password, in this setting or in {BIND_PASSWORD_FILE}");
+            sources.report_error(BIND_PASSWORD, &expected);
+            None
+        }
+        (None, Some(_)) => {
+            sources.report_error(BIND_DN, "required when a bind password is set");
+            None
+        }
+    }
+}
+
+fn group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String> {
+    let filter = parse_or_report(
+        sources,
+        GROUP_FILTER,
+        texts.group_filter.as_deref()?,
+        filter_with_name,
+    );
+    if texts.group_base.is_none() {
+        sources.report_error(GROUP_BASE_DN, "required when RNACOS_LDAP_GROUP_FILTER is set");
+    }
+    filter
+}
+
+fn roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
+    let mut roles = match &texts.roles {
+        Some(text) => parse_or_report(sources, ROLES, text, group_roles)?,
+        None => GroupRoles::default(),
+    };
+    roles.add(
+        domain::access::ADMINISTRATOR,
+        texts.managers.as_deref().unwrap_or_default(),
+    );
+    roles.add("developer", texts.developers.as_deref().unwrap_or_default());
+    if let Some(text) = &texts.default_role {
+        roles.of_all = Some(parse_or_report(sources, DEFAULT_ROLE, text, parse_r_nacos_role)?);
+    }
+    let bare = roles.groups().find(|(_, group)| !group.contains('='));
+    if let Some((_, group)) = bare.filter(|_| texts.group_base.is_none()) {
+        // Otherwise a group with this name anywhere in the directory would match, including one that another user can
+        // create.
+        let expected = format!(
+            "required because group {group} is not a full DN: set this to the parent DN of the group, or use its \
+             full DN"
+        );
+        sources.report_error(GROUP_BASE_DN, &expected);
+    }
+    Some(roles)
+}
+
+/// Parses URLs separated by commas or spaces.
+fn urls(text: &str) -> value::Parsed<Vec<LdapUrl>> {
+    let each = text.split([',', ' ']).filter(|text| !text.is_empty());
+    let urls: Vec<LdapUrl> = each.map(url).collect::<Result<_, _>>()?;
+    if urls.is_empty() {
+        Err(expected_url())
+    } else {
+        Ok(urls)
+    }
+}
+
+fn expected_url() -> String {
+    "expected one or more comma-separated URLs such as ldaps://ldap.example.com".to_owned()
+}
+
+fn url(text: &str) -> value::Parsed<LdapUrl> {
+    let (scheme, rest) = text.split_once("://").ok_or_else(expected_url)?;
+    let is_tls = match scheme.to_ascii_lowercase().as_str() {
+        "ldap" => false,
+        "ldaps" => true,
+        _ => return Err(expected_url()),
+    };
+    let authority = rest.strip_suffix('/').unwrap_or(rest);
+    let has_port = authority
+        .rsplit_once(':')
+        .is_some_and(|(host, _)| !host.contains(':') || host.ends_with(']'));
+    let with_port = match (has_port, is_tls) {
+        (true, _) => authority.to_owned(),
+        (false, true) => format!("{authority}:636"),
+        (false, false) => format!("{authority}:389"),
+    };
+    let with_port = value::host_port(&with_port).map_err(|_| expected_url())?;
+    let (host, port) = with_port.rsplit_once(':').ok_or_else(expected_url)?;
+    if host.contains(['@', '?', '%']) {
+        return Err(expected_url());
+    }
+    Ok(LdapUrl {
+        is_tls,
+        host: host.to_owned(),
+        port: port.parse().map_err(|_| expected_url())?,
+    })
+}
+
+/// Parses a search filter, which must contain `%s`. Otherwise it would find the same entry for every name.
+fn filter_with_name(text: &str) -> value::Parsed<String> {
+    let opened = text.matches('(').count();
+    let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();
+    if !is_filter || !text.contains("=%s") {
+        return Err(
+            "expected a filter in parentheses with %s in place of the name, such as (uid=%s)".to_owned(),
+        );
+    }
+    Ok(text.to_owned())
+}

@@ -1,0 +1,119 @@
+//! The r-nacos variables for a plain OAuth 2 identity provider. As in r-nacos, they apply only if OAuth 2 is enabled.
+
+use super::oidc::{Oidc, Provider, address, callback};
+use super::{GroupRoles, Secret, StoredSecret, parse_or_report, parse_r_nacos_role};
+use crate::settings::{Sources, value};
+
+pub(super) const ENABLE: &str = "RNACOS_OAUTH2_ENABLE";
+const CLIENT_ID: &str = "RNACOS_OAUTH2_CLIENT_ID";
+const CLIENT_SECRET: &str = "RNACOS_OAUTH2_CLIENT_SECRET";
+const REDIRECT_URI: &str = "RNACOS_OAUTH2_REDIRECT_URI";
+const SERVER_URL: &str = "RNACOS_OAUTH2_SERVER_URL";
+const AUTHORIZATION_URL: &str = "RNACOS_OAUTH2_AUTHORIZATION_URL";
+const TOKEN_URL: &str = "RNACOS_OAUTH2_TOKEN_URL";
+const USERINFO_URL: &str = "RNACOS_OAUTH2_USERINFO_URL";
+const SCOPES: &str = "RNACOS_OAUTH2_SCOPES";
+const USERNAME_CLAIM: &str = "RNACOS_OAUTH2_USERNAME_CLAIM_NAME";
+const NICKNAME_CLAIM: &str = "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME";
+const DEFAULT_ROLE: &str = "RNACOS_OAUTH2_USER_DEFAULT_ROLE";
+const BUTTON: &str = "RNACOS_OAUTH2_BUTTON";
+
+/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
+struct RawOauth2Settings {
+    client_id: Option<String>,
+    client_secret: Option<Secret>,
+    redirect_uri: Option<String>,
+    server: Option<String>,
+    authorization: Option<String>,
+    token: Option<String>,
+    user_info: Option<String>,
+    scopes: Option<String>,
+    username_claim: Option<String>,
+    nickname_claim: Option<String>,
+    default_role: Option<String>,
+    button: Option<String>,
+}
+
+impl RawOauth2Settings {
+    fn take(sources: &mut Sources) -> RawOauth2Settings {
+        let client_secret = sources.take_secret(CLIENT_SECRET, |text| Ok(Secret::new(text.to_owned())));
+        let mut text = |name| sources.take_optional(name, value::text);
+        RawOauth2Settings {
+            client_id: text(CLIENT_ID),
+            client_secret,
+            redirect_uri: text(REDIRECT_URI),
+            server: text(SERVER_URL),
+            authorization: text(AUTHORIZATION_URL),
+            token: text(TOKEN_URL),
+            user_info: text(USERINFO_URL),
+            scopes: text(SCOPES),
+            username_claim: text(USERNAME_CLAIM),
+            nickname_claim: text(NICKNAME_CLAIM),
+            default_role: text(DEFAULT_ROLE),
+            button: text(BUTTON),
+        }
+    }
+
+    /// A provider endpoint: the configured URL, or the default path on the provider's server.
+    fn address(
+        &self,
+        sources: &mut Sources,
+        name: &'static str,
+        given: Option<&String>,
+        path: &str,
+    ) -> Option<String> {
+        let server = self.server.as_deref().map(|server| server.trim_end_matches('/'));
+        let Some(text) = given.cloned().or_else(|| Some(format!("{}{path}", server?))) else {
+            sources.report_error(name, &format!("required when {SERVER_URL} is not set"));
+            return None;
+        };
+        let name = if given.is_some() { name } else { SERVER_URL };
+        parse_or_report(sources, name, &text, address)
+    }
+}
+
+/// Reads the OAuth 2 settings. `None` if OAuth 2 is disabled, or if settings are missing, which prevents startup.
+pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
+    let is_on = sources.take(ENABLE, value::boolean, || false);
+    let texts = RawOauth2Settings::take(sources);
+    if !is_on {
+        return None;
+    }
+    for name in [CLIENT_ID, CLIENT_SECRET, REDIRECT_URI] {
+        if !sources.has(name) {
+            sources.report_error(name, &format!("required by {ENABLE}"));
+        }
+    }
+    let authorization = texts.address(
+        sources,
+        AUTHORIZATION_URL,
+        texts.authorization.as_ref(),
+        "/oauth/authorize",
+    );
+    let token = texts.address(sources, TOKEN_URL, texts.token.as_ref(), "/oauth/token");
+    let user_info = texts.address(sources, USERINFO_URL, texts.user_info.as_ref(), "/oauth/userinfo");
+    let redirect_url = parse_or_report(sources, REDIRECT_URI, texts.redirect_uri.as_deref()?, callback);
+    let mut roles = GroupRoles::default();
+    if let Some(text) = &texts.default_role {
+        roles.of_all = parse_or_report(sources, DEFAULT_ROLE, text, parse_r_nacos_role);
+    }
+    let user_info = user_info?;
+    Some(Oidc {
+        provider: Provider::Plain {
+            server: texts.server.unwrap_or_else(|| user_info.clone()),
+            authorization: authorization?,
+            token: token?,
+            user_info,
+        },
+        client_id: texts.client_id?,
+        client_secret: StoredSecret::Text(texts.client_secret?),
+        redirect_url: redirect_url?,
+        scopes: texts.scopes.unwrap_or_else(|| "openid profile".to_owned()),
+        user_claims: vec![texts.username_claim.unwrap_or_else(|| "username".to_owned())],
+        display_name_claim: texts.nickname_claim.unwrap_or_else(|| "name".to_owned()),
+        groups_claim: "groups".to_owned(),
+        roles,
+        button: texts.button,
+        audience: None,
+    })
+}

@@ -1,0 +1,209 @@
+//! Settings of the identity provider.
+
+use super::{GroupRoles, StoredSecret, group_roles, stored_secret};
+use crate::settings::{Sources, value};
+
+const ISSUER: &str = "RNACOS_OIDC_ISSUER";
+const CLIENT_ID: &str = "RNACOS_OIDC_CLIENT_ID";
+const CLIENT_SECRET: &str = "RNACOS_OIDC_CLIENT_SECRET";
+const CLIENT_SECRET_FILE: &str = "RNACOS_OIDC_CLIENT_SECRET_FILE";
+const SCOPES: &str = "RNACOS_OIDC_SCOPES";
+const USER_CLAIM: &str = "RNACOS_OIDC_USER_CLAIM";
+const GROUPS_CLAIM: &str = "RNACOS_OIDC_GROUPS_CLAIM";
+const ROLES: &str = "RNACOS_OIDC_ROLES";
+const BUTTON: &str = "RNACOS_OIDC_BUTTON";
+const REDIRECT_URL: &str = "RNACOS_OIDC_REDIRECT_URL";
+const AUDIENCE: &str = "RNACOS_OIDC_AUDIENCE";
+
+/// Paths on this server to which a provider may redirect users. The second one is the r-nacos path.
+pub const CALLBACKS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/login"];
+
+/// The identity provider, and how its claims are mapped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Oidc {
+    /// The provider.
+    pub provider: Provider,
+    /// Client ID of this server at the provider.
+    pub client_id: String,
+    /// The secret with which this server authenticates to the provider.
+    pub client_secret: StoredSecret,
+    /// URL of this server to which the provider redirects users. All logins go through it.
+    pub redirect_url: String,
+    /// The requested scopes, separated by spaces.
+    pub scopes: String,
+    /// Claims that contain the user name; the first one present is used.
+    pub user_claims: Vec<String>,
+    /// Claim with the display name.
+    pub display_name_claim: String,
+    /// Claim with the groups, or a path to it.
+    pub groups_claim: String,
+    /// Roles by group, or by `client:NAME` for applications.
+    pub roles: GroupRoles,
+    /// Label of the button on the login page; `None` for the default.
+    pub button: Option<String>,
+    /// Audience of the tokens that applications may use; `None` if such tokens are not accepted.
+    pub audience: Option<String>,
+}
+
+/// An identity provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Provider {
+    /// An OpenID Connect provider, which serves its discovery document below this URL.
+    Issuer(String),
+    /// A plain OAuth 2 provider.
+    Plain {
+        /// URL of the provider, which scopes the account IDs.
+        server: String,
+        /// Authorization endpoint, where users log in.
+        authorization: String,
+        /// Token endpoint, which exchanges a code for a token.
+        token: String,
+        /// User info endpoint, which identifies the owner of a token.
+        user_info: String,
+    },
+}
+
+impl Provider {
+    /// Source of the accounts.
+    pub fn source(&self) -> &str {
+        match self {
+            Provider::Issuer(issuer) => issuer,
+            Provider::Plain { server, .. } => server,
+        }
+    }
+}
+
+impl Oidc {
+    /// The settings that determine user identities, as a comparable string.
+    pub(super) fn identity_rules(&self) -> String {
+        let roles: Vec<_> = self.roles.groups().collect();
+        let claims = (&self.user_claims, &self.groups_claim);
+        let client = (&self.client_id, &self.audience);
+        let source = self.provider.source();
+        format!("{:?}", (source, client, claims, roles, &self.roles.of_all))
+    }
+
+    /// Returns a warning if secrets and tokens are sent in plaintext.
+    pub fn exposure_warning(&self) -> Option<String> {
+        let addresses = match &self.provider {
+            Provider::Issuer(issuer) => vec![issuer],
+            Provider::Plain {
+                authorization,
+                token,
+                user_info,
+                ..
+            } => vec![authorization, token, user_info],
+        };
+        let clear = addresses.into_iter().find(|url| !url.starts_with("https://"))?;
+        Some(format!(
+            "logins through the identity provider {clear} are sent in plaintext and can be intercepted: use https://"
+        ))
+    }
+}
+
+/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
+struct RawOidcSettings {
+    issuer: Option<String>,
+    client_id: Option<String>,
+    client_secret: Option<StoredSecret>,
+    redirect_url: Option<String>,
+    scopes: Option<String>,
+    user_claim: Option<String>,
+    groups_claim: Option<String>,
+    roles: Option<GroupRoles>,
+    button: Option<String>,
+    audience: Option<String>,
+}
+
+impl RawOidcSettings {
+    fn take(sources: &mut Sources) -> RawOidcSettings {
+        let scopes = |text: &str| {
+            let has_id = text.split_whitespace().any(|scope| scope == "openid");
+            let expected = "expected space-separated scopes that include `openid`";
+            has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
+        };
+        RawOidcSettings {
+            issuer: sources.take_optional(ISSUER, address),
+            client_id: sources.take_optional(CLIENT_ID, value::text),
+            client_secret: stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
+            redirect_url: sources.take_optional(REDIRECT_URL, callback),
+            scopes: sources.take_optional(SCOPES, scopes),
+            user_claim: sources.take_optional(USER_CLAIM, value::text),
+            groups_claim: sources.take_optional(GROUPS_CLAIM, value::text),
+            roles: sources.take_optional(ROLES, group_roles),
+            button: sources.take_optional(BUTTON, value::title),
+            audience: sources.take_optional(AUDIENCE, value::text),
+        }
+    }
+}
+
+/// Reads the OIDC settings. `None` if no provider is configured, or if settings are missing, which prevents startup.
+pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
+    let texts = RawOidcSettings::take(sources);
+    let all = [
+        ISSUER,
+        CLIENT_ID,
+        CLIENT_SECRET,
+        CLIENT_SECRET_FILE,
+        REDIRECT_URL,
+        SCOPES,
+        USER_CLAIM,
+        GROUPS_CLAIM,
+        ROLES,
+        BUTTON,
+        AUDIENCE,
+    ];
+    let given = all.into_iter().find(|name| sources.has(name))?;
+    for (name, is_given) in [
+        (ISSUER, sources.has(ISSUER)),
+        (CLIENT_ID, sources.has(CLIENT_ID)),
+        (CLIENT_SECRET, texts.client_secret.is_some()),
+        (REDIRECT_URL, sources.has(REDIRECT_URL)),
+    ] {
+        if !is_given {
+            sources.report_error(name, &format!("required when {given} is set"));
+        }
+    }
+    Some(Oidc {
+        provider: Provider::Issuer(texts.issuer?),
+        client_id: texts.client_id?,
+        client_secret: texts.client_secret?,
+        redirect_url: texts.redirect_url?,
+        scopes: texts.scopes.unwrap_or_else(|| "openid profile email".to_owned()),
+        user_claims: match texts.user_claim {
+            Some(claim) => vec![claim],
+            None => ["preferred_username", "email", "sub"].map(str::to_owned).to_vec(),
+        },
+        display_name_claim: "name".to_owned(),
+        groups_claim: texts.groups_claim.unwrap_or_else(|| "groups".to_owned()),
+        roles: texts.roles.unwrap_or_default(),
+        button: texts.button,
+        audience: texts.audience,
+    })
+}
+
+/// Parses an HTTP URL without credentials.
+pub(super) fn address(text: &str) -> value::Parsed<String> {
+    let expected = || "expected a URL such as https://login.example.com".to_owned();
+    let uri: http::Uri = text.parse().map_err(|_| expected())?;
+    let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
+    let has_host = uri.host().is_some_and(|host| !host.is_empty());
+    let has_login = uri
+        .authority()
+        .is_some_and(|authority| authority.as_str().contains('@'));
+    if !is_http || !has_host || has_login {
+        return Err(expected());
+    }
+    Ok(text.to_owned())
+}
+
+/// Parses a URL of this server that the provider may redirect users to.
+pub(super) fn callback(text: &str) -> value::Parsed<String> {
+    let expected = format!("expected a URL of this server that ends with {}", CALLBACKS[0]);
+    let url = address(text).map_err(|_| expected.clone())?;
+    if CALLBACKS.iter().any(|path| url.ends_with(path)) {
+        Ok(url)
+    } else {
+        Err(expected)
+    }
+}

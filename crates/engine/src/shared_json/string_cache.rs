@@ -1,0 +1,167 @@
+//! Cache of large strings encoded as JSON. A string is encoded for its first reader, and cached for later ones.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::OnceCell;
+
+use super::{LARGE_BYTES, SharedJson, run_cpu_bound};
+
+/// Above this total size, the cached strings that no client is receiving are evicted. The others must stay: otherwise
+/// each slow reader could have its own copy.
+const CACHE_BYTES_MAX: usize = 64 << 20;
+/// Sweep interval. A string is evicted if it was not requested between two sweeps.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Cache of the large strings that clients have read recently.
+#[derive(Debug, Default)]
+pub struct JsonStringCache(Mutex<CachedStrings>);
+
+#[derive(Debug, Default)]
+struct CachedStrings {
+    /// Keyed by the address and length of the string. Checksums could be made to collide.
+    texts: HashMap<(usize, usize), CachedString>,
+    /// Total size of the cached strings.
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct CachedString {
+    /// Retained so that no other string gets the same address.
+    plain: Bytes,
+    /// Set to `None` if the string is not valid UTF-8.
+    json: Arc<OnceCell<Option<SharedJson>>>,
+    /// True if the string was requested since the last sweep.
+    is_wanted: bool,
+}
+
+impl JsonStringCache {
+    /// Encodes `text` as a JSON string. `None` if it is small or not valid UTF-8: the caller then encodes it with the
+    /// rest of its response. Readers share the result if they pass clones of the same `Bytes`.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the next reader does the work.
+    pub async fn json(&self, text: &Bytes) -> Option<SharedJson> {
+        if text.len() < LARGE_BYTES {
+            return None;
+        }
+        let json = self.lock().find(text);
+        let encode = async || {
+            let text = text.clone();
+            run_cpu_bound(text.len(), move || encoded(&text)).await
+        };
+        json.get_or_init(encode).await.clone()
+    }
+
+    /// Periodically evicts unused strings; never returns.
+    pub async fn sweep(&self) {
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            self.lock()
+                .evict_unused(|text| std::mem::take(&mut text.is_wanted));
+        }
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    fn lock(&self) -> MutexGuard<'_, CachedStrings> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl CachedStrings {
+    fn find(&mut self, plain: &Bytes) -> Arc<OnceCell<Option<SharedJson>>> {
+        let place = (plain.as_ptr().addr(), plain.len());
+        if let Some(text) = self.texts.get_mut(&place) {
+            text.is_wanted = true;
+            return Arc::clone(&text.json);
+        }
+        if self.bytes + plain.len() > CACHE_BYTES_MAX {
+            self.evict_unused(|_| false);
+        }
+        let json = Arc::new(OnceCell::new());
+        let text = CachedString {
+            plain: plain.clone(),
+            json: Arc::clone(&json),
+            is_wanted: true,
+        };
+        self.texts.insert(place, text);
+        self.bytes += plain.len();
+        json
+    }
+
+    /// Evicts the strings that no client is receiving or waiting for, unless `keeps` is true for them.
+    fn evict_unused(&mut self, keeps: impl Fn(&mut CachedString) -> bool) {
+        self.texts.retain(|_, text| {
+            let is_received = text
+                .json
+                .get()
+                .and_then(Option::as_ref)
+                .is_some_and(SharedJson::is_in_use);
+            let is_in_use = is_received || Arc::strong_count(&text.json) > 1;
+            keeps(text) || is_in_use
+        });
+        self.bytes = self.texts.values().map(|text| text.plain.len()).sum();
+    }
+}
+
+fn encoded(text: &[u8]) -> Option<SharedJson> {
+    let mut json = Vec::with_capacity(text.len() + text.len() / 8);
+    serde_json::to_writer(&mut json, std::str::from_utf8(text).ok()?).ok()?;
+    json.shrink_to_fit();
+    let shared_bytes = json.len();
+    Some(SharedJson::new(json.into(), shared_bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(bytes: usize) -> Bytes {
+        "a\"\n\u{e4}".repeat(bytes / 5 + 1).into()
+    }
+
+    async fn sent(texts: &JsonStringCache, text: &Bytes) -> Bytes {
+        let json = texts.json(text).await.expect("a large text");
+        json.shared_prefix().expect("it is shared").clone()
+    }
+
+    #[tokio::test]
+    async fn concurrent_readers_share_one_encoding() {
+        let (texts, long) = (JsonStringCache::default(), text(1 << 20));
+        let (first, second) = tokio::join!(sent(&texts, &long), sent(&texts, &long));
+        assert_eq!(first.as_ptr(), second.as_ptr());
+        let read: String = serde_json::from_slice(&first).expect("a JSON string");
+        assert!(read.as_bytes() == long);
+        assert!(texts.json(&text(100)).await.is_none());
+        assert!(texts.json(&vec![0xff; LARGE_BYTES].into()).await.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn string_stays_cached_while_in_use() {
+        let (texts, slow, quick) = (JsonStringCache::default(), text(LARGE_BYTES), text(LARGE_BYTES));
+        let under_way = sent(&texts, &slow).await;
+        drop(sent(&texts, &quick).await);
+        let kept_after_sweeps = async |sweeps: u32| {
+            let time = SWEEP_INTERVAL * sweeps + SWEEP_INTERVAL / 2;
+            assert!(tokio::time::timeout(time, texts.sweep()).await.is_err());
+            texts.lock().texts.len()
+        };
+        assert_eq!((kept_after_sweeps(1).await, kept_after_sweeps(5).await), (2, 1));
+        assert_eq!(sent(&texts, &slow).await.as_ptr(), under_way.as_ptr());
+        drop(under_way);
+        assert_eq!(kept_after_sweeps(2).await, 0);
+    }
+
+    #[test]
+    fn unused_strings_are_bounded() {
+        let mut kept = CachedStrings::default();
+        let awaited = kept.find(&text(LARGE_BYTES));
+        for _ in 0..20 {
+            kept.find(&vec![0; 10 << 20].into());
+            assert!(kept.bytes <= CACHE_BYTES_MAX);
+        }
+        assert!(kept.texts.values().any(|text| Arc::ptr_eq(&text.json, &awaited)));
+    }
+}

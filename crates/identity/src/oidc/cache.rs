@@ -1,0 +1,160 @@
+//! Cache for a document that the provider publishes: its metadata or its keys.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::provider::Outcome;
+use engine::clock;
+
+/// Time after which the value is fetched again.
+const CACHE_TTL: Duration = Duration::from_hours(1);
+
+/// Minimum interval between fetches caused by an item missing from the cached value. Any client can send tokens with
+/// unknown keys.
+const REFETCH_INTERVAL_MIN: Duration = Duration::from_mins(1);
+
+/// Time after which an unresponsive provider is queried again. Otherwise each login would wait for it.
+const RETRY_BACKOFF: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(super) struct CachedDocument<T> {
+    state: Mutex<State<T>>,
+    /// Held by the task that queries the provider.
+    turn: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug)]
+struct State<T> {
+    newest: Option<Arc<T>>,
+    /// When the value was fetched.
+    given: Option<Instant>,
+    /// When the provider was last queried.
+    asked: Option<Instant>,
+    /// When a response was last missing a required item.
+    lacked: Option<Instant>,
+    /// Why the last request failed.
+    failure: Option<String>,
+}
+
+impl<T> Default for CachedDocument<T> {
+    fn default() -> CachedDocument<T> {
+        let state = State {
+            newest: None,
+            given: None,
+            asked: None,
+            lacked: None,
+            failure: None,
+        };
+        CachedDocument {
+            state: Mutex::new(state),
+            turn: tokio::sync::Mutex::default(),
+        }
+    }
+}
+
+impl<T> CachedDocument<T> {
+    /// Returns the cached value, and fetches it again if it is too old or not sufficient. A stale value is used while
+    /// the provider is unresponsive.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the next caller fetches the value.
+    pub(super) async fn get(
+        &self,
+        suffices: impl Fn(&T) -> bool,
+        ask: impl AsyncFnOnce() -> Outcome<T>,
+    ) -> Outcome<Arc<T>> {
+        if let Some(settled) = self.state().cached_outcome(&suffices) {
+            return settled;
+        }
+        let _turn = match self.turn.try_lock() {
+            Ok(turn) => turn,
+            Err(_) => {
+                // Only callers without a usable value wait for the response.
+                let usable = self.state().newest.clone().filter(|value| suffices(value));
+                if let Some(value) = usable {
+                    return Ok(value);
+                }
+                self.turn.lock().await
+            }
+        };
+        // The previous lock holder may have fetched the value.
+        if let Some(settled) = self.state().cached_outcome(&suffices) {
+            return settled;
+        }
+        self.fetch(&suffices, ask).await;
+        self.state().outcome(&suffices)
+    }
+
+    /// Fetches the current value. Fails if the provider does not respond, even if a value is cached.
+    ///
+    /// # Cancel safety
+    /// Same as [`CachedDocument::get`].
+    pub(super) async fn get_fresh(&self, ask: impl AsyncFnOnce() -> Outcome<T>) -> Outcome<Arc<T>> {
+        let begun = clock::now();
+        let _turn = self.turn.lock().await;
+        // The previous lock holder may have fetched the value in the meantime.
+        if !self.state().has_outcome_since(begun) {
+            self.fetch(&|_: &T| true, ask).await;
+        }
+        self.state().outcome(|_| false)
+    }
+
+    /// Queries the provider and caches the response. The caller must hold the lock.
+    async fn fetch(&self, suffices: &impl Fn(&T) -> bool, ask: impl AsyncFnOnce() -> Outcome<T>) {
+        let answer = ask().await;
+        let mut state = self.state();
+        let now = clock::now();
+        state.asked = Some(now);
+        match answer {
+            Ok(value) => {
+                state.given = Some(now);
+                if !suffices(&value) {
+                    state.lacked = Some(now);
+                }
+                state.newest = Some(Arc::new(value));
+                state.failure = None;
+            }
+            Err(why) => state.failure = Some(why),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State<T>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<T> State<T> {
+    /// The result that is available without a request; `None` if the provider must be queried.
+    fn cached_outcome(&self, suffices: impl Fn(&T) -> bool) -> Option<Outcome<Arc<T>>> {
+        let does_suffice = self.newest.as_deref().is_some_and(&suffices);
+        let is_within = |since: Option<Instant>, time| since.is_some_and(|since| clock::now() < since + time);
+        let counts = (does_suffice && is_within(self.given, CACHE_TTL))
+            || if self.failure.is_some() {
+                is_within(self.asked, RETRY_BACKOFF)
+            } else {
+                !does_suffice && is_within(self.lacked, REFETCH_INTERVAL_MIN)
+            };
+        counts.then(|| self.outcome(suffices))
+    }
+
+    /// True if the provider was queried after `begun`, or has recently failed to respond.
+    fn has_outcome_since(&self, begun: Instant) -> bool {
+        let rests = if self.failure.is_some() {
+            RETRY_BACKOFF
+        } else {
+            Duration::ZERO
+        };
+        self.asked.is_some_and(|asked| asked + rests > begun)
+    }
+
+    fn outcome(&self, suffices: impl Fn(&T) -> bool) -> Outcome<Arc<T>> {
+        match (&self.newest, &self.failure) {
+            (Some(value), None) => Ok(Arc::clone(value)),
+            (Some(value), Some(_)) if suffices(value) => Ok(Arc::clone(value)),
+            (_, Some(why)) => Err(why.clone()),
+            (None, None) => Err("the identity provider has not been queried yet".to_owned()),
+        }
+    }
+}

@@ -1,0 +1,333 @@
+//! Filters the items that a source yields and groups them into batches for writing to rnacos.
+
+use std::collections::BTreeSet;
+
+use domain::model::Md5;
+
+use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, default_as_empty};
+use crate::notice::Topic;
+use crate::report::{ItemImportResult, Report};
+
+/// Maximum number of items in a batch.
+const ITEMS_MAX: usize = 500;
+/// Maximum number of users, roles and permissions in a batch. They are sent together, because a dry run must know the
+/// users that roles refer to.
+const ACCOUNTS_MAX: usize = 10_000;
+/// Maximum total content size of a batch, in bytes. A single item can be larger.
+const BATCH_BYTES: usize = 4 << 20;
+/// Size of an item excluding its content, in bytes.
+const ITEM_BYTES: usize = 200;
+/// Maximum number of changes in the history of a config. The server keeps fewer, depending on its settings.
+const HISTORY_MAX: usize = 1_000;
+
+/// Selects the part of a source to import.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportFilter {
+    /// Namespace IDs, with an empty ID for the default namespace. An empty set selects all.
+    namespaces: BTreeSet<String>,
+    /// Whether users, roles and permissions are skipped.
+    without_users: bool,
+    /// Whether encrypted configs are imported as plaintext, if the source decrypts them.
+    decrypts: bool,
+}
+
+impl ImportFilter {
+    /// Selects all namespaces or only the given ones, with or without users.
+    pub fn new<'a>(namespaces: impl IntoIterator<Item = &'a str>, without_users: bool) -> ImportFilter {
+        let namespaces = namespaces.into_iter().map(default_as_empty);
+        ImportFilter {
+            namespaces: namespaces.map(str::to_owned).collect(),
+            without_users,
+            decrypts: false,
+        }
+    }
+
+    /// Sets whether encrypted configs are imported as plaintext.
+    #[must_use]
+    pub fn decrypted(self, decrypts: bool) -> ImportFilter {
+        ImportFilter { decrypts, ..self }
+    }
+
+    /// Whether encrypted configs are imported as plaintext.
+    pub fn decrypts(&self) -> bool {
+        self.decrypts
+    }
+
+    /// The explicitly selected namespaces, with an empty ID for the default one.
+    pub fn named_namespaces(&self) -> impl Iterator<Item = &str> {
+        self.namespaces.iter().map(String::as_str)
+    }
+
+    /// Whether a namespace is selected.
+    pub fn has_namespace(&self, id: &str) -> bool {
+        self.namespaces.is_empty() || self.namespaces.contains(default_as_empty(id))
+    }
+
+    /// Whether users, roles and permissions are selected.
+    pub fn has_users(&self) -> bool {
+        !self.without_users
+    }
+
+    fn has(&self, item: &Item) -> bool {
+        match item {
+            Item::User(_) | Item::Role(_) | Item::Permission(_) => self.has_users(),
+            Item::Namespace(it) => self.has_namespace(&it.id),
+            item => namespace_of(item).is_none_or(|id| self.has_namespace(id)),
+        }
+    }
+}
+
+/// Items that are written together, and their names for the report.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Batch {
+    /// The items.
+    pub items: Vec<Item>,
+    labels: Vec<String>,
+}
+
+/// Collects the items of a source into batches.
+#[derive(Debug, Default)]
+pub struct ImportBatcher {
+    /// Results of the import so far.
+    pub report: Report,
+    /// Number of items received from the source.
+    pub taken: usize,
+    /// Number of configs that the source has announced.
+    pub expected: usize,
+    wanted: ImportFilter,
+    /// Namespaces received from the source.
+    declared: BTreeSet<String>,
+    /// Namespaces that contain at least one item.
+    used: BTreeSet<String>,
+    batch: Batch,
+    batch_bytes: usize,
+}
+
+impl ImportBatcher {
+    /// Creates a batcher with an empty report.
+    pub fn new(wanted: ImportFilter, report: Report) -> ImportBatcher {
+        ImportBatcher {
+            wanted,
+            report,
+            ..ImportBatcher::default()
+        }
+    }
+
+    /// Adds an item from the source. Returns a batch if one is full.
+    pub fn take(&mut self, found: SourceEvent) -> Option<Batch> {
+        let mut item = match found {
+            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
+                let why = "the source does not provide the password hash";
+                return self.take(SkippedItem::because(format!("user {}", it.user), why));
+            }
+            SourceEvent::Item(item) if self.wanted.has(&item) => item,
+            SourceEvent::Item(_) => return None,
+            SourceEvent::Left(left) => {
+                self.report.add_skipped(left);
+                return None;
+            }
+            SourceEvent::Configs(count) => {
+                self.expected += count;
+                return None;
+            }
+            SourceEvent::Notice(topic, name) => {
+                self.report.notices.add(topic, name);
+                return None;
+            }
+        };
+        self.taken += 1;
+        match &mut item {
+            Item::Namespace(it) => drop(self.declared.insert(it.id.clone())),
+            Item::Config(it) => self.prepare_config(it),
+            _ => {}
+        }
+        if let Some(id) = namespace_of(&item).filter(|id| !self.used.contains(*id)) {
+            self.used.insert(id.to_owned());
+        }
+        self.add(item)
+    }
+
+    /// Returns the remaining batches after the source has ended.
+    pub fn end(&mut self) -> Vec<Batch> {
+        let is_known = |id: &&String| id.is_empty() || self.declared.contains(*id) || self.used.contains(*id);
+        let missing: Vec<_> = self
+            .wanted
+            .namespaces
+            .iter()
+            .filter(|id| !is_known(id))
+            .cloned()
+            .collect();
+        for id in missing {
+            self.report.add_skipped(SkippedItem {
+                what: format!("namespace {id}"),
+                why: "the namespace has no data in the source".to_owned(),
+                is_failure: true,
+            });
+        }
+        // Nacos shows the configs of an implicit namespace only to users who know its ID.
+        let undeclared = self.used.difference(&self.declared).filter(|id| !id.is_empty());
+        let undeclared: Vec<_> = undeclared.cloned().collect();
+        let mut batches = Vec::new();
+        for id in undeclared {
+            batches.extend(self.add(Item::Namespace(Namespace {
+                is_implicit: true,
+                name: id.clone(),
+                id,
+                description: String::new(),
+            })));
+        }
+        batches.push(std::mem::take(&mut self.batch));
+        batches.retain(|batch| !batch.items.is_empty());
+        batches
+    }
+
+    /// Records the results for the items of a batch.
+    pub fn record_results(&mut self, labels: Vec<String>, results: Vec<ItemImportResult>) {
+        for (label, imported) in labels.into_iter().zip(results) {
+            self.report.add(label, imported);
+        }
+    }
+
+    fn prepare_config(&mut self, config: &mut Config) {
+        let dropped = config.limit_history(HISTORY_MAX);
+        if dropped > 0 {
+            self.report.add_skipped(SkippedItem {
+                what: format!("oldest versions of {} ({dropped})", config.name),
+                why: "the config's history is too large".to_owned(),
+                is_failure: false,
+            });
+        }
+        if config.attributes.is_encrypted() {
+            let name = Some(config.name.to_string());
+            self.report.notices.add(Topic::StaysEncrypted, name);
+        }
+        let md5 = Md5::of(config.content.as_bytes()).to_string();
+        self.report.md5s.insert(config.name.clone(), md5);
+    }
+
+    /// Adds an item to the batch, or returns the batch and starts a new one with the item.
+    fn add(&mut self, item: Item) -> Option<Batch> {
+        let bytes = ITEM_BYTES + text_bytes(&item);
+        let is_account = |item: &Item| matches!(item, Item::User(_) | Item::Role(_) | Item::Permission(_));
+        let items_max = if is_account(&item) {
+            ACCOUNTS_MAX
+        } else {
+            ITEMS_MAX
+        };
+        let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
+        // Servers before 0.4 reject the entire batch if it contains a prompt or a skill.
+        let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
+        let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
+        let full = (is_full && !self.batch.items.is_empty()).then(|| {
+            self.batch_bytes = 0;
+            std::mem::take(&mut self.batch)
+        });
+        self.batch_bytes += bytes;
+        self.batch.labels.push(item.label());
+        self.batch.items.push(item);
+        full
+    }
+}
+
+impl Batch {
+    /// The items, and their names for [`ImportBatcher::record_results`].
+    pub fn into_parts(self) -> (Vec<Item>, Vec<String>) {
+        (self.items, self.labels)
+    }
+}
+
+fn namespace_of(item: &Item) -> Option<&str> {
+    match item {
+        Item::Config(it) => Some(&it.name.namespace),
+        Item::Variant(it) => Some(&it.config.name.namespace),
+        Item::Service(it) => Some(&it.name.namespace),
+        Item::Instance(it) => Some(&it.name.namespace),
+        Item::Resource(it) => Some(&it.namespace),
+        Item::Namespace(_) | Item::User(_) | Item::Role(_) | Item::Permission(_) => None,
+    }
+}
+
+fn text_bytes(item: &Item) -> usize {
+    let config = match item {
+        Item::Config(it) => it,
+        Item::Variant(it) => &it.config,
+        Item::Resource(it) => return it.content.len() + it.settings.description.len() + it.message.len(),
+        _ => return 0,
+    };
+    let history = config
+        .history
+        .iter()
+        .map(|change| ITEM_BYTES + change.content.len());
+    config.content.len() + history.sum::<usize>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::item::{Name, User};
+    use crate::report::Outcome;
+
+    fn config(namespace: &str, name: &str, bytes: usize) -> SourceEvent {
+        SourceEvent::Item(Item::Config(Box::new(Config {
+            name: Name::new(namespace, "g", name),
+            content: "x".repeat(bytes),
+            ..Config::default()
+        })))
+    }
+
+    #[test]
+    fn batch_is_limited_by_count_and_size() {
+        let mut intake = ImportBatcher::default();
+        let batches: Vec<_> = (0..=ITEMS_MAX)
+            .filter_map(|number| intake.take(config("", &number.to_string(), 1)))
+            .collect();
+        assert_eq!(
+            batches.iter().map(|batch| batch.items.len()).collect::<Vec<_>>(),
+            [ITEMS_MAX]
+        );
+        let large = intake
+            .take(config("", "large", 2 * BATCH_BYTES))
+            .expect("the one before");
+        assert_eq!(large.items.len(), 1);
+        assert_eq!(
+            intake
+                .take(config("", "next", 1))
+                .expect("the large one")
+                .items
+                .len(),
+            1
+        );
+        assert_eq!(intake.end().len(), 1);
+        assert!(intake.end().is_empty());
+    }
+
+    #[test]
+    fn only_selected_items_are_imported() {
+        let mut intake = ImportBatcher::new(ImportFilter::new(["dev", "gone"], true), Report::default());
+        let user = Item::User(User {
+            user: "ann".to_owned(),
+            password: "hash".to_owned(),
+        });
+        for found in [
+            config("dev", "a", 1),
+            config("", "b", 1),
+            config("prod", "c", 1),
+            user.into(),
+        ] {
+            assert!(intake.take(found).is_none());
+        }
+        let (items, labels) = intake.end().pop().expect("a batch").into_parts();
+        // The source did not declare the namespace.
+        assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
+        intake.record_results(labels, items.iter().map(|_| Outcome::Created.into()).collect());
+        assert_eq!(intake.report.count(Outcome::Created), 2);
+        let left: Vec<_> = intake
+            .report
+            .left()
+            .iter()
+            .map(|left| left.what.as_str())
+            .collect();
+        assert_eq!(left, ["namespace gone"]);
+        assert_eq!(intake.report.md5s.len(), 1);
+    }
+}

@@ -1,0 +1,142 @@
+//! Reads the configs of a running server, with their gray versions.
+
+use client::{ClientError, is_cipher};
+
+use super::{Kind, Reader};
+use crate::item::{self, Config, Item, Name, Rule, SkippedItem, SourceEvent, Variant};
+use crate::notice::Topic;
+use crate::skipped;
+use crate::source::Result;
+
+/// Number of attempts to read an encrypted config that is being changed.
+const ATTEMPTS: u32 = 3;
+
+impl Reader<'_> {
+    pub(super) async fn configs(&mut self, namespace: &str) -> Result<()> {
+        let mut variants = 0;
+        for listed in self.client.configs(namespace, "", "").await? {
+            let name = Name::new(namespace, &listed.group, &listed.data_id);
+            variants += self.config(name).await?;
+        }
+        if !self.is_rnacos {
+            return Ok(());
+        }
+        let id = item::default_as_public(namespace);
+        let counts = skipped::namespace_counts(self.client, id).await?;
+        let all = counts.and_then(|counts| counts.get("variant").copied());
+        match all.unwrap_or(0).saturating_sub(variants) {
+            0 => Ok(()),
+            count => {
+                let what = format!("variants of {id} without a formal config ({count})");
+                self.emit(SkippedItem::because(what, "not listed by the source's API"))
+                    .await
+            }
+        }
+    }
+
+    /// Emits a config and its gray versions. Returns the number of gray versions.
+    async fn config(&mut self, name: Name) -> Result<usize> {
+        let (config, was_decrypted) = match self.stored(&name).await {
+            Ok(Some(read)) => read,
+            // The config was deleted after it was listed.
+            Ok(None) => return Ok(0),
+            // Nacos lists configs whose names it rejects on read, such as names with spaces.
+            Err(ClientError::Refused(why) | ClientError::Conflict(why)) => {
+                if is_cipher(&name.name) {
+                    self.notice(Topic::LeftEncrypted, &name).await?;
+                }
+                self.emit(SkippedItem::failed(format!("config {name}"), why))
+                    .await?;
+                return Ok(0);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if config.is_decrypted {
+            self.notice(Topic::Decrypted, &name).await?;
+        }
+        let variants = self.variants(&name).await?;
+        self.emit(Item::Config(Box::new(Config {
+            name: name.clone(),
+            content: config.content,
+            attributes: config.attributes,
+            history: Vec::new(),
+            has_no_beta: variants
+                .as_ref()
+                .is_some_and(|all| all.iter().all(|it| it.name != "beta")),
+        })))
+        .await?;
+        let variants = variants.unwrap_or_default();
+        let count = variants.len();
+        for mut it in variants {
+            // Some server versions do not return the MD5 of a gray version, which would show whether it was decrypted.
+            if it.config.is_decrypted || was_decrypted {
+                let what = format!("variant {} of {name}", it.name);
+                if !self.decrypts {
+                    self.notice(Topic::LeftEncrypted, &what).await?;
+                    self.emit(SkippedItem::failed(
+                        what,
+                        "Nacos returns it only in decrypted form",
+                    ))
+                    .await?;
+                    continue;
+                }
+                self.notice(Topic::Decrypted, &what).await?;
+                it.config.attributes.encrypted_data_key = Some(String::new());
+            }
+            self.emit(variant(name.clone(), it)).await?;
+        }
+        Ok(count)
+    }
+
+    /// The gray versions of a config; `None` if the server does not expose them.
+    async fn variants(&mut self, name: &Name) -> Result<Option<Vec<client::Variant>>> {
+        if self.kind == Kind::RNacos {
+            return Ok(None);
+        }
+        match self.client.variants(name.key()).await {
+            Err(ClientError::Refused(why)) => {
+                self.emit(SkippedItem::failed(format!("variant beta of {name}"), why))
+                    .await?;
+                Ok(None)
+            }
+            read => Ok(Some(read?)),
+        }
+    }
+
+    /// Returns a config in the requested form, and whether the server decrypts it for operators.
+    async fn stored(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
+        let mut attempt = 1;
+        loop {
+            let Some(config) = self.client.config(name.key()).await? else {
+                return Ok(None);
+            };
+            let was_decrypted = config.is_decrypted;
+            if self.decrypts {
+                return Ok(Some((config, was_decrypted)));
+            }
+            match self.client.encrypted(name.key(), config).await {
+                Err(ClientError::Conflict(_)) if attempt < ATTEMPTS => attempt += 1,
+                read => return Ok(Some((read?, was_decrypted))),
+            }
+        }
+    }
+}
+
+fn variant(name: Name, it: client::Variant) -> SourceEvent {
+    let rule = match serde_json::from_value::<Rule>(it.rule) {
+        Ok(rule) => rule,
+        Err(error) => {
+            return SkippedItem::because(format!("variant {} of {name}", it.name), error.to_string());
+        }
+    };
+    SourceEvent::Item(Item::Variant(Box::new(Variant {
+        variant: it.name,
+        rule,
+        config: Config {
+            name,
+            content: it.config.content,
+            attributes: it.config.attributes,
+            ..Config::default()
+        },
+    })))
+}

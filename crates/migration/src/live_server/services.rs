@@ -1,0 +1,122 @@
+//! Reads the services of a running server: their settings and their persistent instances.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{ClientError, Instance, ServiceSettings};
+use domain::model::address;
+use serde_json::Value;
+
+use super::{Kind, Reader};
+use crate::item::{self, Item, Name, Service, SkippedItem, SourceEvent};
+use crate::notice::Topic;
+use crate::source::{Result, SourceError};
+
+impl Reader<'_> {
+    pub(super) async fn services(&mut self, namespace: &str) -> Result<()> {
+        for service in self.client.services(namespace, "").await? {
+            let name = Name::new(namespace, &service.group, &service.name);
+            match self.service(&name).await {
+                Err(SourceError::Client(ClientError::Refused(why))) => {
+                    self.emit(SkippedItem::failed(format!("service {name}"), why))
+                        .await?;
+                }
+                // The service was removed after it was listed.
+                Err(SourceError::Client(ClientError::NotFound(_))) => {}
+                read => read?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn service(&mut self, name: &Name) -> Result<()> {
+        let instances = self.client.instances(name.key()).await?;
+        let (persistent, others): (Vec<_>, Vec<_>) = instances.iter().partition(|it| it.ephemeral == "false");
+        if self.kind == Kind::Nacos {
+            let mut set = self
+                .client
+                .service_settings(name.key())
+                .await?
+                .unwrap_or_default();
+            let mut topics = if self.is_rnacos {
+                BTreeSet::new()
+            } else {
+                topics(&set, &persistent)
+            };
+            if !persistent.is_empty() && !others.is_empty() {
+                topics.insert(Topic::MixedServices);
+            }
+            for topic in topics {
+                self.notice(topic, name).await?;
+            }
+            if !set.is_default() {
+                if set.ephemeral.is_none() && instances.is_empty() {
+                    set.ephemeral = self.client.is_ephemeral_service(name.key()).await?;
+                }
+                let ephemeral = set.ephemeral.unwrap_or(persistent.is_empty());
+                self.emit(Item::Service(Service::new(name.clone(), ephemeral, set)))
+                    .await?;
+            }
+        }
+        let mut clusters = BTreeMap::new();
+        for it in persistent {
+            let first = clusters.entry((&it.ip, &it.port)).or_insert(&it.cluster);
+            if **first == it.cluster {
+                self.emit(persistent_instance(name, it)).await?;
+            } else {
+                let what = format!(
+                    "instance {} of {name} in {}",
+                    address::join(&it.ip, &it.port),
+                    it.cluster
+                );
+                self.emit(SkippedItem::because(
+                    what,
+                    "an instance address can belong to only one cluster",
+                ))
+                .await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Notice topics for Nacos features that the service uses and rnacos may not provide.
+fn topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
+    let mut topics = BTreeSet::new();
+    for instance in persistent {
+        let cluster = set.clusters.get(&instance.cluster).cloned().unwrap_or_default();
+        topics.extend(match cluster.checker_type().as_str() {
+            "NONE" => &[][..],
+            "MYSQL" => &[Topic::HealthChecks, Topic::MysqlChecks],
+            "HTTP" => &[Topic::HealthChecks, Topic::HttpChecks],
+            _ => &[Topic::HealthChecks],
+        });
+    }
+    if !set.selector.is_empty() {
+        topics.insert(Topic::Selectors);
+    }
+    topics
+}
+
+fn persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
+    let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
+    let Some((port, weight)) = numbers else {
+        return SkippedItem::because(
+            format!("instance {} of {name}", address::join(&it.ip, &it.port)),
+            "invalid port or weight",
+        );
+    };
+    let metadata = it.metadata.as_object().into_iter().flatten();
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    SourceEvent::Item(Item::Instance(item::Instance {
+        name: name.clone(),
+        cluster: it.cluster.clone(),
+        ip: it.ip.clone(),
+        port,
+        weight,
+        enabled: it.enabled != "false",
+        healthy: it.healthy == "true",
+        metadata: metadata
+            .map(|(name, value)| (name.clone(), text(value)))
+            .collect(),
+    }))
+}

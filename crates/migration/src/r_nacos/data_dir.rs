@@ -1,0 +1,94 @@
+//! Reads the data directory of a stopped r-nacos node.
+
+use std::fs::File;
+use std::io::{BufReader, Seek as _, SeekFrom};
+use std::path::Path;
+
+use prost::Message;
+
+use super::messages::{LogRecord, RaftIndex, SnapshotHeader, SnapshotRecord, frames};
+use super::records::RecordConverter;
+use super::replay::Replay;
+use crate::source::{ItemCallback, Result, SourceError};
+
+/// Size of the header of a log file.
+const LOG_HEAD_BYTES: u64 = 4_096;
+/// Size of the header of the `index` file.
+const INDEX_HEAD_BYTES: u64 = 8;
+
+/// Reads the latest snapshot of a node and the log entries after it.
+///
+/// # Errors
+/// The directory is not an r-nacos data directory, r-nacos is running on it, or a file is corrupt.
+pub fn read_data_dir(folder: &Path, each: ItemCallback<'_>) -> Result<()> {
+    let _lock = lock(folder)?;
+    read_data_dir_unlocked(folder, each)
+}
+
+/// Reads a copy of a data directory, without taking the lock.
+pub(super) fn read_data_dir_unlocked(folder: &Path, each: ItemCallback<'_>) -> Result<()> {
+    let index_file = folder.join("index");
+    let index = messages(&index_file, INDEX_HEAD_BYTES)?.next();
+    let index = index.ok_or_else(|| broken(&index_file, &"the file is empty"))??;
+    let index = RaftIndex::decode(&*index).map_err(|error| broken(&index_file, &error))?;
+    let mut replay = Replay::default();
+    let mut last = 0;
+    if let Some(newest) = index.snapshots.last() {
+        let file = folder.join(format!("snapshot_{}", newest.id));
+        let mut found = messages(&file, 0)?;
+        let head = found
+            .next()
+            .ok_or_else(|| broken(&file, &"the file is empty"))??;
+        let head = SnapshotHeader::decode(&*head).map_err(|error| broken(&file, &error))?;
+        last = head.last_index;
+        for record in found {
+            let record = SnapshotRecord::decode(&*record?).map_err(|error| broken(&file, &error))?;
+            replay.put(&record.table, record.key, record.value)?;
+        }
+    }
+    for log in index.logs.iter().filter(|log| !log.is_removed) {
+        let file = folder.join(format!("log_{}", log.id));
+        for record in messages(&file, LOG_HEAD_BYTES)? {
+            let record = LogRecord::decode(&*record?).map_err(|error| broken(&file, &error))?;
+            if record.index > last {
+                replay.apply(&record.value)?;
+                last = record.index;
+            }
+        }
+    }
+    let mut records = RecordConverter::default();
+    for ((table, key), value) in &replay.records {
+        records.take(table, key, value, each)?;
+    }
+    records.finish(each)
+}
+
+/// Takes the lock that a running r-nacos holds.
+fn lock(folder: &Path) -> Result<File> {
+    let path = folder.join("db_lock");
+    let file = File::open(&path).map_err(|error| {
+        SourceError::Unreadable(format!(
+            "not an r-nacos data directory: {}: {error}",
+            path.display()
+        ))
+    })?;
+    match file.try_lock_shared() {
+        Ok(()) => Ok(file),
+        Err(_) => Err(SourceError::Unreadable(format!(
+            "{} is in use by a running r-nacos; stop it, or import a copy of the directory",
+            folder.display()
+        ))),
+    }
+}
+
+fn messages(path: &Path, from: u64) -> Result<impl Iterator<Item = Result<Vec<u8>>>> {
+    let mut file = File::open(path).map_err(SourceError::file(path))?;
+    file.seek(SeekFrom::Start(from))
+        .map_err(SourceError::file(path))?;
+    let path = path.to_owned();
+    Ok(frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::file(&path))))
+}
+
+fn broken(path: &Path, why: &dyn std::fmt::Display) -> SourceError {
+    SourceError::Unreadable(format!("{}: {why}", path.display()))
+}

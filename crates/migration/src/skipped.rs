@@ -1,0 +1,79 @@
+//! Reports the kinds of data that a copier skips, based on the list of stored kinds.
+
+use std::collections::BTreeMap;
+
+use http::Method;
+
+use crate::item::SkippedItem;
+use client::{Client, ClientError, Result};
+use domain::kinds::{Copier, StoredKind};
+
+/// The rnacos route that counts the contents of a namespace.
+const NAMESPACE_COUNTS_ROUTE: &str = "/v3/console/rnacos/namespaces/holdings";
+
+/// The kinds of data in a source namespace that the copier skips. `more` are kinds that it would copy to another
+/// target, each with the reason. If the source provides no counts, the kinds are listed without a number.
+///
+/// # Errors
+/// The source does not respond.
+pub async fn of_namespace(
+    source: &mut Client,
+    namespace: &str,
+    copier: Copier,
+    more: &[(StoredKind, &'static str)],
+) -> Result<Vec<SkippedItem>> {
+    let counts = namespace_counts(source, namespace).await?;
+    // Name and description do not count as contents of a namespace.
+    let named = more
+        .iter()
+        .copied()
+        .chain(copier.skipped_kinds())
+        .filter(|(kind, _)| *kind != StoredKind::Namespace);
+    let Some(counts) = counts else {
+        let names: Vec<_> = named.map(|(kind, _)| kind.name()).collect();
+        let why = "the source does not report whether any exist".to_owned();
+        return Ok(vec![left(format!("{} in {namespace}", names.join(", ")), why)]);
+    };
+    let found = named.filter_map(|(kind, why)| {
+        let count = counts
+            .get(serde_json::to_value(kind).ok()?.as_str()?)
+            .filter(|count| **count > 0)?;
+        Some(left(
+            format!("{} in {namespace} ({count})", kind.name()),
+            why.to_owned(),
+        ))
+    });
+    Ok(found.collect())
+}
+
+/// Number of items of each kind in a namespace; `None` if the source provides no counts.
+pub(crate) async fn namespace_counts(
+    source: &mut Client,
+    namespace: &str,
+) -> Result<Option<BTreeMap<String, usize>>> {
+    match source
+        .own(Method::GET, NAMESPACE_COUNTS_ROUTE, &[("namespaceId", namespace)])
+        .await
+    {
+        Ok(counts) => Ok(serde_json::from_value(counts).ok()),
+        Err(error @ ClientError::Unreachable(_)) => Err(error),
+        Err(_) => Ok(None),
+    }
+}
+
+/// The cluster-wide kinds of data that the copier skips.
+pub fn of_cluster(copier: Copier) -> SkippedItem {
+    let names: Vec<_> = copier.skipped_cluster_kinds().map(StoredKind::name).collect();
+    left(
+        names.join(", "),
+        "these are specific to each cluster; configure them again in the target".to_owned(),
+    )
+}
+
+fn left(what: String, why: String) -> SkippedItem {
+    SkippedItem {
+        what,
+        why,
+        is_failure: false,
+    }
+}

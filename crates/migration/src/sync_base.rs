@@ -1,0 +1,270 @@
+//! The sync base as used by import and export. Both copy from a source to a target, and must not undo changes made only
+//! in the target since the two were last in sync.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::item::{Instance, Item, Name};
+use crate::report::{ItemImportResult, Outcome};
+use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5, matching_registries};
+use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
+
+/// The route that reads and writes the base.
+pub const ROUTE: &str = "/v3/console/rnacos/follow/base";
+
+/// The key of an item in the base, and its MD5; `None` for kinds that have no base.
+pub fn base_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
+    match item {
+        Item::Namespace(it) if it.is_implicit => None,
+        Item::Namespace(it) => Some((
+            SyncKey::Namespace(NamespaceId::new(&it.id)),
+            BaseMd5s::EXISTS.ours,
+        )),
+        Item::Config(it) => Some((config(&it.name), Md5::of(it.content.as_bytes()))),
+        Item::Instance(it) => Some((
+            instance(&it.name, &it.ip, it.port, &it.cluster),
+            md5_of_instance(it),
+        )),
+        _ => None,
+    }
+}
+
+/// The MD5 of the weight, state and metadata of an instance.
+pub fn md5_of_instance(it: &Instance) -> Md5 {
+    let metadata = it
+        .metadata
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()));
+    instance_md5(it.weight, it.enabled, metadata)
+}
+
+fn config(name: &Name) -> SyncKey {
+    SyncKey::Config(ConfigKey::new(
+        &NamespaceId::new(&name.namespace),
+        &name.group,
+        &name.name,
+    ))
+}
+
+fn instance(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey {
+    let service = ServiceKey::new(&NamespaceId::new(&name.namespace), &name.group, &name.name);
+    SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
+}
+
+/// Previous IDs of an import source in a base, such as the ID of its database. `md5s` are the MD5s of all its configs.
+pub fn aliases(base: &[BaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
+    matching_registries(base, &[], |key| {
+        Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
+    })
+}
+
+/// How an item has changed in the target since the base.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Drift {
+    /// There is no change that a copy would undo, or there is no base.
+    None,
+    /// Only the target has changed the item.
+    Changed,
+    /// The target has deleted the item, and the source has not changed it.
+    Deleted,
+    /// Both sides have changed the item.
+    Conflict,
+    /// The target has deleted the item, and the source has changed it.
+    DeletionConflict,
+}
+
+impl Drift {
+    /// Compares the MD5s of source and target with their MD5s in the base, given in the same order.
+    pub fn between(source: Md5, target: Option<Md5>, base: Option<(Md5, Md5)>) -> Drift {
+        let Some((source_before, target_before)) = base else {
+            return Drift::None;
+        };
+        match (source == source_before, target) {
+            (_, Some(target)) if target == source || target == target_before => Drift::None,
+            (true, Some(_)) => Drift::Changed,
+            (true, None) => Drift::Deleted,
+            (false, Some(_)) => Drift::Conflict,
+            (false, None) => Drift::DeletionConflict,
+        }
+    }
+
+    /// The result for an item that must not be written. Without `overwrites`, the difference still fails the command,
+    /// like any other difference.
+    pub fn skip_result(self, overwrites: bool) -> Option<ItemImportResult> {
+        let (why, is_newer) = match self {
+            Drift::Changed => (
+                "changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it",
+                overwrites,
+            ),
+            Drift::Deleted => (
+                "deleted in the target since the last sync; use --ignore-base to recreate it",
+                true,
+            ),
+            Drift::None | Drift::Conflict | Drift::DeletionConflict => return None,
+        };
+        Some(ItemImportResult {
+            is_newer,
+            ..ItemImportResult::new(Outcome::Kept, why)
+        })
+    }
+
+    /// Adds a conflict to the result of a write.
+    pub fn annotate(self, done: ItemImportResult) -> ItemImportResult {
+        let conflict = match (self, done.outcome) {
+            (Drift::Conflict, Outcome::Changed) => {
+                "conflict: changed on both sides; the target's version is overwritten"
+            }
+            (Drift::Conflict, Outcome::Kept) => "conflict: changed on both sides",
+            (Drift::DeletionConflict, Outcome::Created) => {
+                "conflict: deleted in the target and changed in the source; recreated in the target"
+            }
+            _ => return done,
+        };
+        let why = match done.why.is_empty() {
+            true => conflict.to_owned(),
+            false => format!("{conflict}; {}", done.why),
+        };
+        ItemImportResult::new(done.outcome, why)
+    }
+}
+
+/// An entry of the base in requests and responses.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Row {
+    #[serde(flatten)]
+    key: RowKey,
+    /// MD5s of the remote registry and of this cluster. A request removes the entry if they are absent.
+    md5s: Option<[String; 2]>,
+    /// The [`RegistryId`] in hexadecimal digits.
+    registry: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "camelCase")]
+enum RowKey {
+    Namespace {
+        namespace: String,
+    },
+    Config(Name),
+    Instance {
+        #[serde(flatten)]
+        service: Name,
+        ip: String,
+        port: u16,
+        cluster: String,
+    },
+}
+
+impl Row {
+    /// A row that stores an entry, or removes it if `agreed` is `None`.
+    pub fn new(about: &SyncKey, agreed: Option<BaseMd5s>, registry: RegistryId) -> Row {
+        let namespace = about.namespace_id().as_str().to_owned();
+        let key = match about {
+            SyncKey::Namespace(_) => RowKey::Namespace { namespace },
+            SyncKey::Config(key) => RowKey::Config(Name::new(&namespace, key.group(), key.data_id())),
+            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => RowKey::Instance {
+                service: Name::new(&namespace, service.group(), service.name()),
+                ip: at.ip.to_string(),
+                port: at.port,
+                cluster: at.cluster.to_string(),
+            },
+        };
+        Row {
+            key,
+            md5s: agreed.map(|agreed| [agreed.theirs.to_string(), agreed.ours.to_string()]),
+            registry: registry.to_string(),
+        }
+    }
+
+    /// The key and, unless the row removes it, the entry.
+    ///
+    /// # Errors
+    /// A field is invalid.
+    pub fn parse(&self) -> Result<(SyncKey, Option<BaseEntry>), &'static str> {
+        let (about, texts) = match &self.key {
+            RowKey::Namespace { namespace } => {
+                (SyncKey::Namespace(NamespaceId::new(namespace)), vec![namespace])
+            }
+            RowKey::Config(it) => (config(it), vec![&it.namespace, &it.group, &it.name]),
+            RowKey::Instance {
+                service: it,
+                ip,
+                port,
+                cluster,
+            } => (
+                instance(it, ip, *port, cluster),
+                vec![&it.namespace, &it.group, &it.name, ip, cluster],
+            ),
+        };
+        if texts
+            .iter()
+            .any(|text| text.contains('\0') || text.len() > NAME_BYTES_MAX)
+        {
+            return Err("a name is too long or contains a null character");
+        }
+        let registry = RegistryId::from_hex(&self.registry).ok_or("the registry ID is invalid")?;
+        let Some([theirs, ours]) = &self.md5s else {
+            return Ok((about, None));
+        };
+        let (theirs, ours) = Md5::from_hex(theirs)
+            .zip(Md5::from_hex(ours))
+            .ok_or("an MD5 is invalid")?;
+        let agreed = BaseMd5s { theirs, ours };
+        Ok((
+            about.clone(),
+            Some(BaseEntry {
+                about,
+                agreed,
+                registry,
+            }),
+        ))
+    }
+}
+
+/// Maximum length of each name in a row.
+const NAME_BYTES_MAX: usize = 1_024;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn drift_identifies_changed_side() {
+        let [old, new, other] = [1, 2, 3].map(|byte| Md5([byte; 16]));
+        for (source, target, expected) in [
+            (new, Some(old), Drift::None),
+            (new, Some(new), Drift::None),
+            (old, Some(new), Drift::Changed),
+            (old, None, Drift::Deleted),
+            (new, Some(other), Drift::Conflict),
+            (new, None, Drift::DeletionConflict),
+        ] {
+            assert_eq!(Drift::between(source, target, Some((old, old))), expected);
+            assert_eq!(Drift::between(source, target, None), Drift::None);
+        }
+    }
+
+    #[test]
+    fn rows_round_trip() {
+        let (name, registry) = (Name::new("prod", "g", "名"), RegistryId(u64::MAX));
+        let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
+        for about in [namespace, config(&name), instance(&name, "::1", 80, "c")] {
+            let agreed = BaseMd5s::on(Md5::of(b"a"));
+            let json = serde_json::to_string(&Row::new(&about, Some(agreed), registry)).expect("it is JSON");
+            let row: Row = serde_json::from_str(&json).expect("it is a row");
+            assert_eq!(
+                row.parse(),
+                Ok((
+                    about.clone(),
+                    Some(BaseEntry {
+                        about,
+                        agreed,
+                        registry
+                    })
+                ))
+            );
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Evaluates a run: checks the history, and whether there was enough activity for a conclusive result.
+
+use std::time::Duration;
+
+use super::checker::{self, CheckResult};
+use super::history::{Action, History, Operation, OperationResult};
+use super::listeners::Listeners;
+use super::nemesis::Nemesis;
+use crate::ledger::{Ledger, WriteOutcome};
+use crate::verdict::Report;
+
+/// Minimum number of successful operations per second of the planned duration. With fewer, the run is inconclusive.
+const SUCCESSES_PER_SECOND: usize = 20;
+
+/// Activity counters that determine whether a run is conclusive. Any machine eventually reaches the required counts; on
+/// a slow one the run takes longer.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Counts {
+    successes: usize,
+    compared: usize,
+    acknowledged: usize,
+    told: usize,
+}
+
+impl Counts {
+    pub(super) fn new(history: &History, ledger: &Ledger, listeners: &Listeners) -> Self {
+        Self {
+            successes: history.successes(),
+            compared: history.cas_successes(),
+            acknowledged: ledger.count(WriteOutcome::Done),
+            told: listeners.notification_count(),
+        }
+    }
+
+    /// Returns true if there was enough activity for a run of this planned duration.
+    pub(super) fn are_sufficient(self, duration: Duration) -> bool {
+        let mut report = Report::new("enough");
+        self.check_activity(duration, &mut report);
+        report.exit_code() == 0
+    }
+
+    /// Marks the run as inconclusive if there was too little activity.
+    pub(super) fn check_activity(self, duration: Duration, report: &mut Report) {
+        let Self {
+            successes,
+            compared,
+            acknowledged,
+            told,
+        } = self;
+        let seconds = usize::try_from(duration.as_secs()).unwrap_or(usize::MAX).max(1);
+        let wanted = SUCCESSES_PER_SECOND * seconds;
+        report.require(successes >= wanted, || {
+            format!("only {successes} operations succeeded, fewer than {wanted}")
+        });
+        report.require(compared > 0, || "no CAS succeeded".to_owned());
+        report.require(acknowledged >= seconds, || {
+            format!("only {acknowledged} ledger writes were acknowledged, fewer than {seconds}")
+        });
+        report.require(told >= seconds, || {
+            format!("listeners were notified of only {told} changes, fewer than {seconds}")
+        });
+    }
+}
+
+/// Marks the run as inconclusive if a requested fault did not occur or had no effect.
+pub(super) fn check_fault_coverage(
+    nemesis: &Nemesis,
+    history: &History,
+    leader_changes: u64,
+    report: &mut Report,
+) {
+    report.figure("faults", format!("{:?}", nemesis.done()));
+    report.figure(
+        "writes rejected for lack of disk space",
+        history.disk_full_rejections(),
+    );
+    for group in nemesis.missing(history) {
+        report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
+    }
+    report.require(nemesis.done().is_empty() || leader_changes > 0, || {
+        "the leader never changed".to_owned()
+    });
+}
+
+/// Checks every register.
+pub(super) fn check_history(history: &History, report: &mut Report) {
+    let operations = history.operations();
+    let findings = checker::check(&operations);
+    for (key, finding) in &findings {
+        match finding {
+            CheckResult::Linearizable => {}
+            CheckResult::Violation(what) => {
+                report.add_violation(format!("register {key} is not linearizable: {what}"))
+            }
+            CheckResult::Undecided => {
+                report.mark_inconclusive(format!("register {key}: too many unknown outcomes to decide"))
+            }
+        }
+    }
+    let count =
+        |which: fn(&Operation) -> bool| operations.iter().filter(|operation| which(operation)).count();
+    let reads = count(|operation| matches!(operation.answer, OperationResult::Value(_)));
+    let writes = count(|operation| operation.answer == OperationResult::Applied);
+    let compared =
+        count(|o| matches!(o.action, Action::Cas { .. }) && matches!(o.answer, OperationResult::Applied));
+    let unknown = count(|operation| operation.answer == OperationResult::Unknown);
+    report.figure("registers checked", findings.len());
+    report.figure(
+        "operations",
+        format!(
+            "{} ({reads} reads, {writes} writes of which {compared} CAS, {unknown} unknown)",
+            operations.len()
+        ),
+    );
+}

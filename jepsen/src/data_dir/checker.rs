@@ -1,0 +1,334 @@
+//! Rules for how a node may behave after a fault in its data directory.
+//!
+//! | fault | required behaviour of the node |
+//! |---|---|
+//! | any | returns no wrong response, does not panic or hang, and does not crash other nodes |
+//! | transient | serves, or exits and reports the cause. Quarantines none of its own files. Serves all data after the next start |
+//! | stray file | leaves the file in place, or quarantines it |
+//! | corruption, member | eventually serves all data, and no longer has a corrupt table |
+//! | corruption, single node | serves all data; or serves all configs and reports the corruption; or refuses to start, reports it and deletes nothing |
+//! | corruption in history or audit log, single node | does not refuse to start |
+//!
+//! A single node that serves must also serve after a restart. `rnacos recover inspect` must find every corrupt table.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use super::case::{Case, Corruption, EACCES, Fault};
+use super::sample::ExpectedResponse;
+use crate::api::{Outcome, Reply};
+use crate::image::is_journal_tail;
+
+/// A message about corruption contains one of these keywords.
+const CORRUPTION_KEYWORDS: [&str; 8] = [
+    "damage",
+    "corrupt",
+    "checksum",
+    "missing",
+    "unreadable",
+    "unusable",
+    "incomplete",
+    "may have lost",
+];
+
+/// The observed behaviour in one case.
+#[derive(Debug, Clone, Default)]
+pub struct Observation {
+    /// The starts of the node.
+    pub starts: Vec<StartAttempt>,
+    /// False if the node never made the system call that should have failed.
+    pub fault_happened: bool,
+    /// Names in `aside/` at the end.
+    pub aside: Vec<String>,
+    /// Tables and journals that are neither in place nor under `aside/` at the end, or the stray file if it is no
+    /// longer in place.
+    pub lost: Vec<PathBuf>,
+    /// True if the fault corrupted a table that is still in place at the end.
+    pub damaged_table_stays: bool,
+    /// Output of other nodes that have exited.
+    pub others_ended: Vec<String>,
+    /// Result of `rnacos recover inspect` on the corrupt directory.
+    pub inspection: Option<Inspection>,
+}
+
+/// One start of a node.
+#[derive(Debug, Clone)]
+pub struct StartAttempt {
+    /// What the node served at the end.
+    pub served: Served,
+    /// Whether the process exited.
+    pub end: ProcessOutcome,
+    /// Output of the server.
+    pub said: String,
+}
+
+/// The data that a node serves. The strings describe the first or last failed request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Served {
+    /// All configs, their history and the audit log. The node also accepts writes.
+    Everything,
+    /// All configs. Other requests get an error.
+    Configs(String),
+    /// A config request got an error or no response.
+    Nothing(String),
+    /// A response had wrong data instead of an error.
+    Wrong(String),
+}
+
+/// The state of a process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProcessOutcome {
+    /// The process ran for the entire observation period.
+    Runs,
+    /// The process exited on its own with this exit code, or was terminated by a signal.
+    Ended(Option<i32>),
+    /// The process did not exit after SIGTERM.
+    IgnoredSigterm,
+}
+
+/// A run of `rnacos recover inspect`.
+#[derive(Debug, Clone)]
+pub struct Inspection {
+    /// True if the command exited in time.
+    pub has_ended: bool,
+    /// Output of the command.
+    pub said: String,
+    /// True if a table in use is corrupt.
+    pub must_find: bool,
+    /// Tables and journals that the command deleted.
+    pub lost: Vec<PathBuf>,
+}
+
+impl fmt::Display for StartAttempt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.end, &self.served) {
+            (ProcessOutcome::Ended(Some(code)), _) => write!(f, "exited with code {code}")?,
+            (ProcessOutcome::Ended(None), _) => f.write_str("terminated by a signal")?,
+            (_, Served::Everything) => f.write_str("serves all data")?,
+            (_, Served::Configs(why) | Served::Nothing(why) | Served::Wrong(why)) => f.write_str(why)?,
+        }
+        write!(f, "; output:{}", log_excerpt(&self.said))
+    }
+}
+
+/// Returns a short summary of the node's behaviour, or the rule that it violated.
+pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, String> {
+    for start in &seen.starts {
+        check_start(start)?;
+    }
+    if let Some(said) = seen.others_ended.first() {
+        return Err(format!("another node exited; output:{}", log_excerpt(said)));
+    }
+    let (Some(first), Some(last)) = (seen.starts.first(), seen.starts.last()) else {
+        return Err("the node was not started".to_owned());
+    };
+    match &case.fault {
+        Fault::Damage(damage, path) if case.shape.is_single_node() => {
+            let outcome = check_single_node(*damage, path, seen, last)?;
+            seen.inspection.as_ref().map_or(Ok(()), check_inspection)?;
+            Ok(outcome)
+        }
+        Fault::Damage(..) => check_member(seen, last),
+        Fault::Unreadable(_) => check_transient_fault(EACCES.1, |_| false, seen, first, last),
+        Fault::Stray(path) => {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            let is_stray = |aside: &str| aside.ends_with(&*name);
+            if seen.lost.contains(path) && !seen.aside.iter().any(|aside| is_stray(aside)) {
+                return Err(format!("the stray file was deleted: {first}"));
+            }
+            check_transient_fault(&name, is_stray, seen, first, last)
+        }
+        Fault::Failing(place, (_, text)) => {
+            // A failed write can leave a partial batch, which the next start truncates from the journal.
+            let is_torn = |aside: &str| place.call.contains("write") && is_journal_tail(aside);
+            check_transient_fault(text, is_torn, seen, first, last)
+        }
+    }
+}
+
+fn check_start(start: &StartAttempt) -> Result<(), String> {
+    if let Some(at) = start.said.find("panicked at") {
+        let lines: Vec<&str> = start.said[at..].lines().take(2).collect();
+        return Err(format!("the node {}", lines.join(" ")));
+    }
+    match (start.end, &start.served) {
+        (_, Served::Wrong(what)) => Err(format!(
+            "incorrect response: {what}; output:{}",
+            log_excerpt(&start.said)
+        )),
+        (ProcessOutcome::Ended(None), _) => Err(format!("the node crashed: {start}")),
+        (ProcessOutcome::Ended(Some(0)), _) => {
+            Err(format!("the node exited with code 0 instead of running: {start}"))
+        }
+        (ProcessOutcome::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
+        (ProcessOutcome::Runs, Served::Nothing(_)) => {
+            Err(format!("the node neither serves requests nor exits: {start}"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_transient_fault(
+    cause: &str,
+    may_be_aside: impl Fn(&str) -> bool,
+    seen: &Observation,
+    first: &StartAttempt,
+    next: &StartAttempt,
+) -> Result<&'static str, String> {
+    if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
+        return Err(format!(
+            "nothing is corrupt, but {name} was quarantined in aside/: {first}"
+        ));
+    }
+    if next.end != ProcessOutcome::Runs || next.served != Served::Everything {
+        return Err(format!(
+            "the fault was removed, but the next start does not serve all data: {next}"
+        ));
+    }
+    match first.end {
+        ProcessOutcome::Runs if seen.fault_happened => Ok("served despite the fault"),
+        ProcessOutcome::Runs => Ok("the system call was not made"),
+        _ if non_info_lines(&first.said).any(|line| line.contains(cause)) => {
+            Ok("reported the cause, served afterwards")
+        }
+        _ => Err(format!("the failed start does not mention \"{cause}\": {first}")),
+    }
+}
+
+fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str, String> {
+    if last.end != ProcessOutcome::Runs || last.served != Served::Everything {
+        return Err(format!(
+            "the member has not recovered at start {}: {last}",
+            seen.starts.len()
+        ));
+    }
+    if seen.damaged_table_stays {
+        return Err(format!("the member still has the corrupt table: {last}"));
+    }
+    Ok(if seen.starts.len() > 1 {
+        "recovered after a restart"
+    } else {
+        "healed"
+    })
+}
+
+fn check_single_node(
+    damage: Corruption,
+    path: &Path,
+    seen: &Observation,
+    last: &StartAttempt,
+) -> Result<&'static str, String> {
+    let refuses = last.end != ProcessOutcome::Runs;
+    // A serving node may compact tables, but a database that it quarantines must be complete.
+    let is_moved = |lost: &&PathBuf| {
+        let database = lost.iter().next().unwrap_or_default().to_string_lossy();
+        seen.aside
+            .iter()
+            .any(|name| name.ends_with(&format!("-{database}")))
+            && path.starts_with(&*database)
+    };
+    let lost: Vec<&PathBuf> = seen
+        .lost
+        .iter()
+        .filter(|lost| refuses || is_moved(lost))
+        .collect();
+    if !lost.is_empty() {
+        return Err(format!(
+            "{lost:?} were deleted, without a copy in aside/: {}",
+            seen.starts[0]
+        ));
+    }
+    if refuses {
+        if matches!(damage, Corruption::History | Corruption::Audit) {
+            return Err(format!(
+                "all configs are intact, but the node does not serve them: {last}"
+            ));
+        }
+        if seen.starts.iter().any(|start| start.end == ProcessOutcome::Runs) {
+            return Err(format!(
+                "the node served requests, but refuses to after a restart: {last}"
+            ));
+        }
+        if !reports_corruption(&last.said) {
+            return Err(format!(
+                "the node refuses to serve, but does not report the cause: {last}"
+            ));
+        }
+        return Ok("refused to serve and deleted nothing");
+    }
+    let is_named = seen.starts.iter().any(|start| reports_corruption(&start.said));
+    match (&last.served, seen.damaged_table_stays) {
+        (Served::Everything, false) => Ok("served all data"),
+        _ if !is_named => Err(format!("the node does not report the corruption: {last}")),
+        _ => Ok("served all configs and reported the corruption"),
+    }
+}
+
+fn check_inspection(inspection: &Inspection) -> Result<(), String> {
+    let said = &inspection.said;
+    let wrong = if !inspection.has_ended || said.contains("panicked at") {
+        "panics or hangs".to_owned()
+    } else if !inspection.lost.is_empty() {
+        format!("deleted {:?}", inspection.lost)
+    } else if inspection.must_find && !reports_corruption(said) {
+        "does not detect the corrupt table".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "`rnacos recover inspect` {wrong}; output:{}",
+        log_excerpt(said)
+    ))
+}
+
+/// Compares a response with the expected one. Returns `None` if they match, and `failed` for an error.
+pub fn compare(
+    question: &ExpectedResponse,
+    answer: Outcome<Reply>,
+    failed: fn(String) -> Served,
+) -> Option<Served> {
+    let target = &question.target;
+    let shown = |reply: &Reply| {
+        format!(
+            "{} {:.200} ({} bytes)",
+            reply.status,
+            reply.body,
+            reply.body.len()
+        )
+    };
+    match answer {
+        Outcome::Done(reply) if reply == question.reply => None,
+        Outcome::Done(reply) if reply.status >= 500 => Some(failed(format!("{target}: {}", shown(&reply)))),
+        Outcome::Done(reply) => {
+            let (found, wanted) = (shown(&reply), shown(&question.reply));
+            Some(Served::Wrong(format!("{target}: {found} instead of {wanted}")))
+        }
+        Outcome::Refused(why) | Outcome::Unknown(why) => Some(failed(format!("{target}: {why}"))),
+    }
+}
+
+/// Returns true if this output reports corruption.
+#[must_use]
+pub fn reports_corruption(said: &str) -> bool {
+    non_info_lines(said).any(|line| {
+        let line = line.to_lowercase();
+        CORRUPTION_KEYWORDS.iter().any(|word| line.contains(word))
+    })
+}
+
+/// Returns the output lines whose level is not INFO.
+fn non_info_lines(said: &str) -> impl Iterator<Item = &str> {
+    said.lines()
+        .filter(|line| !line.is_empty() && !line.contains(" INFO "))
+}
+
+/// Formats the last non-INFO lines, each on an indented line.
+fn log_excerpt(said: &str) -> String {
+    const LINES: usize = 4;
+    let lines: Vec<&str> = non_info_lines(said).collect();
+    let last = &lines[lines.len().saturating_sub(LINES)..];
+    last.iter().map(|line| format!("\n      {line:.600}")).collect()
+}
+
+#[cfg(test)]
+mod tests;

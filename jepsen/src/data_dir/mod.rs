@@ -1,0 +1,201 @@
+//! Tests startup with a data directory that is corrupt, or that the server cannot access because of OS errors.
+//!
+//! Real nodes write a [sample]. Each [case] restores the sample, injects one fault, and starts the node ([trial]).
+//! [judge] defines the permitted behaviour of the node.
+
+pub mod case;
+pub mod checker;
+pub mod sample;
+pub mod trial;
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use loadtest::process::Scratch;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::strace;
+use crate::verdict::{Report, log_progress};
+use case::{Case, Fault};
+use sample::{Sample, SampleKind};
+use trial::CaseRunner;
+
+/// Time within which a node must serve, exit, or recover.
+const NODE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Number of failed cases whose directories and logs are kept.
+const KEPT_FAILURES_MAX: usize = 10;
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Plan {
+    /// Seed for the order of the cases, and for the offsets at which files are truncated and bits are flipped.
+    #[arg(long, default_value_t = 1)]
+    pub seed: u64,
+    /// Sample data directories to test.
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "lone,member,lone-cut,member-cut"
+    )]
+    pub on: Vec<SampleKind>,
+    /// Run only the cases with this name, such as `lone:missing:FORMAT`. `*` matches any string. Can be repeated.
+    #[arg(long)]
+    pub only: Vec<String>,
+    /// Stop after this many cases. Fault types are interleaved.
+    #[arg(long)]
+    pub cases: Option<usize>,
+    /// Start no new case after running cases for this many seconds.
+    #[arg(long)]
+    pub seconds: Option<u64>,
+    /// List the case names instead of running the cases.
+    #[arg(long)]
+    pub list: bool,
+    /// Multiplier for the 30 s that a node may take to serve, exit or recover. Increase it on slow machines.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
+    pub patience: u32,
+}
+
+/// Writes the samples and runs the cases of the plan.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("folder");
+    report.figure("seed", plan.seed);
+    let mut benches = prepare(server, scratch, plan, &mut report).await?;
+    let mut cases = select_cases(&mut benches, plan, &mut report).await?;
+    let known = cases.len();
+    cases.truncate(plan.cases.unwrap_or(known));
+    if plan.list {
+        cases.iter().for_each(log_progress);
+        report.mark_inconclusive("the cases were listed, not run");
+        return Ok(report);
+    }
+    let begun = Instant::now();
+    let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
+    let (mut tried, mut happened) = (0, 0);
+    for case in &cases {
+        let bench = benches
+            .get_mut(&case.shape)
+            .context("no sample data directory for this case")?;
+        let case_begun = Instant::now();
+        let seen = bench
+            .run_case(case, plan.seed)
+            .await
+            .with_context(|| case.to_string())?;
+        let outcome = match checker::check_case(case, &seen) {
+            Ok(outcome) => outcome.to_owned(),
+            Err(wrong) => {
+                let again = format!(
+                    "jepsen folder --seed {} --on {} --only '{case}'",
+                    plan.seed, case.shape
+                );
+                report.add_violation(format!("{case}: {wrong}\n    reproduce with: {again}"));
+                if report.violations().len() <= KEPT_FAILURES_MAX {
+                    bench.keep(&scratch.path().join(format!("case-{}", tried + 1)))?;
+                }
+                log_progress(format!("{case}: {wrong}\n    reproduce with: {again}"));
+                "WRONG".to_owned()
+            }
+        };
+        tried += 1;
+        happened += usize::from(seen.fault_happened);
+        let took = case_begun.elapsed().as_millis();
+        log_progress(format!(
+            "{tried} of {}: {case}: {outcome} ({took} ms)",
+            cases.len()
+        ));
+        *outcomes.entry(format!("{}, {outcome}", case.shape)).or_default() += 1;
+        if plan
+            .seconds
+            .is_some_and(|seconds| begun.elapsed().as_secs() >= seconds)
+        {
+            break;
+        }
+    }
+    report.figure("cases", format!("{tried} of {known}"));
+    for (outcome, count) in outcomes {
+        report.figure(&outcome, count);
+    }
+    report.require(happened > 0 && happened * 2 >= tried, || {
+        format!("the fault was triggered in only {happened} of {tried} cases")
+    });
+    Ok(report)
+}
+
+/// Writes the samples concurrently, because each has to wait for an idle log.
+async fn prepare(
+    server: &Path,
+    scratch: &Scratch,
+    plan: &Plan,
+    report: &mut Report,
+) -> anyhow::Result<BTreeMap<SampleKind, CaseRunner>> {
+    let patience = NODE_TIMEOUT * plan.patience;
+    let (mut all, mut taken) = (BTreeMap::new(), Vec::new());
+    for shape in &plan.on {
+        let nodes = if shape.is_single_node() { 1 } else { 3 };
+        let specs = Cluster::specs(server, nodes, &scratch.path().join(shape.to_string()))?;
+        // The next sample must get other ports.
+        for spec in &specs {
+            taken.push(TcpListener::bind(spec.address())?);
+        }
+        all.insert(*shape, specs);
+    }
+    drop(taken);
+    let write = |(shape, specs)| {
+        let bench = async move { CaseRunner::new(Sample::write(specs, shape).await?, patience).await };
+        (shape, tokio::spawn(bench))
+    };
+    let tasks: Vec<_> = all.into_iter().map(write).collect();
+    let mut benches = BTreeMap::new();
+    for (shape, task) in tasks {
+        let bench = task
+            .await?
+            .with_context(|| format!("failed to create sample {shape}"))?;
+        report.figure(&format!("data directory {shape}"), bench.sample());
+        benches.insert(shape, bench);
+    }
+    Ok(benches)
+}
+
+/// Returns the cases that the plan requests and this machine supports, in seeded order.
+async fn select_cases(
+    benches: &mut BTreeMap<SampleKind, CaseRunner>,
+    plan: &Plan,
+    report: &mut Report,
+) -> anyhow::Result<Vec<Case>> {
+    let can_trace = strace::available();
+    if !can_trace {
+        report.figure(
+            "SKIPPED",
+            "system call failures, because strace is missing or not permitted to trace",
+        );
+    }
+    let can_forbid = trial::without_privileges().is_some();
+    if !can_forbid {
+        report.figure(
+            "SKIPPED",
+            "unreadable files, because setpriv cannot drop root privileges",
+        );
+    }
+    let mut cases = Vec::new();
+    for (shape, bench) in benches {
+        let mut faults = case::file_faults(bench.sample().image());
+        faults.retain(|fault| can_forbid || !matches!(fault, Fault::Unreadable(_)));
+        if can_trace {
+            faults.extend(bench.startup_syscall_faults().await?);
+        }
+        cases.extend(faults.into_iter().map(|fault| Case { shape: *shape, fault }));
+    }
+    if !plan.only.is_empty() {
+        cases.retain(|case| {
+            plan.only
+                .iter()
+                .any(|pattern| case::matches(pattern, &case.to_string()))
+        });
+    }
+    Ok(case::interleave(cases, plan.seed))
+}

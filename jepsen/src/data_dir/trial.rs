@@ -1,0 +1,393 @@
+//! Runs a case and records the behaviour of the node. This module decides only how long to observe; [`super::checker`]
+//! evaluates the result.
+
+use std::ffi::OsString;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use loadtest::process::Program;
+use tokio::time::{Instant, sleep};
+
+use super::case::{self, Case, Fault};
+use super::checker::{self, Inspection, Observation, ProcessOutcome, Served, StartAttempt};
+use super::sample::{ExpectedResponse, Sample};
+use crate::api::{Client, Outcome, Reply};
+use crate::image::{self, Content, Image, ignore_not_found, is_table};
+use crate::node::{Node, POLL};
+use crate::strace;
+
+/// Maximum number of starts per case. A node may exit to repair itself, because its supervisor restarts it.
+const STARTS_MAX: usize = 3;
+
+/// Runs cases on one sample, one at a time.
+#[derive(Debug)]
+pub struct CaseRunner {
+    sample: Sample,
+    patience: Duration,
+    node: Node,
+    others: Vec<Node>,
+    /// The configs of the sample, and those that were acknowledged during the case.
+    configs: Vec<ExpectedResponse>,
+    /// Tables and journals that are also removed when a node starts with the intact directory.
+    obsolete: Vec<PathBuf>,
+}
+
+impl CaseRunner {
+    /// Runs the sample without a fault: the node must serve all data.
+    pub async fn new(sample: Sample, patience: Duration) -> anyhow::Result<Self> {
+        let mut bench = Self {
+            node: Node::new(sample.spec.clone()),
+            others: sample
+                .others
+                .iter()
+                .map(|(spec, _)| Node::new(spec.clone()))
+                .collect(),
+            configs: Vec::new(),
+            obsolete: Vec::new(),
+            sample,
+            patience,
+        };
+        bench.begin(&bench.sample.image().clone())?;
+        let start = bench
+            .watch(Vec::new(), |start| start.served == Served::Everything)
+            .await?;
+        anyhow::ensure!(start.served == Served::Everything, "without a fault: {start}");
+        bench.node.terminate(patience).await?;
+        bench.end()?;
+        bench.obsolete = bench.sample.image().lost_in(&Image::read(bench.data_dir())?);
+        Ok(bench)
+    }
+
+    /// The sample.
+    #[must_use]
+    pub fn sample(&self) -> &Sample {
+        &self.sample
+    }
+
+    /// Traces startup until the first write, and returns the possible faults of its system calls.
+    pub async fn startup_syscall_faults(&mut self) -> anyhow::Result<Vec<Fault>> {
+        self.begin(&self.sample.image().clone())?;
+        self.node.spec.wrapper = strace::detached_wrapper(&["-e", "trace=%file,%desc"], &self.trace());
+        self.node.start()?;
+        self.node.wait_until_writable(self.patience * 4).await?;
+        self.end()?;
+        let calls = strace::parse(&fs::read_to_string(self.trace())?);
+        let faults = case::syscall_faults(&calls, self.data_dir());
+        anyhow::ensure!(
+            !faults.is_empty(),
+            "{} shows no system call on the data directory",
+            self.trace().display()
+        );
+        Ok(faults)
+    }
+
+    /// Restores the sample, injects the fault, and observes the node.
+    pub async fn run_case(&mut self, case: &Case, seed: u64) -> anyhow::Result<Observation> {
+        let mut image = self.sample.image().clone();
+        let mut seen = match &case.fault {
+            Fault::Damage(damage, path) => {
+                damage.apply(&mut image, path, seed);
+                self.run_corruption(&image, path).await?
+            }
+            passing => {
+                self.begin(&image)?;
+                self.run_transient_fault(passing).await?
+            }
+        };
+        for other in &mut self.others {
+            if !other.is_running() {
+                seen.others_ended.push(other.output());
+            }
+        }
+        self.end()?;
+        seen.aside = image::quarantined_names(self.data_dir())?;
+        if matches!(case.fault, Fault::Damage(..)) && case.shape.is_single_node() {
+            seen.lost = self.lost_files(&image)?;
+        }
+        Ok(seen)
+    }
+
+    /// Moves the data directory and the log of the last case to `directory`.
+    pub fn keep(&self, directory: &Path) -> std::io::Result<()> {
+        fs::rename(&self.node.spec.directory, directory)?;
+        fs::create_dir(&self.node.spec.directory)
+    }
+
+    /// Starts the node once with the fault, and once without.
+    async fn run_transient_fault(&mut self, fault: &Fault) -> anyhow::Result<Observation> {
+        let serves = |start: &StartAttempt| matches!(start.served, Served::Configs(_) | Served::Everything);
+        let mut forbidden = None;
+        let wrapper = match fault {
+            Fault::Unreadable(path) => {
+                let file = File::open(self.data_dir().join(path))?;
+                let rights = file.metadata()?.permissions();
+                file.set_permissions(Permissions::from_mode(0o000))?;
+                forbidden = Some((file, rights));
+                without_privileges().unwrap_or_default()
+            }
+            Fault::Stray(path) => {
+                fs::write(self.data_dir().join(path), "not a file of the server\n")?;
+                Vec::new()
+            }
+            Fault::Failing(place, (error, _)) => {
+                let path = place.path.as_ref().map(|path| self.data_dir().join(path));
+                strace::fault_injection_wrapper(
+                    &place.call,
+                    path.as_deref(),
+                    place.number,
+                    error,
+                    &self.trace(),
+                )
+            }
+            Fault::Damage(..) => anyhow::bail!("corruption is not a transient fault"),
+        };
+        let first = self.watch(wrapper, serves).await?;
+        let first = self.stop(first).await?;
+        if let Some((file, rights)) = forbidden {
+            file.set_permissions(rights)?;
+        }
+        let mut lost = Vec::new();
+        if let Fault::Stray(path) = fault
+            && ignore_not_found(fs::remove_file(self.data_dir().join(path)))?.is_none()
+        {
+            lost.push(path.clone());
+        }
+        let fault_happened =
+            !matches!(fault, Fault::Failing(..)) || strace::was_injected(&fs::read_to_string(self.trace())?);
+        let second = self
+            .watch(Vec::new(), |start| start.served == Served::Everything)
+            .await?;
+        Ok(Observation {
+            starts: vec![first, second],
+            lost,
+            fault_happened,
+            ..Observation::default()
+        })
+    }
+
+    /// Restarts the node until it keeps running. A single node is then restarted once more, since it must continue to
+    /// serve.
+    async fn run_corruption(&mut self, image: &Image, path: &Path) -> anyhow::Result<Observation> {
+        let is_lone = self.others.is_empty();
+        let table = image
+            .files
+            .get(path)
+            .filter(|_| is_table(path) && !self.obsolete.iter().any(|old| old == path));
+        let mut seen = Observation {
+            fault_happened: true,
+            ..Observation::default()
+        };
+        if is_lone {
+            seen.inspection = Some(self.inspect(image, path).await?);
+        }
+        self.begin(image)?;
+        let file = self.data_dir().join(path);
+        let is_in_use =
+            || table.is_some_and(|table| fs::read(&file).is_ok_and(|bytes| is_same(bytes, table)));
+        while seen.starts.len() < STARTS_MAX
+            && seen
+                .starts
+                .last()
+                .is_none_or(|start| start.end != ProcessOutcome::Runs)
+        {
+            let is_named = seen
+                .starts
+                .iter()
+                .any(|start| checker::reports_corruption(&start.said));
+            let is_settled = |start: &StartAttempt| {
+                let is_told = is_lone && (is_named || checker::reports_corruption(&start.said));
+                match start.served {
+                    Served::Everything => is_told || !is_in_use(),
+                    Served::Configs(_) => is_told,
+                    Served::Nothing(_) | Served::Wrong(_) => false,
+                }
+            };
+            seen.starts.push(self.watch(Vec::new(), is_settled).await?);
+        }
+        seen.damaged_table_stays = is_in_use();
+        let serves = |start: &StartAttempt| matches!(start.served, Served::Configs(_) | Served::Everything);
+        if let Some(last) = seen
+            .starts
+            .pop_if(|last| is_lone && last.end == ProcessOutcome::Runs && serves(last))
+        {
+            let served = last.served.clone();
+            seen.starts.push(self.stop(last).await?);
+            let as_before = |start: &StartAttempt| {
+                serves(start) && (served != Served::Everything || start.served == served)
+            };
+            for _ in 1..STARTS_MAX {
+                seen.starts.push(self.watch(Vec::new(), as_before).await?);
+                if self.node.is_running() {
+                    break;
+                }
+            }
+        }
+        Ok(seen)
+    }
+
+    /// Runs `rnacos recover inspect` on the corrupt directory.
+    async fn inspect(&self, image: &Image, path: &Path) -> anyhow::Result<Inspection> {
+        image.write(self.data_dir())?;
+        let spec = &self.node.spec;
+        let program = Program {
+            path: spec.server.clone(),
+            arguments: vec!["recover".into(), "inspect".into()],
+            environment: spec.environment(),
+            directory: spec.directory.clone(),
+            output: spec.directory.join("inspect.log"),
+        };
+        ignore_not_found(fs::remove_file(&program.output))?;
+        let mut child = program.start()?;
+        let deadline = Instant::now() + self.patience;
+        while child.exit_status()?.is_none() && Instant::now() < deadline {
+            sleep(POLL).await;
+        }
+        let has_ended = child.exit_status()?.is_some();
+        child.kill()?;
+        Ok(Inspection {
+            has_ended,
+            said: child.output(),
+            must_find: is_table(path) && !self.obsolete.iter().any(|old| old == path),
+            lost: self.lost_files(image)?,
+        })
+    }
+
+    /// Starts the node and polls it until it exits, returns a wrong response, `is_enough` returns true, or the timeout
+    /// expires.
+    async fn watch(
+        &mut self,
+        wrapper: Vec<OsString>,
+        is_enough: impl Fn(&StartAttempt) -> bool,
+    ) -> anyhow::Result<StartAttempt> {
+        self.node.spec.wrapper = wrapper;
+        self.node.start()?;
+        let deadline = Instant::now() + self.patience;
+        let mut client = self.node.client(self.patience);
+        let mut pause = POLL;
+        loop {
+            let served = self.probe(&mut client).await;
+            let start = StartAttempt {
+                end: self.node.exit_status()?.map_or(ProcessOutcome::Runs, |status| {
+                    ProcessOutcome::Ended(status.code())
+                }),
+                said: self.node.output(),
+                served,
+            };
+            let is_over = start.end != ProcessOutcome::Runs || matches!(start.served, Served::Wrong(_));
+            if is_over || is_enough(&start) || Instant::now() > deadline {
+                return Ok(start);
+            }
+            if !matches!(start.served, Served::Nothing(_)) {
+                pause = (pause * 2).min(Duration::from_secs(1));
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Reads everything once, and publishes a config.
+    async fn probe(&mut self, client: &mut Client) -> Served {
+        // A member may lag until it reports that it is healthy.
+        if !self.others.is_empty() {
+            match client.call("GET", "/health").await {
+                Outcome::Done(Reply { status: 200, .. }) => {}
+                other => return Served::Nothing(format!("/health: {other:?}")),
+            }
+        }
+        for question in &self.configs {
+            if let Some(served) = checker::compare(
+                question,
+                client.call("GET", &question.target).await,
+                Served::Nothing,
+            ) {
+                return served;
+            }
+        }
+        let mut served = Served::Everything;
+        for question in &self.sample.records {
+            match checker::compare(
+                question,
+                client.call("GET", &question.target).await,
+                Served::Configs,
+            ) {
+                Some(wrong @ Served::Wrong(_)) => return wrong,
+                Some(failed) => served = failed,
+                None => {}
+            }
+        }
+        let key = format!("written.{}", self.configs.len());
+        match client.publish(&key, &key).await {
+            Outcome::Done(()) => self.configs.push(ExpectedResponse::config(&key, &key)),
+            failed => served = Served::Configs(format!("publish failed: {failed:?}")),
+        }
+        served
+    }
+
+    /// Stops the node with SIGTERM if it still runs.
+    async fn stop(&mut self, mut start: StartAttempt) -> anyhow::Result<StartAttempt> {
+        self.node.send_sigterm()?;
+        let deadline = Instant::now() + self.patience;
+        while self.node.is_running() && Instant::now() < deadline {
+            sleep(POLL).await;
+        }
+        if self.node.is_running() {
+            start.end = ProcessOutcome::IgnoredSigterm;
+        }
+        start.said = self.node.output();
+        self.node.kill()?;
+        Ok(start)
+    }
+
+    /// Restores all data directories, and starts the other nodes. They would detect it if only one node had an older
+    /// directory.
+    fn begin(&mut self, image: &Image) -> anyhow::Result<()> {
+        self.configs.clone_from(&self.sample.configs);
+        for (other, (spec, image)) in self.others.iter_mut().zip(&self.sample.others) {
+            ignore_not_found(fs::remove_file(spec.directory.join("output.log")))?;
+            image.write(&spec.data)?;
+            other.start()?;
+        }
+        ignore_not_found(fs::remove_file(self.node.spec.directory.join("output.log")))?;
+        ignore_not_found(fs::remove_file(self.trace()))?;
+        Ok(image.write(self.data_dir())?)
+    }
+
+    fn end(&mut self) -> anyhow::Result<()> {
+        self.node.kill()?;
+        self.others.iter_mut().try_for_each(Node::kill)
+    }
+
+    fn lost_files(&self, image: &Image) -> anyhow::Result<Vec<PathBuf>> {
+        let mut lost = image.lost_in(&Image::read(self.data_dir())?);
+        lost.retain(|path| !self.obsolete.contains(path));
+        Ok(lost)
+    }
+
+    fn data_dir(&self) -> &Path {
+        &self.node.spec.data
+    }
+
+    fn trace(&self) -> PathBuf {
+        self.node.spec.directory.join("strace.log")
+    }
+}
+
+fn is_same(bytes: Vec<u8>, content: &Content) -> bool {
+    bytes.len() as u64 == content.length && bytes.starts_with(&content.used)
+}
+
+/// Returns a wrapper command that makes file permissions apply to the server, or `None` if none is available.
+#[must_use]
+pub fn without_privileges() -> Option<Vec<OsString>> {
+    const DROPPED: &str = "-dac_override,-dac_read_search";
+    if !rustix::process::geteuid().is_root() {
+        return Some(Vec::new());
+    }
+    let words = ["setpriv", "--bounding-set", DROPPED, "--inh-caps", DROPPED, "--"];
+    let status = Command::new(words[0]).args(&words[1..]).arg("true").status();
+    status
+        .is_ok_and(|status| status.success())
+        .then(|| words.map(Into::into).into())
+}

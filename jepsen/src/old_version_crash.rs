@@ -1,0 +1,232 @@
+//! Kills a single node of an older version under full load, and opens its data directory with this version.
+//!
+//! Version 0.3 lets up to 100 sorted runs of the state wait for compaction while writes keep arriving. The node is
+//! killed when many are waiting.
+
+use std::net::SocketAddr;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use loadtest::content::ContentGenerator;
+use loadtest::process::Scratch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, Outcome};
+use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::image::{self, is_journal_tail, is_table};
+use crate::ledger::{Ledger, WriteOutcome, Writers};
+use crate::node::{Node, POLL, tail};
+use crate::verdict::{Report, log_progress};
+
+/// Number of clients that write large configs as fast as they can.
+const WRITERS: u32 = 8;
+
+/// Number of configs that each writer updates round-robin.
+const CONFIGS_PER_WRITER: u32 = 16;
+
+const CONTENT_BYTES: usize = 200_000;
+
+/// Number of history entries that the server keeps per config.
+const HISTORY_MAX: u32 = 100;
+
+/// Maximum time for the sorted runs to accumulate.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Plan {
+    /// Binary of the older version.
+    #[arg(long, value_name = "OLD_BINARY")]
+    pub from: PathBuf,
+    /// Kill the node when its state has this many table files. Each sorted run has one, of about 8 MiB.
+    #[arg(long, default_value_t = 80)]
+    pub tables: usize,
+}
+
+/// Number of writes to a config. A write without a response may have been applied.
+#[derive(Debug, Clone)]
+struct WriteCount {
+    config: u32,
+    times: RangeInclusive<u32>,
+}
+
+/// Fills and kills the older node. The new version must serve all data, both immediately and after it is killed itself.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("old-crash");
+    let mut spec = Cluster::specs(&plan.from, 1, scratch.path())?.remove(0);
+    // A client stops after a write without a response, so a busy machine must not cause one.
+    spec.extra
+        .push(("RNACOS_WRITE_TIMEOUT_MS".into(), "60000".into()));
+    let mut node = Node::new(spec);
+    node.start()?;
+    node.wait_until_writable(START_TIMEOUT).await?;
+    let (address, folder) = (node.spec.address(), node.spec.data.clone());
+    let (ledger, contents) = (
+        Arc::new(Ledger::default()),
+        Arc::new(ContentGenerator::new(1, CONTENT_BYTES)),
+    );
+    let small = Writers::start(&ledger, &[address], 2, 50.0);
+    let large: JoinSet<_> = (0..WRITERS)
+        .map(|writer| write(address, writer, Arc::clone(&contents)))
+        .collect();
+    let deadline = Instant::now() + LOAD_TIMEOUT;
+    while image::count(&folder, "state", is_table)? < plan.tables
+        && node.is_running()
+        && Instant::now() < deadline
+    {
+        sleep(POLL * 5).await;
+    }
+    // On a full volume the server drops its history, which would look like data loss.
+    anyhow::ensure!(
+        node.is_running() && !node.output().contains("volume is nearly full"),
+        "the older node exited, or its volume is full; output:\n{}",
+        tail(&node.output())
+    );
+    node.kill()?;
+    small.stop().await;
+    let written = large.join_all().await.concat();
+    let tables = image::count(&folder, "state", is_table)?;
+    report.figure("state tables at the time of the kill", tables);
+    report.figure(
+        "large writes",
+        written.iter().map(|written| written.times.start()).sum::<u32>(),
+    );
+    report.require(tables >= plan.tables, || {
+        format!("only {tables} of {} tables were created", plan.tables)
+    });
+    report.require(ledger.count(WriteOutcome::Done) > 0, || {
+        "no small write was acknowledged".to_owned()
+    });
+    node.spec.server = server.to_owned();
+    open_twice(node, &ledger, &written, &contents, report).await
+}
+
+/// Starts the node, checks all writes, and kills it again.
+async fn open_twice(
+    mut node: Node,
+    ledger: &Arc<Ledger>,
+    written: &[WriteCount],
+    contents: &ContentGenerator,
+    mut report: Report,
+) -> anyhow::Result<Report> {
+    let (address, folder) = (node.spec.address(), node.spec.data.clone());
+    for start in ["first", "second"] {
+        node.start()?;
+        match node.wait_until_writable(START_TIMEOUT * 2).await {
+            Ok(took) => log_progress(format!("the {start} start took {} ms", took.as_millis())),
+            Err(error) => {
+                report.add_violation(format!("the {start} start: {error:#}"));
+                return Ok(report);
+            }
+        }
+        ledger.check(&[address], &mut report).await;
+        let mut client = node.client(START_TIMEOUT);
+        for written in written {
+            let key = key(written.config);
+            let found = (client.get(&key, false).await, client.write_count(&key).await);
+            if let Err(wrong) = check_config(written, contents, found) {
+                report.add_violation(format!("after the {start} start, {key} {wrong}"));
+            }
+        }
+        report.figure(
+            &format!("tables after the {start} start"),
+            image::count(&folder, "state", is_table)?,
+        );
+        node.kill()?;
+    }
+    for name in image::quarantined_names(&folder)?
+        .iter()
+        .filter(|name| !is_journal_tail(name))
+    {
+        report.add_violation(format!("{name} was quarantined in aside/"));
+    }
+    Ok(report)
+}
+
+fn key(config: u32) -> String {
+    format!("large.{config}")
+}
+
+/// Writes the configs of one client round-robin, until a write fails.
+async fn write(address: SocketAddr, writer: u32, contents: Arc<ContentGenerator>) -> Vec<WriteCount> {
+    let mut client = Client::new(address, START_TIMEOUT);
+    let configs = writer * CONFIGS_PER_WRITER..(writer + 1) * CONFIGS_PER_WRITER;
+    let mut all: Vec<WriteCount> = configs
+        .map(|config| WriteCount { config, times: 0..=0 })
+        .collect();
+    for turn in (0..all.len()).cycle() {
+        let WriteCount { config, times } = &mut all[turn];
+        let (version, mut bytes) = (times.end() + 1, Vec::new());
+        contents.write(*config, version, &mut bytes);
+        match client
+            .publish(&key(*config), &String::from_utf8_lossy(&bytes))
+            .await
+        {
+            Outcome::Done(()) => *times = version..=version,
+            Outcome::Refused(_) if client.connect().await.is_ok() => sleep(POLL).await,
+            Outcome::Refused(_) => break,
+            Outcome::Unknown(_) => {
+                *times = version - 1..=version;
+                break;
+            }
+        }
+    }
+    all
+}
+
+/// Checks that a config has the content of its last acknowledged write or of the write in flight, and that its history
+/// matches.
+fn check_config(
+    written: &WriteCount,
+    contents: &ContentGenerator,
+    found: (Outcome<Option<String>>, Outcome<u64>),
+) -> Result<(), String> {
+    let (Outcome::Done(text), Outcome::Done(history)) = found else {
+        return Err(format!("cannot be read: {:.300}", format!("{found:?}")));
+    };
+    let is_version = |version: &u32| match &text {
+        Some(text) => contents.matches(written.config, *version, text.as_bytes()),
+        None => *version == 0,
+    };
+    let Some(version) = written.times.clone().find(is_version) else {
+        let text = text.unwrap_or_default();
+        return Err(format!(
+            "was written {:?} times, and reads \"{text:.30}\"",
+            written.times
+        ));
+    };
+    if history != u64::from(version.min(HISTORY_MAX)) {
+        return Err(format!(
+            "has version {version}, but {history} changes in its history"
+        ));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stale_content_missing_config_and_short_history_are_violations() {
+        let contents = ContentGenerator::new(1, 100);
+        let written = WriteCount {
+            config: 7,
+            times: 3..=4,
+        };
+        let is_right = |version: Option<u32>, history| {
+            let text = version.map(|version| {
+                let mut bytes = Vec::new();
+                contents.write(7, version, &mut bytes);
+                String::from_utf8(bytes).expect("text")
+            });
+            check_config(&written, &contents, (Outcome::Done(text), Outcome::Done(history))).is_ok()
+        };
+        assert!(is_right(Some(3), 3) && is_right(Some(4), 4));
+        assert!(!is_right(Some(2), 2) && !is_right(Some(5), 5) && !is_right(None, 0));
+        assert!(!is_right(Some(4), 3));
+    }
+}

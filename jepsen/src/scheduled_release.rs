@@ -1,0 +1,204 @@
+//! Kills the leader at the scheduled time of a change.
+//!
+//! Each round publishes a config, and schedules new content for a time in the near future. The leader is killed around
+//! that time: before it proposes the change, while the change is in flight, or just after. The next leader publishes
+//! any change that is still pending. The config history shows how many times the change was published.
+//!
+//! With `clocks`, the nodes have skewed clocks (libfaketime). A leader whose clock is behind publishes later.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::Context as _;
+use loadtest::content::SeededRng;
+use loadtest::process::Scratch;
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, GROUP, Outcome, Reply, md5_hex};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::node::POLL;
+use crate::verdict::{Report, log_progress};
+
+/// Time from a request until its scheduled time.
+const SCHEDULE_DELAY: Duration = Duration::from_millis(1_500);
+
+/// The leader is killed at most this long before or after the scheduled time. It publishes within a few milliseconds.
+const KILL_JITTER_MS: u64 = 50;
+
+/// A change that was delayed by more than this was published by the next leader, since an election takes longer.
+const FAILOVER_THRESHOLD_MS: i64 = 200;
+
+const BEFORE: &str = "before";
+const AFTER: &str = "after";
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// Number of kills.
+    pub count: usize,
+    /// Maximum clock skew between the nodes.
+    pub clocks: Duration,
+    /// Path to `libfaketime.so.1`, used if the clocks are skewed.
+    pub library: PathBuf,
+    /// Seed for the timing of the kills.
+    pub seed: u64,
+}
+
+/// Kills the leader `count` times at a scheduled time. Each change must be published exactly once.
+pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("given-time");
+    report.figure("seed", plan.seed);
+    let mut specs = Cluster::specs(server, 3, scratch.path())?;
+    let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
+    for spec in &mut specs {
+        // Proposals are part of the console API.
+        let open = ("RNACOS_ENABLE_CONSOLE_AUTH".to_owned(), "false".to_owned());
+        spec.extra.push(open);
+    }
+    if !plan.clocks.is_zero() {
+        anyhow::ensure!(
+            plan.library.exists(),
+            "{} is missing: install the Debian package faketime, or specify the library with --library",
+            plan.library.display()
+        );
+        for (spec, offset) in specs.iter_mut().zip(&offsets) {
+            let preloaded = plan.library.to_string_lossy().into_owned();
+            spec.extra.extend([
+                ("LD_PRELOAD".to_owned(), preloaded),
+                ("FAKETIME".to_owned(), format!("+{}", offset.as_secs_f64())),
+                ("FAKETIME_DONT_FAKE_MONOTONIC".to_owned(), "1".to_owned()),
+            ]);
+        }
+    }
+    let mut cluster = Cluster::form(specs).await?;
+    let mut dice = SeededRng::new(plan.seed);
+    let mut moments = Vec::new();
+    for round in 1..=plan.count {
+        match kill_at_scheduled_time(&mut cluster, &offsets, round, &mut dice).await {
+            Ok((at, told)) => {
+                log_progress(format!("kill {round} of {}: {told}", plan.count));
+                moments.push(i64::try_from(at.as_millis())?);
+            }
+            Err(error) => {
+                report.add_violation(format!("kill {round}: {error:#}"));
+                break;
+            }
+        }
+    }
+    let killed = moments.len();
+    report.figure("leaders killed at the scheduled time", killed);
+    if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
+        report.add_violation(format!("after the last kill: {error:#}"));
+    }
+    for address in cluster.addresses() {
+        let mut client = Client::new(address, Duration::from_secs(5));
+        for round in 1..=killed {
+            let (key, wanted) = (name(round), Outcome::Done(Some(AFTER.to_owned())));
+            let (text, times) = (client.get(&key, true).await, client.write_count(&key).await);
+            if text != wanted || times != Outcome::Done(2) {
+                report.add_violation(format!("{address}: {key} is {text:?}, with {times:?} changes"));
+            }
+        }
+    }
+    report.require(killed == plan.count, || {
+        format!("only {killed} of {} kills", plan.count)
+    });
+    if plan.clocks.is_zero() {
+        let mut client = cluster.nodes[0].client(Duration::from_secs(30));
+        check_kill_timing(&mut client, &moments, &mut report).await?;
+    }
+    Ok(report)
+}
+
+/// Checks that some kills hit a leader before it published, and some after.
+async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Report) -> anyhow::Result<()> {
+    let mut by_next = 0;
+    for (at_ms, round) in moments.iter().zip(1..) {
+        let published_ms = published_ms(client, &name(round)).await?;
+        by_next += usize::from(published_ms - at_ms > FAILOVER_THRESHOLD_MS);
+    }
+    report.figure("published by the next leader", by_next);
+    let least = moments.len() / 10;
+    report.require((least..=moments.len() - least).contains(&by_next), || {
+        "nearly all leaders were killed on the same side of the scheduled time".to_owned()
+    });
+    Ok(())
+}
+
+/// When a change was published, according to the audit log.
+async fn published_ms(client: &mut Client, key: &str) -> anyhow::Result<i64> {
+    let target = format!("/nacos/v3/console/rnacos/audit?action=proposal.publish&target={key}%20proposal");
+    let Outcome::Done(Reply { status: 200, body }) = client.call("GET", &target).await else {
+        anyhow::bail!("failed to read the audit log");
+    };
+    let body: serde_json::Value = serde_json::from_str(&body)?;
+    let published = body["data"]["items"][0]["atMs"].as_i64();
+    published.with_context(|| format!("{key} is missing from the audit log: {body}"))
+}
+
+fn name(round: usize) -> String {
+    format!("planned-{round}")
+}
+
+async fn kill_at_scheduled_time(
+    cluster: &mut Cluster,
+    offsets: &[Duration],
+    round: usize,
+    dice: &mut SeededRng,
+) -> anyhow::Result<(Duration, String)> {
+    let (key, leader) = (name(round), cluster.wait_for_leader(HEAL_TIMEOUT).await?);
+    let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
+    let published = client.publish(&key, BEFORE).await;
+    anyhow::ensure!(
+        published.is_done(),
+        "failed to publish the initial content: {published:?}"
+    );
+    let (now, moment) = (SystemTime::now(), Instant::now() + SCHEDULE_DELAY);
+    let at = now.duration_since(UNIX_EPOCH)? + SCHEDULE_DELAY + offsets[leader];
+    schedule_change(&mut client, &key, at).await?;
+    let around_ms = dice.between(0, 2 * KILL_JITTER_MS);
+    tokio::time::sleep_until(
+        moment + Duration::from_millis(around_ms) - Duration::from_millis(KILL_JITTER_MS),
+    )
+    .await;
+    cluster.nodes[leader].kill_now()?;
+    let killed = Instant::now();
+    let survivor = (leader + 1) % cluster.nodes.len();
+    let patience = HEAL_TIMEOUT + offsets.iter().copied().max().unwrap_or_default();
+    let mut other = cluster.nodes[survivor].client(Duration::from_secs(5));
+    while other.get(&key, true).await != Outcome::Done(Some(AFTER.to_owned())) {
+        anyhow::ensure!(
+            killed.elapsed() < patience,
+            "not published within {} s",
+            patience.as_secs()
+        );
+        sleep(POLL).await;
+    }
+    let taken = killed.elapsed();
+    cluster.nodes[leader].kill()?;
+    cluster.nodes[leader].start()?;
+    cluster.nodes[leader].wait_until_writable(START_TIMEOUT).await?;
+    let around = i128::from(around_ms) - i128::from(KILL_JITTER_MS);
+    let told = format!(
+        "node {}, {around} ms after the scheduled time; published {} ms later",
+        leader + 1,
+        taken.as_millis()
+    );
+    Ok((at, told))
+}
+
+async fn schedule_change(client: &mut Client, key: &str, at: Duration) -> anyhow::Result<()> {
+    let change = serde_json::json!({
+        "groupName": GROUP, "dataId": key, "content": AFTER, "md5": md5_hex(BEFORE),
+    });
+    let body = serde_json::json!({"changes": [change], "atMs": u64::try_from(at.as_millis())?}).to_string();
+    let request = format!(
+        "POST /nacos/v3/console/rnacos/proposals HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n\
+         Content-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    match client.send(request.as_bytes()).await {
+        Outcome::Done(Reply { status: 200, .. }) => Ok(()),
+        other => anyhow::bail!("failed to schedule the change: {other:?}"),
+    }
+}

@@ -1,0 +1,61 @@
+//! Uses the metrics of the nodes to check that they have the same state. Nodes compare state digests once a second.
+
+use std::net::SocketAddr;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, Outcome, Reply};
+use crate::node::POLL;
+use crate::verdict::Report;
+
+const DIFFERS_METRIC: &str = "rnacos_state_differs";
+const COMPARED_METRIC: &str = "rnacos_state_compared_timestamp_seconds";
+
+/// Seconds after which a divergence must have been reported. A node reports it when two comparisons have found it.
+const DETECTION_SECONDS: f64 = 3.0;
+
+/// Returns the number of members whose state differs from this node's, and the Unix time of its last comparison.
+/// Returns `None` if the node does not report these metrics.
+pub async fn divergence_metrics(address: SocketAddr) -> Option<(u64, f64)> {
+    let mut client = Client::new(address, Duration::from_secs(5));
+    let Outcome::Done(Reply { status: 200, body }) = client.call("GET", "/metrics").await else {
+        return None;
+    };
+    let number = |name: &str| {
+        let mut lines = body.lines();
+        lines.find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok())
+    };
+    Some((number(DIFFERS_METRIC)? as u64, number(COMPARED_METRIC)?))
+}
+
+/// Checks a cluster without faults: every node must have compared itself after this call began, and found no
+/// difference.
+pub async fn check_consistency(addresses: &[SocketAddr], patience: Duration, report: &mut Report) {
+    let began = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let enough = began.as_secs_f64() + DETECTION_SECONDS;
+    let deadline = Instant::now() + patience;
+    for (place, address) in addresses.iter().enumerate() {
+        let mut said = divergence_metrics(*address).await;
+        if said.is_none() {
+            report.figure("data compared", "not reported by the nodes");
+            return;
+        }
+        while said.is_none_or(|(_, compared)| compared < enough) && Instant::now() < deadline {
+            sleep(POLL).await;
+            said = divergence_metrics(*address).await;
+        }
+        let node = place + 1;
+        match said {
+            Some((0, compared)) if compared >= enough => {}
+            Some((0, _)) | None => {
+                report.add_violation(format!(
+                    "node {node} has not compared its data with other members"
+                ));
+            }
+            Some((count, _)) => report.add_violation(format!(
+                "node {node} reports that its data differs from other members (count: {count})"
+            )),
+        }
+    }
+}

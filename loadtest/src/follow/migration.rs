@@ -1,0 +1,342 @@
+//! Simulates a live migration of applications from r-nacos to an rnacos cluster, while subscribers on both sides watch
+//! them.
+//!
+//! Each service has two instances. The first instances migrate one at a time, and meanwhile the syncing node is killed.
+//! Then r-nacos is killed and restarted, and the second instances migrate. Every list that a subscriber or reader
+//! receives is compared with the instances running at that moment.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use proto::nacos::naming::{NotifySubscriberRequest, SubscribeServiceRequest, SubscribeServiceResponse};
+use proto::nacos::{Message as _, Payload};
+use serde::Serialize;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+pub use super::ledger::ListStats;
+use super::ledger::{Ledger, RegistrySide};
+use super::service;
+use super::sides::{GROUP, RegistryClient, Server};
+use crate::grpc::{OnPush, Sdk, grpc_address, parse_success};
+use crate::metrics::metrics_text;
+use crate::naming::InstanceList;
+use crate::naming::fanout::register;
+use crate::peers::RunningServer;
+use crate::process::Scratch;
+
+/// Number of instances of each service.
+const INSTANCES: u32 = 2;
+/// Number of rnacos nodes.
+const NODES: usize = 3;
+/// Time that an application needs to stop and start.
+const RESTART: Duration = Duration::from_millis(500);
+/// Interval at which clients check whether they have to reconnect or migrate.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Delay between two full reads of all lists.
+const READ_INTERVAL: Duration = Duration::from_millis(500);
+/// Timeout for connecting and sending the first request. Hundreds of clients connect at the same time.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time after which the run is aborted if r-nacos does not list all instances again.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
+/// Time for the initial sync, and for the last migrations to propagate to the other side.
+const SETTLE: Duration = Duration::from_secs(20);
+
+/// Parameters of the run.
+#[derive(Debug, Clone)]
+pub struct MigrationPlan {
+    /// Path to the rnacos binary.
+    pub server: PathBuf,
+    /// Binary of r-nacos.
+    pub r_nacos: PathBuf,
+    /// Number of services.
+    pub services: u32,
+    /// Total duration of the migrations.
+    pub moves: Duration,
+    /// Whether sync and migration are disabled. The run then shows what r-nacos by itself loses when it restarts.
+    pub is_alone: bool,
+}
+
+/// Results of a migration run.
+#[derive(Debug, Clone, Serialize)]
+pub struct MigrationFigures {
+    /// Number of services.
+    pub services: u32,
+    /// Number of applications that have migrated.
+    pub moved: u32,
+    /// List statistics of the rnacos nodes.
+    pub here: ListStats,
+    /// List statistics of r-nacos, excluding its restart.
+    pub there: ListStats,
+    /// Time from the restart of r-nacos until it listed everything again, in seconds.
+    pub whole_seconds: f64,
+    /// Services that r-nacos listed without a live instance after its restart.
+    pub emptied: u32,
+}
+
+impl fmt::Display for MigrationFigures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{} services, {} applications moved", self.services, self.moved)?;
+        for (name, found) in [("rnacos nodes", &self.here), ("r-nacos", &self.there)] {
+            writeln!(
+                f,
+                "  {name}: {} lists, {} incomplete, {} without a live instance",
+                found.lists, found.incomplete, found.empty
+            )?;
+            if let Some(first) = &found.first {
+                writeln!(f, "    first: {first}")?;
+            }
+        }
+        writeln!(
+            f,
+            "  after its restart r-nacos listed {} services without a live instance; it was complete after {:.1} s",
+            self.emptied, self.whole_seconds
+        )
+    }
+}
+
+impl MigrationFigures {
+    /// Returns true if no list was missing a live instance.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.here.incomplete == 0 && self.there.incomplete == 0 && self.whole_seconds <= 30.0
+    }
+}
+
+/// Where an application registers, and when it migrates.
+#[derive(Debug, Clone)]
+struct Route {
+    there: SocketAddr,
+    here: Vec<SocketAddr>,
+    moves_at: Option<Instant>,
+}
+
+/// Starts all servers and applications, migrates the applications, and checks the lists that subscribers receive.
+pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationFigures> {
+    let scratch = Scratch::new(None, "loadtest-moving")?;
+    let r_nacos = Server {
+        path: plan.r_nacos.clone(),
+        is_r_nacos: true,
+    };
+    let ours = Server {
+        path: plan.server.clone(),
+        is_r_nacos: false,
+    };
+    let mut there = r_nacos.start(1, scratch.path()).await?;
+    let there_at: SocketAddr = there.addresses[0].parse()?;
+    let mut here = match plan.is_alone {
+        true => None,
+        false => Some(ours.start(NODES, scratch.path()).await?),
+    };
+    let here_at = here.iter().flat_map(|here| &here.addresses);
+    let here_at: Vec<SocketAddr> = here_at.map(|at| at.parse()).collect::<Result<_, _>>()?;
+    let ledger = Arc::new(Ledger::new(plan.services, INSTANCES));
+    let mut clients = JoinSet::new();
+    let begun = Instant::now();
+    let half = plan.moves / 2;
+    // The migrations begin after the initial sync, and pause while r-nacos restarts.
+    let first = begun + SETTLE * 2;
+    let restart = first + half + SETTLE;
+    let second = restart + SETTLE * 3;
+    for instance in 0..plan.services * INSTANCES {
+        let share = half.mul_f64(f64::from(instance / INSTANCES) / f64::from(plan.services));
+        let from = if instance % INSTANCES == 0 { first } else { second };
+        let route = Route {
+            there: there_at,
+            here: here_at.clone(),
+            moves_at: (!plan.is_alone).then_some(from + share),
+        };
+        clients.spawn(application(instance, route, Arc::clone(&ledger)));
+    }
+    if let Some(first) = here_at.first() {
+        RegistryClient::of(*first).follow(there_at).await?;
+    }
+    sleep_until(begun + SETTLE).await;
+    let sides = here_at.iter().map(|at| (RegistrySide::Here, *at));
+    for (side, at) in sides.chain([(RegistrySide::There, there_at)]) {
+        clients.spawn(subscriber(side, at, plan.services, Arc::clone(&ledger)));
+        clients.spawn(reader(side, at, plan.services, Arc::clone(&ledger)));
+    }
+    if let Some(here) = &mut here {
+        sleep_until(first + half / 2).await;
+        let follows = leader(&here_at).await?;
+        here.kill_and_start(follows)?;
+    }
+    sleep_until(if plan.is_alone {
+        begun + SETTLE * 2
+    } else {
+        restart
+    })
+    .await;
+    let (whole_seconds, emptied) = restart_r_nacos(&mut there, there_at, plan, &ledger).await?;
+    if !plan.is_alone {
+        sleep_until(second + half + SETTLE).await;
+    }
+    let (here_found, there_found) = ledger.stats();
+    Ok(MigrationFigures {
+        services: plan.services,
+        moved: if plan.is_alone {
+            0
+        } else {
+            plan.services * INSTANCES
+        },
+        here: here_found,
+        there: there_found,
+        whole_seconds,
+        emptied,
+    })
+}
+
+/// Kills and restarts r-nacos. Returns the time until it listed all instances, and the number of services that it
+/// listed without a live instance until then.
+async fn restart_r_nacos(
+    there: &mut RunningServer,
+    at: SocketAddr,
+    plan: &MigrationPlan,
+    ledger: &Ledger,
+) -> anyhow::Result<(f64, u32)> {
+    ledger.set_remote_down(true);
+    there.kill_and_start(0)?;
+    let begun = Instant::now();
+    let mut emptied = std::collections::BTreeSet::new();
+    let mut asker = RegistryClient::of(at);
+    loop {
+        let mut is_whole = true;
+        for number in 0..plan.services {
+            let settled = ledger.settled(number);
+            match asker.instances(&service(number)).await {
+                Ok(Some(listed)) => {
+                    if !settled.is_empty() && !settled.iter().any(|one| listed.contains(one)) {
+                        emptied.insert(number);
+                    }
+                    is_whole &= settled.iter().all(|one| listed.contains(one));
+                }
+                // r-nacos is not responding yet.
+                _ => {
+                    is_whole = false;
+                    break;
+                }
+            }
+        }
+        if is_whole {
+            break;
+        }
+        anyhow::ensure!(
+            begun.elapsed() < RECOVERY_TIMEOUT,
+            "r-nacos did not recover its instances in time"
+        );
+        sleep(POLL_INTERVAL).await;
+    }
+    ledger.set_remote_down(false);
+    Ok((begun.elapsed().as_secs_f64(), emptied.len() as u32))
+}
+
+/// Returns the index of the Raft leader, which is the node that runs the sync.
+async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
+    for (place, at) in nodes.iter().enumerate() {
+        let metrics = metrics_text(*at).await.unwrap_or_default();
+        if metrics.contains("rnacos_raft_role{role=\"leader\"} 1") {
+            return Ok(place);
+        }
+    }
+    anyhow::bail!("no node is the leader")
+}
+
+/// Runs an application with one instance. It reconnects like an SDK, and migrates at its scheduled time.
+async fn application(instance: u32, route: Route, ledger: Arc<Ledger>) {
+    let name = service(instance / INSTANCES);
+    let (mut has_moved, mut attempts) = (false, instance as usize);
+    loop {
+        let at = match has_moved {
+            true => route.here[attempts % route.here.len()],
+            false => route.there,
+        };
+        attempts += 1;
+        let registered = timeout(CONNECT_TIMEOUT, async {
+            let mut sdk = Sdk::open(grpc_address(at), crate::grpc::ignore_pushes()).await?;
+            register(&mut sdk, &name, instance, &[]).await?;
+            anyhow::Ok(sdk)
+        });
+        let Ok(Ok(sdk)) = registered.await else {
+            sleep(POLL_INTERVAL).await;
+            continue;
+        };
+        ledger.registered(instance);
+        let is_time = |at: Instant| Instant::now() >= at;
+        while sdk.usable() && (has_moved || !route.moves_at.is_some_and(is_time)) {
+            sleep(POLL_INTERVAL).await;
+        }
+        if !has_moved && route.moves_at.is_some_and(is_time) {
+            ledger.stopped(instance);
+            drop(sdk);
+            sleep(RESTART).await;
+            has_moved = true;
+        }
+    }
+}
+
+/// Subscribes to all services on a node, and checks every list that it receives.
+async fn subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
+    let judging = Arc::clone(&ledger);
+    let on_push: OnPush = Arc::new(move |push: &Payload| {
+        if push.type_name() != NotifySubscriberRequest::TYPE {
+            return;
+        }
+        let Ok(told) = push.read::<NotifySubscriberRequest<'_>>() else {
+            return;
+        };
+        let info = told.service_info;
+        let number = info
+            .name
+            .rsplit('.')
+            .next()
+            .and_then(|number| number.parse().ok());
+        if let Some(number) = number {
+            let settled = judging.settled(number);
+            judging.check_list(side, number, &settled, &InstanceList::of(info).instances());
+        }
+    });
+    loop {
+        if let Ok(Ok(sdk)) = timeout(CONNECT_TIMEOUT * 2, subscribed(at, services, &on_push)).await {
+            while sdk.usable() {
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn subscribed(at: SocketAddr, services: u32, on_push: &OnPush) -> anyhow::Result<Sdk> {
+    let mut sdk = Sdk::open(grpc_address(at), Arc::clone(on_push)).await?;
+    for number in 0..services {
+        let name = service(number);
+        let subscribe = SubscribeServiceRequest {
+            group_name: GROUP.into(),
+            service_name: name.as_str().into(),
+            subscribe: true,
+            ..SubscribeServiceRequest::default()
+        };
+        let answer = sdk.send_request(&subscribe).await?;
+        parse_success::<SubscribeServiceResponse<'_>>(&answer).context("subscribe")?;
+    }
+    Ok(sdk)
+}
+
+/// Repeatedly reads the lists of all services.
+async fn reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
+    let mut asker = RegistryClient::of(at);
+    loop {
+        for number in 0..services {
+            let settled = ledger.settled(number);
+            // A missing response or a "not ready" error is not a wrong list.
+            if let Ok(Some(listed)) = asker.instances(&service(number)).await {
+                ledger.check_list(side, number, &settled, &listed);
+            }
+        }
+        sleep(READ_INTERVAL).await;
+    }
+}

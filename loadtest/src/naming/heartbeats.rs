@@ -1,0 +1,258 @@
+//! Instances that are registered over HTTP and kept alive by heartbeats, as older SDKs do.
+//!
+//! Heartbeats begin while other instances are still being registered, since a hundred thousand registrations can take
+//! longer than the heartbeat timeout.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use hdrhistogram::Histogram;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::{Registration, heartbeat_code};
+use crate::content::SeededRng;
+use crate::figures::{histogram, record};
+use crate::http::Connection;
+
+/// Interval between two heartbeats of an instance, the same as in SDKs.
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Timeout of a request. SDKs use three seconds.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Pause after a failed request.
+const FAILED_PAUSE: Duration = Duration::from_millis(50);
+
+/// Results of all connections.
+#[derive(Debug)]
+pub struct HeartbeatStats {
+    /// Acknowledged registrations.
+    pub registered: AtomicUsize,
+    /// Heartbeats that returned 10200.
+    pub beats: AtomicU64,
+    /// Heartbeats that returned 20404: the server does not know the instance.
+    pub unknown: AtomicU64,
+    /// Requests without a response, or with an unexpected one.
+    pub failed: AtomicU64,
+    first_failure: Mutex<Option<String>>,
+    latencies: Mutex<Histogram<u64>>,
+}
+
+impl HeartbeatStats {
+    fn new() -> Self {
+        Self {
+            registered: AtomicUsize::new(0),
+            beats: AtomicU64::new(0),
+            unknown: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+            first_failure: Mutex::default(),
+            latencies: Mutex::new(histogram()),
+        }
+    }
+
+    /// Latencies of all heartbeats so far.
+    pub fn latencies(&self) -> MutexGuard<'_, Histogram<u64>> {
+        self.latencies.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Description of the first failure.
+    #[must_use]
+    pub fn first_failure(&self) -> Option<String> {
+        self.first_failure
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    fn fail(&self, words: String) {
+        self.failed.fetch_add(1, Ordering::Relaxed);
+        let mut first = self.first_failure.lock().unwrap_or_else(PoisonError::into_inner);
+        first.get_or_insert(words);
+    }
+}
+
+/// Connections that keep instances registered. They are closed on drop.
+#[derive(Debug)]
+pub struct HeartbeatClients {
+    tasks: JoinSet<()>,
+    found: Arc<HeartbeatStats>,
+    instances: usize,
+}
+
+/// A connection and its instances.
+struct HeartbeatClient {
+    addresses: Arc<[SocketAddr]>,
+    /// Index of the address in use. After a failure the next one is used, as in SDKs.
+    at: usize,
+    connection: Option<Connection>,
+    found: Arc<HeartbeatStats>,
+    service_of: Arc<dyn Fn(u32) -> String + Send + Sync>,
+    /// Instances that need to be registered or re-registered.
+    fresh: VecDeque<u32>,
+    /// The registered instances, ordered by the time of their next heartbeat.
+    due: VecDeque<(Instant, u32)>,
+    dice: SeededRng,
+    request: Vec<u8>,
+}
+
+impl HeartbeatClients {
+    /// Starts to register `instances` over this number of connections, which are distributed over the addresses.
+    #[must_use]
+    pub fn start(
+        addresses: &[SocketAddr],
+        connections: usize,
+        instances: u32,
+        service_of: Arc<dyn Fn(u32) -> String + Send + Sync>,
+    ) -> Self {
+        let (found, addresses) = (Arc::new(HeartbeatStats::new()), Arc::from(addresses));
+        let mut tasks = JoinSet::new();
+        for number in 0..connections.max(1) {
+            let keeper = HeartbeatClient {
+                addresses: Arc::clone(&addresses),
+                at: number,
+                connection: None,
+                found: Arc::clone(&found),
+                service_of: Arc::clone(&service_of),
+                fresh: (0..instances).skip(number).step_by(connections.max(1)).collect(),
+                due: VecDeque::new(),
+                dice: SeededRng::new(number as u64),
+                request: Vec::new(),
+            };
+            tasks.spawn(keeper.run());
+        }
+        Self {
+            tasks,
+            found,
+            instances: instances as usize,
+        }
+    }
+
+    /// Results so far.
+    #[must_use]
+    pub fn stats(&self) -> &HeartbeatStats {
+        &self.found
+    }
+
+    /// Waits until each instance was acknowledged once.
+    pub async fn wait_until_registered(&mut self, patience: Duration) -> anyhow::Result<()> {
+        let deadline = Instant::now() + patience;
+        while self.found.registered.load(Ordering::Relaxed) < self.instances {
+            anyhow::ensure!(
+                Instant::now() < deadline && !self.tasks.is_empty(),
+                "{} of {} instances were registered within {} s: {}",
+                self.found.registered.load(Ordering::Relaxed),
+                self.instances,
+                patience.as_secs(),
+                self.found.first_failure().unwrap_or_default()
+            );
+            sleep(Duration::from_millis(5)).await;
+        }
+        Ok(())
+    }
+}
+
+impl HeartbeatClient {
+    async fn run(mut self) {
+        loop {
+            let now = Instant::now();
+            if let Some((_, instance)) = self.due.pop_front_if(|(due, _)| *due <= now) {
+                self.send_heartbeat(instance).await;
+            } else if let Some(instance) = self.fresh.pop_front() {
+                self.register(instance).await;
+            } else if let Some((due, _)) = self.due.front() {
+                sleep_until(*due).await;
+            } else {
+                return;
+            }
+        }
+    }
+
+    async fn register(&mut self, instance: u32) {
+        let service = (self.service_of)(instance);
+        let registration = Registration {
+            service: &service,
+            instance,
+            metadata: "",
+        };
+        let authority = self.address().to_string();
+        registration.register(&mut self.request, &authority);
+        match self.exchange().await {
+            Ok(body) if body == b"ok" => {
+                self.found.registered.fetch_add(1, Ordering::Relaxed);
+                // First heartbeats are spread over one interval, as if the clients had started one by one. The queue
+                // remains nearly sorted, and no heartbeat is late by more than one interval.
+                let first = self.dice.between(0, HEARTBEAT_INTERVAL.as_millis() as u64);
+                self.due
+                    .push_back((Instant::now() + Duration::from_millis(first), instance));
+            }
+            outcome => {
+                self.handle_failure("register", outcome).await;
+                self.fresh.push_back(instance);
+            }
+        }
+    }
+
+    async fn send_heartbeat(&mut self, instance: u32) {
+        let service = (self.service_of)(instance);
+        let registration = Registration {
+            service: &service,
+            instance,
+            metadata: "",
+        };
+        let authority = self.address().to_string();
+        registration.heartbeat(&mut self.request, &authority);
+        let begun = Instant::now();
+        match self.exchange().await.map(|body| (heartbeat_code(&body), body)) {
+            Ok((Some(10200), _)) => {
+                self.found.beats.fetch_add(1, Ordering::Relaxed);
+                record(&mut self.found.latencies(), begun.elapsed());
+                self.due.push_back((begun + HEARTBEAT_INTERVAL, instance));
+            }
+            Ok((Some(20404), _)) => {
+                self.found.unknown.fetch_add(1, Ordering::Relaxed);
+                self.found.registered.fetch_sub(1, Ordering::Relaxed);
+                self.fresh.push_back(instance);
+            }
+            outcome => {
+                self.handle_failure("beat", outcome.map(|(_, body)| body)).await;
+                self.due.push_front((Instant::now(), instance));
+            }
+        }
+    }
+
+    fn address(&self) -> SocketAddr {
+        self.addresses[self.at % self.addresses.len()]
+    }
+
+    async fn handle_failure(&mut self, what: &str, outcome: anyhow::Result<Vec<u8>>) {
+        let words = match outcome {
+            Ok(body) => String::from_utf8_lossy(&body).into_owned(),
+            Err(error) => format!("{error:#}"),
+        };
+        self.found.fail(format!("{what} at {}: {words}", self.address()));
+        self.connection = None;
+        self.at += 1;
+        sleep(FAILED_PAUSE).await;
+    }
+
+    /// Sends the request, and returns the response body. Fails unless the status is 200.
+    async fn exchange(&mut self) -> anyhow::Result<Vec<u8>> {
+        let address = self.address();
+        let mut connection = match self.connection.take() {
+            Some(connection) if connection.usable() => connection,
+            _ => timeout(REQUEST_TIMEOUT, Connection::open(address)).await??,
+        };
+        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request))
+            .await
+            .context("request timed out")??;
+        anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
+        let body = answer.body.to_vec();
+        self.connection = Some(connection);
+        Ok(body)
+    }
+}

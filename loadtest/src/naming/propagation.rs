@@ -1,0 +1,274 @@
+//! Measures how soon a registration on one node is visible on the others, by repeated queries and by a subscription
+//! at each node.
+//!
+//! One instance is registered at a time, each in a new service, on every node in turn, and alternately over HTTP and
+//! gRPC. The times begin when the registration is sent, so they include the request itself.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use hdrhistogram::Histogram;
+use proto::nacos::naming::NotifySubscriberRequest;
+use proto::nacos::{Message as _, Payload};
+use serde::Serialize;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::fanout::{register, subscribe};
+use super::{InstanceList, Registration, instance_of, list_request};
+use crate::figures::{Latency, histogram, record};
+use crate::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, wait_until_open};
+use crate::http::Connection;
+use crate::run::resolve;
+use crate::stored::join_all;
+
+/// Time after which a registration counts as missing on a node.
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Pause between two queries to a node.
+const POLL: Duration = Duration::from_millis(1);
+
+/// Pause between two registrations.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// Maximum number of pushes that wait to be evaluated. Additional ones are dropped, and their registrations are then
+/// reported as missing.
+const PUSHES_MAX: usize = 1024;
+
+/// Parameters of the measurement.
+#[derive(Debug, Clone)]
+pub struct PropagationPlan {
+    /// Name of the server, for the report.
+    pub name: String,
+    /// HTTP `host:port` of each node.
+    pub addresses: Vec<String>,
+    /// Number of registrations.
+    pub registrations: u32,
+}
+
+/// Results. Pairs have the values for HTTP and gRPC.
+#[derive(Debug, Clone, Serialize)]
+pub struct PropagationFigures {
+    /// Name of the server.
+    pub name: String,
+    /// Number of registrations.
+    pub registrations: u32,
+    /// Time until the registration was acknowledged.
+    pub acknowledged_us: [Latency; 2],
+    /// Time until another node listed the instance.
+    pub listed_us: [Latency; 2],
+    /// Time until a subscriber at another node was notified.
+    pub told_us: [Latency; 2],
+    /// Registrations that were not listed, or of which no subscriber was notified, within ten seconds.
+    pub missing: (u64, u64),
+}
+
+impl fmt::Display for PropagationFigures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:<24} spread {} registrations", self.name, self.registrations)?;
+        let kinds = ["HTTP", "gRPC"].iter().enumerate();
+        for (place, kind) in kinds {
+            let (acknowledged, listed, told) = (
+                self.acknowledged_us[place],
+                self.listed_us[place],
+                self.told_us[place],
+            );
+            write!(
+                f,
+                "\n  {kind}: acknowledged p50 {} p99 {} µs; listed by other nodes p50 {} p99 {} max {} µs; notified \
+                 p50 {} p99 {} max {} µs",
+                acknowledged.p50,
+                acknowledged.p99,
+                listed.p50,
+                listed.p99,
+                listed.max,
+                told.p50,
+                told.p99,
+                told.max
+            )?;
+        }
+        let (listed, told) = self.missing;
+        if listed + told > 0 {
+            write!(f, "\n  MISSING: not listed {listed}, not notified {told}")?;
+        }
+        Ok(())
+    }
+}
+
+/// A node and the connections to it.
+struct Node {
+    address: SocketAddr,
+    /// Connection for registrations over HTTP and for lists.
+    http: Connection,
+    owner: Sdk,
+    subscriber: Sdk,
+    told: mpsc::Receiver<(Instant, u32)>,
+}
+
+impl Node {
+    async fn open(address: SocketAddr) -> anyhow::Result<Self> {
+        let (sender, told) = mpsc::channel(PUSHES_MAX);
+        let on_push: OnPush = Arc::new(move |push: &Payload| {
+            let at = Instant::now();
+            if push.type_name() != NotifySubscriberRequest::TYPE {
+                return;
+            }
+            let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() else {
+                return;
+            };
+            for host in &notify.service_info.hosts {
+                if let Some(instance) = instance_of(&host.ip) {
+                    // If the queue is full, the result reports the registration as missing.
+                    let _ = sender.try_send((at, instance));
+                }
+            }
+        });
+        Ok(Self {
+            address,
+            http: Connection::open(address).await?,
+            owner: Sdk::open(grpc_address(address), ignore_pushes()).await?,
+            subscriber: Sdk::open(grpc_address(address), on_push).await?,
+            told,
+        })
+    }
+
+    /// Waits until the node lists the instance. Returns the time, or `None` after the timeout.
+    async fn wait_until_listed(&mut self, service: &str, instance: u32) -> anyhow::Result<Option<Instant>> {
+        let mut request = Vec::new();
+        list_request(&mut request, &self.address.to_string(), service);
+        let deadline = Instant::now() + PROPAGATION_TIMEOUT;
+        while Instant::now() < deadline {
+            let answer = timeout(PROPAGATION_TIMEOUT, self.http.exchange(&request))
+                .await
+                .context("list")??;
+            if answer.status == 200 && InstanceList::read(answer.body)?.instances().contains(&instance) {
+                return Ok(Some(Instant::now()));
+            }
+            sleep(POLL).await;
+        }
+        Ok(None)
+    }
+
+    /// Waits until the node's subscriber is notified of the instance. Returns the time, or `None` after the timeout.
+    async fn wait_for_push(&mut self, instance: u32) -> Option<Instant> {
+        let found = async {
+            loop {
+                match self.told.recv().await {
+                    Some((at, told)) if told == instance => return Some(at),
+                    Some(_) => {}
+                    None => return None,
+                }
+            }
+        };
+        timeout(PROPAGATION_TIMEOUT, found).await.ok().flatten()
+    }
+}
+
+/// Performs the measurement.
+pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationFigures> {
+    let addresses = resolve(&plan.addresses)?;
+    anyhow::ensure!(
+        addresses.len() > 1,
+        "measuring propagation requires at least two nodes"
+    );
+    wait_until_open(&addresses).await?;
+    let mut nodes = Vec::new();
+    for address in &addresses {
+        let node = timeout(PROPAGATION_TIMEOUT, Node::open(*address))
+            .await
+            .context("connection timed out")??;
+        nodes.push(node);
+    }
+    let new = || [histogram(), histogram()];
+    let (mut acknowledged, mut listed, mut told) = (new(), new(), new());
+    let mut missing = (0, 0);
+    for instance in 0..plan.registrations {
+        let service = format!("load.spread.{}.{instance}", std::process::id());
+        let (writer, over_grpc) = (
+            instance as usize % nodes.len(),
+            (instance as usize / nodes.len()) % 2,
+        );
+        for node in &mut nodes {
+            subscribe(&mut node.subscriber, &service).await?;
+        }
+        let seen = measure_visibility(&mut nodes, writer, over_grpc == 1, &service, instance).await?;
+        record(&mut acknowledged[over_grpc], seen.acknowledged);
+        missing.0 += record_delays(&mut listed[over_grpc], &seen.listed);
+        missing.1 += record_delays(&mut told[over_grpc], &seen.told);
+        sleep(PAUSE).await;
+    }
+    let figures = |histograms: [Histogram<u64>; 2]| histograms.map(|one| Latency::of(&one));
+    Ok(PropagationFigures {
+        name: plan.name.clone(),
+        registrations: plan.registrations,
+        acknowledged_us: figures(acknowledged),
+        listed_us: figures(listed),
+        told_us: figures(told),
+        missing,
+    })
+}
+
+/// Records the times, and returns how many are missing.
+fn record_delays(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u64 {
+    seen.iter()
+        .flatten()
+        .for_each(|duration| record(histogram, *duration));
+    seen.iter().filter(|one| one.is_none()).count() as u64
+}
+
+/// Times at which a registration became visible on the other nodes.
+struct VisibilityTimes {
+    acknowledged: Duration,
+    listed: Vec<Option<Duration>>,
+    told: Vec<Option<Duration>>,
+}
+
+async fn measure_visibility(
+    nodes: &mut [Node],
+    writer: usize,
+    over_grpc: bool,
+    service: &str,
+    instance: u32,
+) -> anyhow::Result<VisibilityTimes> {
+    let mut request = Vec::new();
+    let registration = Registration {
+        service,
+        instance,
+        metadata: "",
+    };
+    registration.register(&mut request, &nodes[writer].address.to_string());
+    let (before, rest) = nodes.split_at_mut(writer);
+    let (writer, after) = rest.split_first_mut().context("a writer")?;
+    let sent = Instant::now();
+    let acknowledged = async {
+        if over_grpc {
+            register(&mut writer.owner, service, instance, &[]).await?;
+        } else {
+            let answer = timeout(PROPAGATION_TIMEOUT, writer.http.exchange(&request))
+                .await
+                .context("register")??;
+            anyhow::ensure!(
+                answer.status == 200,
+                "register: {} {}",
+                answer.status,
+                answer.text()
+            );
+        }
+        anyhow::Ok(sent.elapsed())
+    };
+    let others = join_all(before.iter_mut().chain(after).map(|node| async move {
+        let listed = node.wait_until_listed(service, instance).await?;
+        let told = node.wait_for_push(instance).await;
+        Ok((listed.map(|at| at - sent), told.map(|at| at - sent)))
+    }));
+    let (acknowledged, others) = tokio::join!(acknowledged, others);
+    let (listed, told) = others?.into_iter().unzip();
+    Ok(VisibilityTimes {
+        acknowledged: acknowledged?,
+        listed,
+        told,
+    })
+}

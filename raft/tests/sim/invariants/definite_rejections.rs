@@ -1,0 +1,37 @@
+//! A rejection is definite (design, R19: "overload definite and bounded"): an operation that was rejected and not
+//! retried never takes effect.
+
+use super::{CheckResult, Violation, WordMap};
+
+#[derive(Debug, Default)]
+pub(crate) struct DefiniteRejections {
+    refused: WordMap<u64, ()>,
+}
+
+impl DefiniteRejections {
+    /// Records that the client received a definite rejection of the operation.
+    pub(crate) fn record_rejection(&mut self, stamp: u64, took_effect: bool) -> CheckResult {
+        self.refused.insert(stamp, ());
+        if took_effect {
+            report_violation(stamp)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks an operation that took effect.
+    pub(crate) fn applied(&self, stamp: u64) -> CheckResult {
+        if self.refused.contains_key(&stamp) {
+            report_violation(stamp)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+fn report_violation(stamp: u64) -> CheckResult {
+    Err(Violation::new(
+        "definite_refusals",
+        format!("write {stamp} was refused and took effect"),
+    ))
+}

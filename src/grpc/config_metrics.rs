@@ -1,0 +1,86 @@
+//! Queries clients for their cached configs (`ClientConfigMetricRequest`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::nacos::config::{ClientConfigMetricRequest, ClientConfigMetricResponse, MetricsKey};
+use serde_json::Value;
+
+use super::connection::{Client, Connections};
+use crate::service::clients::ClientMetricsRequest;
+use domain::model::address;
+
+/// Timeout for the client's response. It must be shorter than the timeout of the node that queries this one.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum number of clients queried per address. Behind NAT there may be thousands.
+const CLIENTS_MAX: usize = 100;
+/// Maximum total size of the responses. Additional responses are omitted.
+const RESPONSES_BYTES_MAX: usize = 4 << 20;
+
+/// The configs in the client's memory, and those in its files.
+const KINDS: [&str; 2] = ["cacheData", "snapshotData"];
+
+impl Client {
+    /// Returns whether the query applies to this client. SDKs also have connections for naming, which they label as
+    /// such.
+    fn is_config_client_at(&self, ip: &str) -> bool {
+        let is_there = address::same_host(&self.setup.client_ip, ip)
+            || address::ip(ip) == Some(self.remote.ip().to_canonical());
+        is_there && self.setup.label("module").is_none_or(|module| module != "naming")
+    }
+
+    async fn config_metrics(&self, asked: &ClientMetricsRequest) -> Option<Vec<u8>> {
+        let keys = asked.keys.iter();
+        let asked = keys.flat_map(|key| {
+            KINDS.map(|kind| MetricsKey {
+                kind: kind.into(),
+                key: key.as_str().into(),
+            })
+        });
+        let asked = asked.collect();
+        let answer = self.ask(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
+            request_id: Some(id),
+            metrics_keys: asked,
+            ..ClientConfigMetricRequest::default()
+        });
+        // A client that does not respond or does not support the request is omitted.
+        answer.await.ok().map(Vec::from)
+    }
+}
+
+/// The responses of all clients at an address, keyed by the name that each client reports (usually a random ID).
+pub(super) async fn config_metrics(
+    clients: &Connections,
+    asked: &ClientMetricsRequest,
+) -> BTreeMap<String, Value> {
+    let mut metered = clients.clients();
+    metered.retain(|client| client.is_config_client_at(&asked.ip));
+    metered.truncate(CLIENTS_MAX);
+    let asked = Arc::new(asked.clone());
+    let answers: Vec<_> = metered
+        .into_iter()
+        .map(|client| {
+            let asked = Arc::clone(&asked);
+            clients
+                .stopping()
+                .spawn(async move { client.config_metrics(&asked).await })
+        })
+        .collect();
+    let (mut all, mut bytes) = (BTreeMap::new(), 0);
+    for answer in answers {
+        let Some(answer) = answer.await.ok().flatten() else {
+            continue;
+        };
+        bytes += answer.len();
+        if bytes > RESPONSES_BYTES_MAX {
+            break;
+        }
+        let Ok(response) = proto::nacos::read::<ClientConfigMetricResponse<'_>>(&answer) else {
+            continue;
+        };
+        let response = response.metrics.into_iter();
+        all.extend(response.map(|(name, value)| (name.into_owned(), value)));
+    }
+    all
+}

@@ -1,0 +1,154 @@
+//! State of a client in the registry. Dropped together with its connection.
+
+use std::convert::Infallible;
+use std::future::Future;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::nacos::naming::NotifySubscriberRequest;
+use proto::nacos::remote::ClientDetectionRequest;
+use proto::nacos::{Message, Text, TextMap};
+use serde::Serialize;
+use tokio::sync::oneshot;
+
+use super::SERVICE_INFO;
+use crate::grpc::connection::Client;
+use crate::grpc::dispatch::{Call, Failure};
+use crate::grpc::push::PushError;
+use crate::service::clients::Clients;
+use crate::service::naming::client::{NamingClient, NamingClientInfo};
+use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::watch::NamingPusher;
+use engine::shared_json::SharedJson;
+
+/// Timeout for the acknowledgement of a push and for the response to a liveness check (nacos-protocol.md, "Pushes").
+const ACK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A client that has registered an instance or subscribed to a service.
+pub(in crate::grpc::handlers) struct NamingClientState {
+    pub(in crate::grpc::handlers) client: Arc<NamingClient>,
+    clients: Arc<Clients>,
+    /// The address that the client reports.
+    ip: Box<str>,
+    /// The proxy and its address, if the connection comes from a configured proxy.
+    proxy: Option<(Arc<ProxiedClients>, IpAddr)>,
+    /// Dropping this ends the task that serves the client.
+    _alive: oneshot::Sender<Infallible>,
+}
+
+impl Drop for NamingClientState {
+    /// Deregisters the client's instances here instead of in its task, so that they are removed as soon as the
+    /// connection closes.
+    fn drop(&mut self) {
+        self.clients
+            .departures
+            .record(&self.ip, self.client.registered(), Vec::new());
+        match &self.proxy {
+            Some((proxied, address)) => self.client.leave_via_proxy(proxied, *address),
+            None => self.client.leave(),
+        }
+    }
+}
+
+impl NamingClientState {
+    /// The caller's naming state. On its first registration or subscription, creates the state and starts the task that
+    /// serves the client.
+    pub(in crate::grpc::handlers) fn of(call: &Call) -> Result<Arc<NamingClientState>, Failure> {
+        let client = &call.client;
+        let connected = client.extension(|| {
+            let naming = Arc::new(call.services().naming.subscribers.open(who(client)));
+            let (alive, gone) = oneshot::channel::<Infallible>();
+            let (services, pusher) = (
+                Arc::clone(call.services()),
+                NamingStreamPusher(Arc::clone(client)),
+            );
+            let served = Arc::clone(&naming);
+            call.tasks().spawn_while_running(async move {
+                tokio::select! {
+                    _ = gone => {}
+                    () = services.naming.subscribers.serve(&served, &pusher) => {}
+                }
+            });
+            let (proxied, address) = (&call.services().naming.proxied, client.remote.ip().to_canonical());
+            NamingClientState {
+                proxy: proxied.opened(address).then(|| (Arc::clone(proxied), address)),
+                client: naming,
+                clients: Arc::clone(&call.services().clients),
+                ip: client.setup.client_ip.clone(),
+                _alive: alive,
+            }
+        });
+        connected.ok_or(Failure::unregistered())
+    }
+}
+
+fn who(client: &Client) -> NamingClientInfo {
+    NamingClientInfo {
+        id: Arc::clone(&client.id),
+        ip: client.setup.client_ip.clone(),
+        port: client.remote.port(),
+        agent: client.setup.version.clone(),
+        app: client.setup.app_name.clone(),
+    }
+}
+
+/// Sends pushes over the client's stream.
+struct NamingStreamPusher(Arc<Client>);
+
+impl NamingPusher for NamingStreamPusher {
+    fn send_notification(&self, service: SharedJson) -> impl Future<Output = bool> + Send + use<> {
+        let client = Arc::clone(&self.0);
+        async move {
+            let pushed = client.push_with(ACK_TIMEOUT, Notification::new, SERVICE_INFO, service);
+            pushed.await.is_ok()
+        }
+    }
+
+    fn probe_liveness(&self) -> impl Future<Output = bool> + Send + use<> {
+        let client = Arc::clone(&self.0);
+        async move {
+            let asked = client.push(ACK_TIMEOUT, |id| ClientDetectionRequest {
+                request_id: Some(id),
+                ..ClientDetectionRequest::default()
+            });
+            match asked.await {
+                // An error sent by the client also proves that it is alive.
+                Ok(()) | Err(PushError::Refused { .. }) => true,
+                Err(PushError::Busy | PushError::Gone) => false,
+                Err(PushError::Late) => {
+                    tracing::info!(id = %client.id, "closed the connection of an unresponsive client that another node reported as disconnected");
+                    client.close();
+                    false
+                }
+            }
+        }
+    }
+}
+
+/// A [`NotifySubscriberRequest`] without the service, whose JSON is inserted separately.
+#[derive(Serialize)]
+struct Notification {
+    module: &'static str,
+    #[serde(rename = "requestId")]
+    request_id: Text<'static>,
+    headers: TextMap<'static>,
+}
+
+impl Notification {
+    fn new(request_id: Text<'static>) -> Notification {
+        Notification {
+            module: "naming",
+            request_id,
+            headers: TextMap::new(),
+        }
+    }
+}
+
+impl Message for Notification {
+    const TYPE: &'static str = NotifySubscriberRequest::TYPE;
+
+    fn json_size(&self) -> usize {
+        64 + self.request_id.len()
+    }
+}

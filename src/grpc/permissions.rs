@@ -1,0 +1,156 @@
+//! Decides which pushes clients receive, and keeps that consistent with their permissions.
+//!
+//! A client subscribes once, and SDKs do not resubscribe while they are connected. A subscription is therefore never
+//! dropped because of a missing permission. It is withheld, and resumes as soon as the client has the permission.
+//! Connections and registered instances are not affected.
+//!
+//! While authentication is not required, this module records which clients have state that would require it: a client
+//! may stay connected for hours without sending a request that could be recorded.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::connection::Client;
+use super::gateway::Gateway;
+use super::handlers;
+use crate::service::access::observed::UnauthorizedRequest;
+use crate::service::access::review::PermissionReview;
+use crate::service::access::{Access, AccessRequirement, Area, Denied, Identity};
+use domain::access::{Directory, Kind, VisibilityFilter};
+use engine::clock;
+
+/// Interval between checks for changed permissions.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Interval at which unauthenticated clients are recorded.
+const RECORD_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A client's permissions, combined from all credentials that it has presented on its connection.
+pub(super) struct ClientPermissions<'a> {
+    /// `None` while authentication is not required, in which case everything is allowed.
+    access: Option<&'a Access>,
+    identities: Vec<Identity>,
+}
+
+impl<'a> ClientPermissions<'a> {
+    /// `access` is `None` in tests of the layers below the handlers.
+    pub(super) fn of(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
+        let access = access.filter(|access| access.requires_auth(Area::Applications));
+        let identities = access.map(|access| access.identities(&client.logins));
+        ClientPermissions {
+            access,
+            identities: identities.unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn permit(&self, needs: &AccessRequirement<'_>) -> bool {
+        let access = self.access;
+        access.is_none_or(|access| access.permit_any(&self.identities, needs).is_ok())
+    }
+
+    /// The resources of a kind that the client may read in a namespace.
+    pub(super) fn visible(&self, kind: Kind, namespace: &str) -> VisibilityFilter {
+        match self.access {
+            Some(access) => access.visible_to_any(&self.identities, kind, namespace),
+            None => VisibilityFilter::everything(),
+        }
+    }
+
+    /// True if the client has presented credentials that are still valid, or needs none.
+    pub(super) fn is_authenticated(&self) -> bool {
+        self.access.is_none() || !self.identities.is_empty()
+    }
+}
+
+/// Checks the permissions of all clients. Never returns.
+///
+/// # Cancel safety
+/// Cancel safe.
+pub(super) async fn watch(gateway: Arc<Gateway>) {
+    let Some(access) = gateway.access() else {
+        return;
+    };
+    // The access control state at the last check.
+    let mut known: Option<(Arc<Directory>, bool)> = None;
+    let mut looks = 0;
+    let mut noted: Option<Instant> = None;
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if !access.is_observing() {
+            noted = None;
+        } else if noted.is_none_or(|noted| clock::now().saturating_duration_since(noted) >= RECORD_INTERVAL) {
+            noted = Some(clock::now());
+            record_unauthenticated_clients(&gateway, access).await;
+        }
+        // Authentication can also be disabled while the node runs. Nothing is withheld after that.
+        let now = (access.directory(), access.requires_auth(Area::Applications));
+        let is_known = known
+            .as_ref()
+            .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);
+        if !is_known {
+            known = Some(now);
+            // The second round covers requests that passed the check before the change and took effect after the first
+            // round.
+            looks = 2;
+        }
+        let clients = match looks {
+            0 => gateway.connections.take_reviews(),
+            _ => gateway.connections.clients(),
+        };
+        looks = usize::saturating_sub(looks, 1);
+        for client in clients {
+            review(&gateway, &client);
+            tokio::task::consume_budget().await;
+        }
+    }
+}
+
+fn review(gateway: &Gateway, client: &Arc<Client>) {
+    let rights = ClientPermissions::of(gateway.access(), client);
+    // IMPORTANT: cleared before the review, not after it. A concurrent request that withholds a push sets it again.
+    let lacked = client.lacks_rights.swap(false, Ordering::AcqRel);
+    if rights.access.is_none() && !lacked {
+        return;
+    }
+    let PermissionReview {
+        ended,
+        revived,
+        withheld,
+    } = handlers::review(client, gateway, &rights);
+    if withheld > 0 {
+        client.lacks_rights.store(true, Ordering::Release);
+    }
+    if ended + revived > 0 {
+        let user = rights.identities.first().map(Identity::name).unwrap_or_default();
+        tracing::info!(
+            target: "rnacos::audit", user, remote = %client.remote, ended, revived,
+            "client permissions changed; updated its config listeners and service subscriptions"
+        );
+    }
+}
+
+/// Records every client that has state for which it would need credentials.
+async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
+    for client in gateway.connections.clients() {
+        let identities = access.identities(&client.logins);
+        let mut last = Denied::NoUser;
+        let mut permits = |needs: AccessRequirement<'_>| {
+            let permitted = access.permit_any(&identities, &needs);
+            permitted.inspect_err(|denied| last = *denied)
+        };
+        for request in handlers::forbidden(&client, &mut permits) {
+            let held = UnauthorizedRequest {
+                from: client.remote.ip().to_canonical(),
+                client: &client.setup.version,
+                application: &client.setup.app_name,
+                user: identities.first().map(Identity::name).unwrap_or_default(),
+                asked: ("gRPC", request),
+            };
+            access.observed.record_held(&held, last);
+        }
+        tokio::task::consume_budget().await;
+    }
+}

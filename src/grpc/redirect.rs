@@ -1,0 +1,119 @@
+//! Moving clients to other nodes with `ConnectResetRequest`.
+//!
+//! This is only a request. The client opens a new connection, closes this one, and registers its instances again some
+//! seconds later. They stay listed meanwhile. A client that ignores the request stays connected.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use proto::nacos::remote::ConnectResetRequest;
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::config_metrics;
+use super::connection::{Client, Connections};
+use crate::service::clients::{ClientConnections, ClientMetricsRequest, ConnectedClient, Destination};
+use engine::clock;
+use engine::cluster::BoxFuture;
+use engine::metrics::Grpc;
+
+/// Number of clients moved at a time, to limit the load on the receiving nodes.
+const MOVE_BATCH_SIZE: usize = 100;
+/// Delay between batches.
+const MOVE_BATCH_DELAY: Duration = Duration::from_millis(200);
+
+impl Client {
+    /// Asks the client to connect to another node. Returns false if the request could not be sent.
+    pub fn ask_to_move(&self, to: Option<&Destination>) -> bool {
+        let sent = self.push_unacknowledged(|id| ConnectResetRequest {
+            request_id: Some(id),
+            server_ip: to.map(|to| to.ip.as_str().into()),
+            server_port: to.map(|to| to.port.to_string().into()),
+            connection_id: Some((&*self.id).into()),
+            ..ConnectResetRequest::default()
+        });
+        if sent.is_ok() {
+            super::handlers::on_move_requested(self);
+        }
+        sent.is_ok()
+    }
+
+    fn as_connected(&self) -> ConnectedClient {
+        let labels = self.setup.labels.iter();
+        ConnectedClient {
+            id: self.id.to_string(),
+            client_ip: self.setup.client_ip.to_string(),
+            remote: self.remote,
+            version: self.setup.version.to_string(),
+            app_name: self.setup.app_name.to_string(),
+            namespace: self.setup.namespace.to_string(),
+            labels: labels
+                .map(|(label, value)| (label.to_string(), value.to_string()))
+                .collect(),
+            registered_ms: self.registered_ms,
+            heard_ms: clock::wall_ms() - i64::try_from(self.idle_ms()).unwrap_or(i64::MAX),
+        }
+    }
+}
+
+impl ClientConnections for Connections {
+    fn list(&self) -> Vec<ConnectedClient> {
+        self.clients()
+            .iter()
+            .map(|client| client.as_connected())
+            .collect()
+    }
+
+    fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
+        self.clients()
+            .iter()
+            .filter(|client| is_wanted(&client.id, &client.setup.client_ip))
+            .map(|client| client.as_connected())
+            .collect()
+    }
+
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    fn metrics<'a>(&'a self, asked: &'a ClientMetricsRequest) -> BoxFuture<'a, BTreeMap<String, Value>> {
+        Box::pin(config_metrics::config_metrics(self, asked))
+    }
+
+    fn move_one(&self, id: &str, to: Option<&Destination>) -> bool {
+        let Some(client) = self.find(id) else { return false };
+        self.metrics().resets.fetch_add(1, Relaxed);
+        client.ask_to_move(to)
+    }
+
+    fn move_all_but(&self, keep: usize, to: Option<&Destination>) -> usize {
+        let mut clients = self.clients();
+        // The newest clients are moved first, because they have the fewest subscriptions and instances.
+        clients.sort_by_key(|client| client.registered_ms);
+        let leaving = clients.split_off(keep.min(clients.len()));
+        let count = leaving.len();
+        let (metrics, to) = (Arc::clone(self.metrics()), to.cloned());
+        self.stopping().spawn_while_running(async move {
+            move_in_batches(&leaving, to.as_ref(), &metrics, || true).await
+        });
+        count
+    }
+}
+
+/// Asks these clients to move, as long as `is_wanted` returns true.
+pub(super) async fn move_in_batches(
+    clients: &[Arc<Client>],
+    to: Option<&Destination>,
+    metrics: &Grpc,
+    is_wanted: impl Fn() -> bool,
+) {
+    for batch in clients.chunks(MOVE_BATCH_SIZE).take_while(|_| is_wanted()) {
+        for client in batch {
+            metrics.resets.fetch_add(1, Relaxed);
+            client.ask_to_move(to);
+        }
+        sleep(MOVE_BATCH_DELAY).await;
+    }
+}

@@ -1,0 +1,520 @@
+//! One client connection: its unary requests and its registration.
+
+use std::future::poll_fn;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use h2::server::SendResponse;
+use h2::{Reason, RecvStream, SendStream};
+use http::{HeaderMap, HeaderValue, Request, Response, header};
+use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse};
+use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest, ServerCheckResponse};
+use proto::nacos::{self, Message as _, Payload, Response as _, code};
+use tokio::sync::{Notify, Semaphore};
+use tokio::time::timeout;
+
+use super::body::{self, BodyReservation, Budget, CONNECTION_BODIES_BYTES_MAX, Encoding};
+use super::connection::Client;
+use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_node_only};
+use super::frame::Frame;
+use super::gateway::Gateway;
+use super::message_queue::MessageQueue;
+use super::{admission, redo, stream, unsupported};
+use crate::service::clients::admission::ConnectionSlot;
+use crate::service::clients::busiest::CountedRequest;
+use crate::service::clients::pressure::REQUESTS_MAX;
+use engine::clock;
+use engine::cluster::{BoxFuture, Exchange};
+use engine::listener::ConnectionHandle;
+use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED, reject};
+
+pub(super) const UNARY_PATH: &str = "/Request/request";
+pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
+
+/// Maximum time that a request waits for its connection to be registered. SDKs send their first requests a few
+/// milliseconds after the setup, on streams that may overtake it.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_millis(200);
+/// Maximum time for which a starting node holds a listen request of the Python SDK. After an outage, that SDK often connects twice
+/// within a second. If it closes the first connection with such a request in flight, it never listens again.
+const PYTHON_LISTEN_HOLD_MAX: Duration = Duration::from_millis(100);
+/// Timeout for sending a response to a slow client. When it expires, the stream is reset.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum total size of a connection's unsent responses. Beyond it, the stream is reset.
+const RESPONSES_BYTES_MAX: usize = 16 << 20;
+/// Size of the chunks in which a delayed response is sent.
+const CHUNK_BYTES: usize = 16 << 10;
+
+/// The gRPC session of one client connection.
+pub(super) struct GrpcSession {
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) line: Arc<ConnectionHandle>,
+    pub(super) id: Arc<str>,
+    client: Mutex<Option<Arc<Client>>>,
+    /// Whether the connection was ever registered. Once it is unregistered again, requests need not wait for a
+    /// registration.
+    was_registered: AtomicBool,
+    /// Notified when the connection is registered, or will never be.
+    settled: Notify,
+    /// Whether the bidirectional stream is open.
+    has_stream: AtomicBool,
+    /// Messages for the stream. Set as soon as the stream opens, because the stream must also be ended if the client
+    /// never registers.
+    queue: Mutex<Option<Arc<MessageQueue>>>,
+    /// Budget for unsent responses, in KiB.
+    answers: Semaphore,
+    /// Budget for requests that are being read.
+    pub(super) bodies: Budget,
+    /// The connection's slot in the admission queue. `None` in tests of the layers below the handlers.
+    seat: Option<ConnectionSlot>,
+}
+
+impl GrpcSession {
+    pub(super) fn new(gateway: Arc<Gateway>, line: Arc<ConnectionHandle>) -> Arc<GrpcSession> {
+        let remote = line.remote;
+        let id = format!(
+            "{}_{}_{}",
+            line.since_ms,
+            remote.ip().to_canonical(),
+            remote.port()
+        );
+        Arc::new(GrpcSession {
+            seat: gateway
+                .clients()
+                .map(|clients| clients.admission.connection_slot(remote.ip())),
+            gateway,
+            line,
+            id: id.into(),
+            client: Mutex::new(None),
+            was_registered: AtomicBool::new(false),
+            settled: Notify::new(),
+            has_stream: AtomicBool::new(false),
+            queue: Mutex::new(None),
+            answers: Semaphore::new(RESPONSES_BYTES_MAX >> 10),
+            bodies: Budget::new(CONNECTION_BODIES_BYTES_MAX),
+        })
+    }
+
+    pub(super) fn client(&self) -> Option<Arc<Client>> {
+        self.slot().clone()
+    }
+
+    /// Assigns the connection to `client`.
+    pub(super) fn register(&self, client: Arc<Client>) {
+        self.gateway.connections.add(client.clone());
+        *self.slot() = Some(client);
+        self.was_registered.store(true, Ordering::Release);
+        self.settled.notify_waiters();
+    }
+
+    /// Called when the stream has ended, which also ends the registration.
+    pub(super) fn unregister(&self) {
+        let client = self.slot().take();
+        if let Some(client) = client {
+            self.gateway.connections.remove(&client);
+        }
+        // IMPORTANT: the queue must be removed before a new stream is allowed. Otherwise this would remove the queue
+        // of the new one.
+        let queue = self.queue_slot().take();
+        drop(queue);
+        self.has_stream.store(false, Ordering::Release);
+        self.settled.notify_waiters();
+    }
+
+    /// Returns true for the first stream, then false until that stream has ended.
+    pub(super) fn take_stream(&self) -> bool {
+        !self.has_stream.swap(true, Ordering::AcqRel)
+    }
+
+    /// Sets the queue of the stream.
+    pub(super) fn set_queue(&self, queue: Arc<MessageQueue>) {
+        *self.queue_slot() = Some(queue);
+    }
+
+    /// The client. Waits for a registration that may still arrive.
+    async fn registered(&self) -> Option<Arc<Client>> {
+        if let Some(client) = self.client() {
+            return Some(client);
+        }
+        if self.was_registered.load(Ordering::Acquire) {
+            return None;
+        }
+        let settled = self.settled.notified();
+        tokio::pin!(settled);
+        // IMPORTANT: subscribe first, then check. Otherwise a registration in between would be missed.
+        settled.as_mut().enable();
+        if let Some(client) = self.client() {
+            return Some(client);
+        }
+        let _in_time = timeout(REGISTRATION_TIMEOUT, settled).await;
+        self.client()
+    }
+
+    async fn handle_unary(self: Arc<Self>, request: Request<RecvStream>, respond: SendResponse<Bytes>) {
+        let encoding = Encoding::of(request.headers());
+        let sender = ClientHeaderInfo {
+            is_python: is_python(request.headers()),
+            takes_gzip: self.gateway.may_compress(request.headers()),
+        };
+        let mut body = request.into_body();
+        let room = BodyReservation::new(&self.bodies, &self.gateway.bodies);
+        let read = body::read_one(&mut body, encoding, room).await;
+        let message = match read {
+            Ok(message) => message,
+            Err(error) => {
+                if !matches!(error, body::BodyError::Gone) {
+                    self.gateway.malformed(self.line.remote, &error);
+                }
+                return reject(respond, error.status());
+            }
+        };
+        let payload = match Payload::decode(message.bytes.clone()) {
+            Ok(payload) => payload,
+            Err(error) => {
+                self.gateway.malformed(self.line.remote, &error);
+                return reject(respond, NOT_A_PAYLOAD);
+            }
+        };
+        let frame = self.answer(payload, sender).await;
+        // NOTE: `body` must live until here. If it is dropped before its end was received, HTTP/2 resets the stream.
+        self.send(respond, frame).await;
+        drop((body, message));
+    }
+
+    /// Handles a request and counts its result.
+    async fn answer(self: &Arc<Self>, payload: Payload, sender: ClientHeaderInfo) -> Frame {
+        let begun = clock::now();
+        let metrics = &self.gateway.metrics;
+        let row = self.gateway.table.find(payload.type_name());
+        let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
+        // Registered clients take priority over new ones.
+        if is_full && (self.seat.is_none() || !self.is_registered()) {
+            metrics.overrun.fetch_add(1, Ordering::Relaxed);
+            return EncodedResponse::error(code::OVER_THRESHOLD, admission::TOO_MANY_REQUESTS_MESSAGE).frame;
+        }
+        let answer = self
+            .route(row.map(|(_, row)| row), payload, sender, is_full)
+            .await;
+        metrics.record_request(
+            row.map(|(at, _)| at),
+            answer.succeeded,
+            clock::now().saturating_duration_since(begun),
+        );
+        answer.frame
+    }
+
+    /// Clients rely on the order of these checks: whether the client is registered must be checked first.
+    async fn route(
+        self: &Arc<Self>,
+        row: Option<&'static dispatch::Row>,
+        payload: Payload,
+        sender: ClientHeaderInfo,
+        is_full: bool,
+    ) -> EncodedResponse {
+        let name = payload.type_name();
+        if is_node_only(name) {
+            let refusal = format!("{name} is only accepted from cluster nodes, not from clients.");
+            self.gateway.log_client_error(
+                self.line.remote,
+                "request was rejected",
+                &format_args!("{refusal}"),
+            );
+            return EncodedResponse::error(code::BAD_REQUEST, &refusal);
+        }
+        if self.gateway.readiness.is_loading() {
+            return EncodedResponse::starting();
+        }
+        if name == ServerCheckRequest::TYPE {
+            return self.check_server(&payload);
+        }
+        let Some(row) = row else {
+            if let Some(refusal) = unsupported::reject_unsupported(&payload) {
+                return refusal;
+            }
+            return EncodedResponse::error(
+                code::NO_HANDLER,
+                &format!("RequestHandler Not Found, type: {}", printable(name)),
+            );
+        };
+        let Some(client) = self.registered().await else {
+            // The Python SDK treats codes 300 to 399 as a healthy connection. After a quick restart of its node, an
+            // application without other requests would never register again.
+            let code = match sender.is_python && name == HealthCheckRequest::TYPE {
+                true => code::FAILED,
+                false => code::UNREGISTERED,
+            };
+            return EncodedResponse::error(code, "Connection is unregistered.");
+        };
+        client.record_message();
+        if !is_full
+            && is_config_request(name)
+            && let Some(refusal) = self.wait_for_log(name, sender).await
+        {
+            return refusal;
+        }
+        let tracked = redo::track(&client, row, &payload);
+        let answer = self
+            .dispatch(row, Arc::clone(&client), payload, sender.takes_gzip, is_full)
+            .await;
+        if let Some(retries) = tracked
+            .filter(|_| answer.is_temporary)
+            .and_then(redo::TrackedRequest::keep)
+        {
+            let conversation = Arc::clone(self);
+            self.gateway.stopping.spawn_while_running(async move {
+                let handle = |row, payload| conversation.repeat(row, Arc::clone(&client), payload);
+                retries.run(&client, handle).await;
+            });
+        }
+        answer
+    }
+
+    /// Waits briefly until a starting node can serve configs. Returns the error response if it still cannot.
+    async fn wait_for_log(&self, name: &str, sender: ClientHeaderInfo) -> Option<EncodedResponse> {
+        let readable = self.gateway.readiness.wait_until_log_readable();
+        if !(sender.is_python && name == ConfigBatchListenRequest::TYPE) {
+            return readable.await.err().map(|_| EncodedResponse::starting());
+        }
+        if matches!(timeout(PYTHON_LISTEN_HOLD_MAX, readable).await, Ok(Ok(()))) {
+            return None;
+        }
+        // After an `ErrorResponse`, the SDK would send the next request immediately.
+        let refusal = ConfigChangeBatchListenResponse::failed(code::STARTING, dispatch::STARTING);
+        Some(EncodedResponse::failed(nacos::frame(&refusal), true))
+    }
+
+    /// Retries a rejected request. It counts as in flight, as admission control expects of every request.
+    fn repeat(
+        &self,
+        row: &'static dispatch::Row,
+        client: Arc<Client>,
+        payload: Payload,
+    ) -> BoxFuture<'_, EncodedResponse> {
+        Box::pin(async move {
+            let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
+            self.dispatch(row, client, payload, false, is_full).await
+        })
+    }
+
+    /// Admits a request of a registered client, and runs its handler.
+    async fn dispatch(
+        &self,
+        row: &'static dispatch::Row,
+        client: Arc<Client>,
+        payload: Payload,
+        takes_gzip: bool,
+        is_full: bool,
+    ) -> EncodedResponse {
+        let call = Call {
+            client,
+            payload,
+            gateway: self.gateway.clone(),
+            takes_gzip,
+            who: std::sync::OnceLock::new(),
+            authorization: std::sync::OnceLock::new(),
+            admitted: Ok(Duration::ZERO),
+        };
+        match self.seat.as_ref().zip(self.gateway.clients()) {
+            Some((seat, clients)) => dispatch::run(row, call, seat, clients, is_full).await,
+            None => dispatch::handle(row, call).await,
+        }
+    }
+
+    /// Checks this connection against the limits that operators have set.
+    pub(super) fn check_limits(&self) -> engine::error::Result<()> {
+        let Some((seat, clients)) = self.seat.as_ref().zip(self.gateway.clients()) else {
+            return Ok(());
+        };
+        let counted = CountedRequest {
+            from: seat.held.address(),
+            client: "",
+            application: "",
+            asked: ("gRPC", ServerCheckRequest::TYPE),
+            is_write: false,
+        };
+        let tally = || clients.busiest.count(&counted, clock::now());
+        clients.admission.check_connection(seat, tally)
+    }
+
+    fn check_server(&self, payload: &Payload) -> EncodedResponse {
+        // SDKs pause after a failed check, and then try another node.
+        if !self.is_registered()
+            && let Err(error) = self.check_limits()
+        {
+            self.line.disconnect();
+            return EncodedResponse::error(code::OVER_THRESHOLD, &error.to_string());
+        }
+        // No field of the request is needed, so it is answered even if it cannot be parsed.
+        let request: ServerCheckRequest<'_> = payload.read().unwrap_or_default();
+        let answer = ServerCheckResponse {
+            connection_id: (&*self.id).into(),
+            support_ability_negotiation: true,
+            ..ServerCheckResponse::ok()
+        };
+        EncodedResponse::framed(nacos::frame(&answer.with_request_id(request.request_id)).into())
+    }
+
+    /// Sends a response and ends the stream.
+    async fn send(&self, mut respond: SendResponse<Bytes>, frame: Frame) {
+        // An error means that the client has disconnected and needs no response.
+        let Ok(mut stream) = respond.send_response(response_headers(frame.is_compressed()), false) else {
+            return;
+        };
+        if !self.line.is_blocked() {
+            stream.reserve_capacity(frame.len());
+            if stream.capacity() >= frame.len() {
+                if frame
+                    .into_chunks()
+                    .all(|piece| stream.send_data(piece, false).is_ok())
+                {
+                    let _ = stream.send_trailers(ok_trailers());
+                }
+                return;
+            }
+        }
+        // Cannot overflow, since messages are far smaller than four gigabytes.
+        let room = u32::try_from(frame.len().div_ceil(1 << 10)).unwrap_or(u32::MAX);
+        let Ok(_room) = self.answers.try_acquire_many(room) else {
+            self.gateway.metrics.overrun.fetch_add(1, Ordering::Relaxed);
+            self.gateway.log_client_error(
+                self.line.remote,
+                "response was aborted",
+                &"the client is not reading its responses",
+            );
+            stream.send_reset(Reason::ENHANCE_YOUR_CALM);
+            return;
+        };
+        if timeout(RESPONSE_TIMEOUT, self.send_slowly(&mut stream, frame))
+            .await
+            .is_err()
+        {
+            self.gateway.log_client_error(
+                self.line.remote,
+                "response was aborted",
+                &"the client read the response too slowly",
+            );
+            stream.send_reset(Reason::CANCEL);
+        }
+    }
+
+    async fn send_slowly(&self, stream: &mut SendStream<Bytes>, mut frame: Frame) {
+        while frame.len() > 0 {
+            self.line.unblocked().await;
+            stream.reserve_capacity(frame.len().min(CHUNK_BYTES));
+            let mut room = stream.capacity();
+            if room == 0 {
+                match poll_fn(|cx| stream.poll_capacity(cx)).await {
+                    Some(Ok(more)) => room = more,
+                    _ => return,
+                }
+            }
+            let piece = frame.take(room.min(CHUNK_BYTES));
+            if stream.send_data(piece, false).is_err() {
+                return;
+            }
+            // Lets the connection's task run, which detects whether the socket is full.
+            tokio::task::yield_now().await;
+        }
+        let _ = stream.send_trailers(ok_trailers());
+    }
+
+    fn queue_slot(&self) -> MutexGuard<'_, Option<Arc<MessageQueue>>> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn slot(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
+        self.client.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ConnectionHandler for GrpcSession {
+    fn handle(self: Arc<Self>, (request, respond): Exchange) -> BoxFuture<'static, ()> {
+        match request.uri().path() {
+            UNARY_PATH => Box::pin(self.handle_unary(request, respond)),
+            STREAM_PATH => stream::begin(self, request, respond),
+            _ => {
+                reject(respond, UNIMPLEMENTED);
+                Box::pin(std::future::ready(()))
+            }
+        }
+    }
+
+    fn on_closing(&self) {
+        if let Some(client) = self.client() {
+            self.gateway.on_stream_ending(&client);
+            client.pushes.end();
+        }
+        // This includes a client that is registering at this moment and one that never will.
+        let queue = self.queue_slot().clone();
+        if let Some(queue) = queue {
+            queue.end();
+        }
+    }
+
+    fn is_registered(&self) -> bool {
+        self.client().is_some()
+    }
+
+    fn closed(&self) {
+        self.unregister();
+    }
+}
+
+/// Client properties from the HTTP/2 headers of a request.
+#[derive(Clone, Copy)]
+struct ClientHeaderInfo {
+    is_python: bool,
+    /// Whether the response may be compressed.
+    takes_gzip: bool,
+}
+
+fn is_python(headers: &HeaderMap) -> bool {
+    let agent = headers.get(header::USER_AGENT);
+    agent.is_some_and(|agent| agent.as_bytes().starts_with(b"grpc-python"))
+}
+
+/// Counts a request while it is being handled.
+struct RequestGuard<'a>(&'a Gateway);
+
+impl<'a> RequestGuard<'a> {
+    /// Starts counting a request. The flag is true if too many requests are in flight.
+    fn begin(gateway: &'a Gateway) -> (RequestGuard<'a>, bool) {
+        let before = gateway.metrics.in_flight.fetch_add(1, Ordering::Relaxed);
+        (RequestGuard(gateway), before >= REQUESTS_MAX)
+    }
+}
+
+impl Drop for RequestGuard<'_> {
+    fn drop(&mut self) {
+        self.0.metrics.in_flight.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+const NOT_A_PAYLOAD: GrpcStatus = GrpcStatus {
+    code: "3",
+    message: "the message is not a Nacos payload",
+};
+
+/// The headers of every response. With `uses_gzip`, each message indicates whether it is compressed.
+pub(super) fn response_headers(uses_gzip: bool) -> Response<()> {
+    let mut head = Response::new(());
+    let grpc = HeaderValue::from_static("application/grpc");
+    head.headers_mut().insert(header::CONTENT_TYPE, grpc);
+    if uses_gzip {
+        head.headers_mut()
+            .insert("grpc-encoding", HeaderValue::from_static("gzip"));
+    }
+    head
+}
+
+fn ok_trailers() -> HeaderMap {
+    let mut trailers = HeaderMap::with_capacity(1);
+    trailers.insert("grpc-status", HeaderValue::from_static("0"));
+    trailers
+}
+
+/// Truncates a type name sent by a client for use in a response.
+fn printable(name: &str) -> String {
+    name.chars().take(128).collect()
+}

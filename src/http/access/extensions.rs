@@ -1,0 +1,160 @@
+//! `/v3/console/rnacos/access`: extensions that Nacos does not have. They cover requests that would be rejected if
+//! authentication were required, the switch that requires it, API tokens, a user's permissions, and recent logins.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use crate::http::handler_output::HandlerOutput;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::access::Area;
+use domain::access::{Kind, Resource};
+use domain::model::NamespaceId;
+use engine::clock;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 observed;
+    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 logins;
+    Get    "/v3/console/rnacos/access/required"  Users Nothing V3 is_required;
+    Put    "/v3/console/rnacos/access/required"  Users Leader  V3 require;
+    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 tokens;
+    Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
+    Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
+    Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective;
+};
+
+/// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
+/// milliseconds.
+const OBSERVATION_WINDOW_MS: i64 = 6 * 3_600 * 1_000;
+
+/// Default validity of an API token, in days.
+const TOKEN_DAYS: u32 = 90;
+
+/// Requests on all nodes that would be rejected if authentication were required.
+fn observed(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_later(async move {
+        Ok(services
+            .access
+            .with_others(&services.cluster.others)
+            .cluster_observed_requests()
+            .await)
+    })
+}
+
+/// Successful and failed logins on all nodes.
+fn logins(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_later(async move {
+        Ok(services
+            .access
+            .with_others(&services.cluster.others)
+            .cluster_logins()
+            .await)
+    })
+}
+
+fn is_required(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply(required_now(&call))
+}
+
+/// Whether applications must authenticate, and whether this node's settings determine that.
+fn required_now(call: &Call<'_>) -> Value {
+    let access = &call.services.access;
+    json!({"required": access.requires_auth(Area::Applications), "setByEnvironment": access.is_auth_set_locally()})
+}
+
+/// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
+/// that would be rejected.
+fn require(call: Call<'_>) -> Result<HandlerOutput> {
+    let wanted = call.params.flag("required")?.ok_or(Error::missing("required"))?;
+    let force = call.params.flag("force")?.unwrap_or(false);
+    if call.services.access.is_auth_set_locally() {
+        return Err(Error::Invalid(
+            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides this switch: unset it first"
+                .to_owned(),
+        ));
+    }
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_later(async move {
+        if wanted && !force {
+            let observed = services
+                .access
+                .with_others(&services.cluster.others)
+                .cluster_observed_requests()
+                .await;
+            let since = clock::wall_ms() - OBSERVATION_WINDOW_MS;
+            let refused = observed
+                .requests
+                .iter()
+                .filter(|row| row.last_ms >= since)
+                .count();
+            if refused > 0 {
+                return Err(Error::Invalid(format!(
+                    "requests from the last 6 hours would have been rejected (distinct kinds: {refused}); see \
+                     /v3/console/rnacos/access/observed, or set force=true"
+                )));
+            }
+        }
+        services.access.accounts.require_logins(wanted, &caller).await?;
+        Ok(json!({"required": wanted}))
+    })
+}
+
+fn tokens(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply(call.services.access.accounts.api_tokens())
+}
+
+/// Creates a token. Its value is returned only in this response and cannot be retrieved later.
+fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
+    let (name, role) = (
+        call.params.required("name")?.to_owned(),
+        call.params.required("role")?.to_owned(),
+    );
+    let days = call.params.number("days", "int")?.unwrap_or(TOKEN_DAYS);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_later(async move {
+        let token = services
+            .access
+            .accounts
+            .create_api_token(&name, &role, days, &caller)
+            .await?;
+        Ok(json!({"name": name, "role": role, "token": token}))
+    })
+}
+
+fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
+    let name = call.params.required("name")?.to_owned();
+    super::changed(call, "delete token ok!", move |services, caller| async move {
+        services.access.accounts.revoke_api_token(&name, &caller).await
+    })
+}
+
+/// Permissions of a user. With `type`, `namespaceId`, `groupName` and `name`, also whether the user may read and write
+/// this resource.
+fn effective(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = &call.params;
+    let user = params.required("username")?;
+    let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());
+    let kind = given("type").map(|text| {
+        Kind::parse(text).ok_or_else(|| {
+            Error::Invalid(format!(
+                "invalid type '{text}': expected config, naming, ai or lock"
+            ))
+        })
+    });
+    let namespace = NamespaceId::from(params.get("namespaceId"));
+    let resource = kind.transpose()?.map(|kind| Resource {
+        namespace: namespace.as_str(),
+        group: given("groupName"),
+        kind,
+        name: given("name"),
+    });
+    call.reply(
+        call.services
+            .access
+            .effective_permissions(user, resource.as_ref()),
+    )
+}

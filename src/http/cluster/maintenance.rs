@@ -1,0 +1,213 @@
+//! Maintenance operations of Nacos: log levels, leadership and members.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use serde::Deserialize;
+
+use crate::http::dialect::Dialect;
+use crate::http::handler_output::HandlerOutput;
+use crate::http::reply::{self, TEXT, coded};
+use crate::http::routes::{Call, Route, rows};
+use engine::error::{Error, Result};
+use engine::telemetry;
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Put    "/v1/core/ops/log"                 OperatorWrite Nothing V1       log_v1;
+    Put    "/v1/cs/ops/log"                   OperatorWrite Nothing V1Config log_v1;
+    Put    "/v2/core/ops/log"                 OperatorWrite Nothing V2Core   log;
+    Put    "/v3/admin/core/ops/log"           OperatorWrite Nothing V3       log;
+    Put    "/v3/admin/cs/ops/log"             OperatorWrite Nothing V3       log_of_configs;
+    Put    "/v3/admin/ns/ops/log"             OperatorWrite Nothing V3       log_of_naming;
+    Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_v1;
+    Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload;
+    Post   "/v1/core/ops/raft"                OperatorWrite Nothing V1Core   raft;
+    Post   "/v2/core/ops/raft"                OperatorWrite Nothing V2Core   raft;
+    Post   "/v3/admin/core/ops/raft"          OperatorWrite Nothing V3       raft;
+    Post   "/v1/core/cluster/switch/lookup"   OperatorWrite Nothing V1       lookup;
+    Put    "/v2/core/cluster/lookup"          OperatorWrite Nothing V2       lookup;
+    Put    "/v3/admin/core/cluster/lookup"    OperatorWrite Nothing V3       lookup;
+    Put    "/v2/core/cluster/node/list"       OperatorWrite Nothing V2       update_nodes;
+    Put    "/v3/admin/core/cluster/node/list" OperatorWrite Nothing V3       update_nodes;
+    Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       leave;
+    Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       leave;
+    Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       report;
+};
+
+/// `logName` and `logLevel`, as parameters or in a JSON body.
+fn set_level(call: &Call<'_>) -> Result<(String, String)> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct LevelJson {
+        log_name: Option<String>,
+        log_level: Option<String>,
+    }
+    let json: Option<LevelJson> = serde_json::from_slice(&call.request.body).ok();
+    let (name, level) = json.map_or((None, None), |json| (json.log_name, json.log_level));
+    let given = |name| call.params.get(name).map(str::to_owned);
+    let name = given("logName").or(name).ok_or(Error::missing("logName"))?;
+    let level = given("logLevel").or(level).ok_or(Error::missing("logLevel"))?;
+    telemetry::set_level(&name, &level).map_err(Error::Invalid)?;
+    Ok((name, level))
+}
+
+fn log_v1(call: Call<'_>) -> Result<HandlerOutput> {
+    set_level(&call)?;
+    // As recorded from Nacos.
+    Ok(HandlerOutput::Ready(reply::text("200")))
+}
+
+/// API v3 describes missing parameters of these operations instead of naming them.
+fn missing(what: &'static str) -> Error {
+    Error::Missing { name: what, kind: "" }
+}
+
+fn log(call: Call<'_>) -> Result<HandlerOutput> {
+    let is_v3 = call.route.dialect == Dialect::V3;
+    set_level(&call).map_err(|error| match error {
+        Error::Missing { name: "logName", .. } if is_v3 => missing("Log name"),
+        Error::Missing { name: "logLevel", .. } if is_v3 => missing("Log level"),
+        error => error,
+    })?;
+    call.done(())
+}
+
+fn log_of_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let (name, level) = set_level(&call)?;
+    call.done(format!(
+        "Log level updated successfully! Module: {name}, Log Level: {level}"
+    ))
+}
+
+fn log_of_naming(call: Call<'_>) -> Result<HandlerOutput> {
+    set_level(&call)?;
+    call.done("ok")
+}
+
+/// Nacos reloads its cache from the database on this route. This server has a single store, so there is nothing to do.
+fn reload(call: Call<'_>) -> Result<HandlerOutput> {
+    call.done("Local cache updated from store successfully!")
+}
+
+fn reload_v1(_call: Call<'_>) -> Result<HandlerOutput> {
+    Ok(HandlerOutput::Ready(reply::text("200")))
+}
+
+/// An error response with status 200, the format of these errors in v1 and v2.
+fn error_with_status_200(code: i32, message: &str) -> HandlerOutput {
+    HandlerOutput::Ready(coded(StatusCode::OK, code, message, ()))
+}
+
+#[derive(Deserialize)]
+struct RaftJson {
+    command: String,
+    #[serde(default)]
+    value: String,
+}
+
+/// Checks that command and value are present. API v3 names the missing one.
+fn check_raft(call: &Call<'_>) -> Result<()> {
+    let body: serde_json::Value = serde_json::from_slice(&call.request.body).unwrap_or_default();
+    let is_given = |name: &str| {
+        let in_body = body.get(name).and_then(serde_json::Value::as_str);
+        let text = call.params.get(name).or(in_body);
+        text.is_some_and(|text| !text.trim().is_empty())
+    };
+    for (name, shown) in [("command", "Raft command"), ("value", "Raft command value")] {
+        if !is_given(name) {
+            return Err(missing(shown));
+        }
+    }
+    Ok(())
+}
+
+/// The command in a request: `transferLeader` with the address of a member.
+fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> {
+    // The maintainer client of Nacos sends a form instead of JSON.
+    let (command, value) = match (call.params.get("command"), call.params.get("value")) {
+        (Some(command), Some(value)) => (command.to_owned(), value.to_owned()),
+        _ => {
+            let body: std::result::Result<RaftJson, _> = serde_json::from_slice(&call.request.body);
+            let body = body.map_err(|error| {
+                Error::Invalid(format!("the request body is not a valid command: {error}"))
+            })?;
+            (body.command, body.value)
+        }
+    };
+    Ok(match command.as_str() {
+        "transferLeader" => Ok(value),
+        other => Err(format!(
+            "Not support command : {}",
+            crate::api_code::quoted(other)
+        )),
+    })
+}
+
+fn raft(call: Call<'_>) -> Result<HandlerOutput> {
+    let is_v3 = call.route.dialect == Dialect::V3;
+    if is_v3 {
+        check_raft(&call)?;
+    }
+    let address = match raft_command(&call)? {
+        Ok(address) => address,
+        Err(reason) if is_v3 => return Err(Error::Invalid(reason)),
+        Err(reason) => return Ok(error_with_status_200(500, &reason)),
+    };
+    let services = Arc::clone(call.services);
+    call.done_after(
+        async move { services.cluster.transfer_leadership_to_address(&address).await },
+        (),
+    )
+}
+
+/// The membership is part of the log and cannot be changed by a file or an address server.
+fn membership_change_unsupported() -> Error {
+    Error::Invalid(
+        "cluster membership is stored in the Raft log: to change it, run `rnacos cluster` on the host of a node"
+            .to_owned(),
+    )
+}
+
+fn lookup(call: Call<'_>) -> Result<HandlerOutput> {
+    let kind = call.params.get("type").filter(|kind| !kind.trim().is_empty());
+    kind.ok_or(Error::Missing {
+        name: "type",
+        kind: "",
+    })?;
+    Err(membership_change_unsupported())
+}
+
+fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
+    let nodes: std::result::Result<Vec<serde_json::Value>, _> = serde_json::from_slice(&call.request.body);
+    if nodes.is_ok_and(|nodes| nodes.is_empty()) {
+        return Err(Error::Missing {
+            name: "nodes",
+            kind: "",
+        });
+    }
+    Err(membership_change_unsupported())
+}
+
+/// Nacos rejects this request as well.
+fn leave(call: Call<'_>) -> Result<HandlerOutput> {
+    let verb = match call.route.verb.as_str() {
+        "POST" => String::new(),
+        verb => format!("{verb} "),
+    };
+    let text = format!("{verb}{} API not allow to use temporarily.", call.route.path);
+    Ok(error_with_status_200(405, &text))
+}
+
+/// Nacos nodes report their state to each other on this route. This server uses the peer port instead.
+fn report(call: Call<'_>) -> Result<HandlerOutput> {
+    let body: std::result::Result<serde_json::Value, _> = serde_json::from_slice(&call.request.body);
+    match body {
+        Ok(_) => Ok(error_with_status_200(400, "Node information is illegal")),
+        Err(_) => {
+            let text = "caused: a JSON object is expected;";
+            let status = StatusCode::INTERNAL_SERVER_ERROR;
+            Ok(HandlerOutput::Ready(reply::reply(status, Some(TEXT), text)))
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Publishes and removes several configs atomically.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::http::handler_output::HandlerOutput;
+use crate::http::names;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::Caller;
+use crate::service::config::{Configs, Name, NewConfig, NewGray};
+use crate::service::release::Release;
+use domain::config::batch::Expected;
+use domain::config::{VersionSelector, label_terms};
+use domain::model::{ConfigKey, Md5};
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Post "/v3/admin/cs/config/batch"   Checked Leader  V3 change_atomically;
+    Post "/v3/console/cs/config/batch" Checked Leader  V3 change_atomically;
+};
+
+/// One change, with the same field names as a publish request.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct ChangeJson {
+    group_name: Option<String>,
+    data_id: Option<String>,
+    /// The gray version to change; `None` for the stable version.
+    gray_name: Option<String>,
+    gray_type: Option<String>,
+    gray_rule_exp: Option<String>,
+    gray_priority: i32,
+    /// The new content. If absent, the config is removed.
+    content: Option<String>,
+    r#type: Option<String>,
+    app_name: Option<String>,
+    config_tags: Option<String>,
+    desc: Option<String>,
+    r#use: Option<String>,
+    effect: Option<String>,
+    schema: Option<String>,
+    encrypted_data_key: Option<String>,
+    /// The expected MD5 of the current content; empty if the config must not exist. If absent, there is no
+    /// precondition.
+    md5: Option<String>,
+    #[serde(flatten)]
+    pub(super) unknown: BTreeMap<String, IgnoredAny>,
+}
+
+impl ChangeJson {
+    fn name<'a>(&'a self, namespace: Option<&'a str>) -> Name<'a> {
+        Name {
+            namespace,
+            group: self.group_name.as_deref(),
+            data_id: self.data_id.as_deref(),
+        }
+    }
+
+    fn key(&self, namespace: Option<&str>) -> Result<ConfigKey> {
+        self.name(namespace).key()
+    }
+
+    fn expected(&self) -> Result<Expected> {
+        Ok(match self.md5.as_deref().map(str::trim) {
+            None => Expected::Anything,
+            Some("") => Expected::Nothing,
+            Some(text) => {
+                let md5 = Md5::from_hex(text);
+                Expected::Content(
+                    md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?,
+                )
+            }
+        })
+    }
+
+    fn gray(&self) -> Result<Option<NewGray<'_>>> {
+        let Some(name) = self.gray_name.as_deref().filter(|name| !name.is_empty()) else {
+            return Ok(None);
+        };
+        let expression = self.gray_rule_exp.as_deref().unwrap_or_default();
+        if self.content.is_some() && expression.trim().is_empty() {
+            return Err(Error::missing("grayRuleExp"));
+        }
+        let kind = self.gray_type.as_deref().unwrap_or_default();
+        if self.content.is_some() && kind.is_empty() {
+            return Err(Error::missing("grayType"));
+        }
+        Ok(Some(NewGray {
+            name,
+            kind,
+            version: label_terms::version_of(expression),
+            expression,
+            priority: self.gray_priority,
+        }))
+    }
+
+    /// Adds the change to a release.
+    pub(super) fn add_to(
+        &self,
+        release: &mut Release,
+        configs: &Configs,
+        namespace: Option<&str>,
+        caller: &Caller,
+    ) -> Result<()> {
+        let (expected, gray) = (self.expected()?, self.gray()?);
+        let Some(content) = &self.content else {
+            if let Some(name) = self.unknown.keys().find(|name| is_meant_as_content(name)) {
+                return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
+            }
+            let variant = gray.map(|gray| gray.name.to_owned());
+            let mut removal = configs.removal(self.key(namespace)?, &VersionSelector::Formal, caller);
+            removal.variant = variant;
+            release.remove(removal, expected);
+            return Ok(());
+        };
+        let new = NewConfig {
+            name: self.name(namespace),
+            content: Some(Cow::Borrowed(content)),
+            gray,
+            app_name: self.app_name.as_deref(),
+            config_tags: self.config_tags.as_deref().map(Cow::Borrowed),
+            description: self.desc.as_deref(),
+            purpose: self.r#use.as_deref(),
+            effect: self.effect.as_deref(),
+            kind: self.r#type.as_deref(),
+            schema: self.schema.as_deref(),
+            encrypted_data_key: self.encrypted_data_key.as_deref(),
+            is_copy: true,
+            ..NewConfig::default()
+        };
+        release.publish(configs.prepare(new, caller)?, expected);
+        Ok(())
+    }
+}
+
+/// Whether an unknown field probably contains the new content. Ignoring it would delete the config.
+fn is_meant_as_content(name: &str) -> bool {
+    let name = name.to_lowercase();
+    (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)
+        || ["text", "value", "body"].contains(&&*name)
+}
+
+/// `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason for all of them.
+fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
+    let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
+    let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing("changes"))?)
+        .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
+    let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
+    let namespace = names::config(&call.params).namespace;
+    let message = call.params.any(&["message", "publishMessage", "changeMessage"]);
+    message.unwrap_or_default().clone_into(&mut caller.routing.reason);
+    let mut release = Release::default();
+    for change in &changes {
+        change.add_to(&mut release, configs, namespace, &caller)?;
+    }
+    let releases = Arc::clone(&configs.releases);
+    call.done_after(
+        async move { releases.make(&caller, release).await.map(drop) },
+        true,
+    )
+}

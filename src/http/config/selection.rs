@@ -1,0 +1,49 @@
+//! Configs that a request selects by ID.
+
+use crate::http::dialect::Dialect;
+use crate::http::routes::Call;
+use domain::access::Action;
+use domain::config::ConfigId;
+use engine::error::{Error, Result};
+
+/// Parses a list of IDs.
+pub(super) fn ids(list: &str) -> Result<Vec<ConfigId>> {
+    let id = |text: &str| match text.trim().parse() {
+        Ok(id) => Ok(ConfigId(id)),
+        Err(_) => Err(Error::Unreadable {
+            kind: "java.util.List",
+            text: text.to_owned(),
+        }),
+    };
+    list.split(',')
+        .filter(|text| !text.trim().is_empty())
+        .map(id)
+        .collect()
+}
+
+/// Filters the IDs to the request's namespace, if it specifies one. Checks the permission for each config.
+///
+/// API v1 selects across all namespaces, as in Nacos 2. The maintainer client of Nacos 3.0 sends no namespace, and its
+/// console sends an empty one.
+pub(super) fn selected_ids(call: &Call<'_>, ids: &[ConfigId], action: Action) -> Result<Vec<ConfigId>> {
+    let namespace = match call.route.dialect {
+        Dialect::V3 => call.params.namespace(),
+        _ => None,
+    };
+    call.services
+        .configs
+        .select_by_ids(&call.rights(), ids, namespace, action)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn id_lists_are_parsed() {
+        assert_eq!(ids("1,2"), Ok(vec![ConfigId(1), ConfigId(2)]));
+        assert_eq!(ids(""), Ok(vec![]));
+        assert!(matches!(ids("1,abc"), Err(Error::Unreadable { .. })));
+        assert!(matches!(ids("-1"), Err(Error::Unreadable { .. })));
+    }
+}

@@ -1,0 +1,129 @@
+//! `/v3/console/rnacos/configs/stages`: the configs of several namespaces side by side.
+
+use std::cell::Cell;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::http::handler_output::HandlerOutput;
+use crate::http::pages::{PageJson, page_v3};
+use crate::http::routes::{Call, Route, rows};
+use crate::service::config::environments::{
+    ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
+};
+use crate::service::search::SearchText;
+use domain::access::Kind;
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 stages;
+};
+
+/// Maximum total size of the contents in a response, in bytes. Additional cells have no content.
+const TEXT_BYTES_MAX: usize = 4 << 20;
+
+const NAMES: [(&str, ContentComparison); 5] = [
+    ("same", ContentComparison::Same),
+    ("differs", ContentComparison::Differs),
+    ("missing", ContentComparison::Missing),
+    ("unequal", ContentComparison::Unequal),
+    ("unknown", ContentComparison::Unknown),
+];
+
+/// `withText=true` adds the contents of configs that differ between namespaces.
+fn stages(call: Call<'_>) -> Result<HandlerOutput> {
+    let page = page_v3(&call.params)?;
+    let with_text = call.params.flag("withText")?.unwrap_or(false);
+    let ids = call.params.elements("namespaces");
+    if ids.is_empty() {
+        return Err(Error::missing("namespaces"));
+    }
+    if ids.len() > ENVIRONMENTS_MAX {
+        return Err(Error::Invalid(format!(
+            "at most {ENVIRONMENTS_MAX} namespaces can be compared, got {}",
+            ids.len()
+        )));
+    }
+    let mut namespaces = Vec::with_capacity(ids.len());
+    for id in &ids {
+        let id = NamespaceId::from(Some(id.as_str()));
+        let visible = call.visible(Kind::Config, Some(&id))?;
+        namespaces.push((id, visible));
+    }
+    let wanted = EnvironmentFilter {
+        name: SearchText::substring(call.params.get("name").unwrap_or_default())?,
+        is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
+        without_ai: super::find::without_ai(&call.params)?,
+        agreement: match call.params.get("state").unwrap_or_default() {
+            "" => None,
+            text => {
+                let known = NAMES.iter().find(|(name, _)| *name == text);
+                let (_, agreement) = known.ok_or_else(|| {
+                    Error::Invalid(format!(
+                        "invalid state '{text}': expected same, differs, missing, unequal or unknown"
+                    ))
+                })?;
+                Some(*agreement)
+            }
+        },
+    };
+    call.reply_listing(move |services, list| {
+        let found = services.configs.compare_environments(&namespaces, &wanted, page);
+        let room = Cell::new(if with_text { TEXT_BYTES_MAX } else { 0 });
+        list.reply(EnvironmentsJson {
+            namespaces: namespaces.iter().map(|(id, _)| id.as_public_str()).collect(),
+            same: found.same,
+            differing: found.differing,
+            missing: found.missing,
+            unequal: found.unequal,
+            unknown: found.unknown,
+            configs: PageJson::lazy(&found.page, |row| config(row, &room)),
+        })
+    })
+}
+
+#[derive(Debug, Serialize)]
+struct EnvironmentsJson<'a, Configs> {
+    /// In the order of the cells.
+    namespaces: Vec<&'a str>,
+    same: usize,
+    differing: usize,
+    missing: usize,
+    unequal: usize,
+    unknown: usize,
+    configs: Configs,
+}
+
+/// `room` is the remaining budget for contents, in bytes.
+fn config(row: &EnvironmentRow, room: &Cell<usize>) -> Value {
+    let agreement = row.comparison();
+    let state = NAMES.iter().find(|(_, one)| *one == agreement);
+    let key = row.first().map(|entry| &entry.key);
+    let cells = row.cells.iter().map(|entry| {
+        entry.as_ref().map(|entry| {
+            let rest = room.get().checked_sub(entry.content.len());
+            let text = rest.filter(|_| agreement != ContentComparison::Same).map(|rest| {
+                room.set(rest);
+                String::from_utf8_lossy(&entry.content)
+            });
+            json!({
+                "id": entry.id.0.to_string(),
+                "md5": entry.md5_hex.as_str(),
+                "type": entry.attributes.kind.as_str(),
+                "modifiedMs": entry.modified_ms,
+                "content": text,
+            })
+        })
+    });
+    json!({
+        "groupName": key.map(|key| key.group()),
+        "dataId": key.map(|key| key.data_id()),
+        "state": state.map(|(name, _)| name),
+        "differs": row.differs(),
+        "isMissing": agreement == ContentComparison::Missing,
+        "unreadable": row.unreadable,
+        "cells": cells.collect::<Vec<_>>(),
+    })
+}

@@ -1,0 +1,37 @@
+//! `/v3/console/rnacos/services/notes`: additional per-service information for service lists.
+
+use std::sync::Arc;
+
+use crate::http::handler_output::HandlerOutput;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::naming::service_stats::SERVICES_MAX;
+use domain::access::{Action, Resource};
+use domain::model::{NamespaceId, ServiceKey};
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/services/notes" Checked Registry V3 notes;
+};
+
+/// `services` is a JSON list of namespace, group and name.
+fn notes(call: Call<'_>) -> Result<HandlerOutput> {
+    let named: Vec<(String, String, String)> = serde_json::from_str(call.params.required("services")?)
+        .map_err(|error| {
+            Error::Invalid(format!("services must be a JSON array of service names: {error}"))
+        })?;
+    if named.len() > SERVICES_MAX {
+        return Err(Error::Invalid(format!(
+            "at most {SERVICES_MAX} services can be queried per request, got {}",
+            named.len()
+        )));
+    }
+    let mut wanted = Vec::with_capacity(named.len());
+    for (namespace, group, name) in &named {
+        let service = ServiceKey::new(&NamespaceId::from(Some(namespace.as_str())), group, name);
+        call.permit(&Resource::service(&service), Action::Read)?;
+        wanted.push(service);
+    }
+    let services = Arc::clone(call.services);
+    call.reply_later(async move { Ok(services.naming.subscribers.service_stats(&wanted).await) })
+}

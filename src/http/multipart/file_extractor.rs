@@ -1,0 +1,187 @@
+//! Separates the file from a `multipart/form-data` body while it is received. The file is written to the disk. The rest
+//! is a body with an empty file, which is parsed like any other.
+
+use memchr::memmem;
+
+use super::{FILE, Part, end_of_line, parameter};
+use crate::http::form::FormError;
+
+/// Maximum lookahead after a possible delimiter that is needed to confirm it: two dashes, or a few spaces and a line
+/// break.
+const DELIMITER_LOOKAHEAD: usize = 16;
+
+/// The section of the body that contains the last received byte.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum BodySection {
+    /// Within the headers of a part, or before the first part.
+    Headers,
+    /// Within the value of a field.
+    Field,
+    /// Within the file.
+    File,
+}
+
+/// Extracts the file from a body that arrives in chunks.
+#[derive(Debug)]
+pub(in crate::http) struct FileExtractor {
+    /// A line break, two dashes and the boundary.
+    delimiter: Vec<u8>,
+    place: BodySection,
+    /// Received bytes that were not processed yet.
+    pending: Vec<u8>,
+    /// The body without its file.
+    rest: Vec<u8>,
+}
+
+impl FileExtractor {
+    /// Creates an extractor for a body with this `Content-Type`.
+    ///
+    /// # Errors
+    /// The header contains no boundary.
+    pub(in crate::http) fn new(content_type: &[u8]) -> Result<FileExtractor, FormError> {
+        let boundary = parameter(content_type, b"boundary").filter(|boundary| !boundary.is_empty());
+        Ok(FileExtractor {
+            delimiter: [b"\r\n--", boundary.ok_or(FormError::NoBoundary)?.as_ref()].concat(),
+            place: BodySection::Headers,
+            pending: Vec::new(),
+            rest: Vec::new(),
+        })
+    }
+
+    /// Processes the next chunk and appends the bytes of the file to `file`.
+    ///
+    /// # Errors
+    /// A part has no name.
+    pub(in crate::http) fn push(&mut self, piece: &[u8], file: &mut Vec<u8>) -> Result<(), FormError> {
+        self.pending.extend_from_slice(piece);
+        while self.step(file)? {}
+        Ok(())
+    }
+
+    /// Number of bytes held in memory.
+    pub(in crate::http) fn buffered_bytes(&self) -> usize {
+        self.pending.len() + self.rest.len()
+    }
+
+    /// The body without its file.
+    pub(in crate::http) fn finish(mut self, file: &mut Vec<u8>) -> Vec<u8> {
+        match self.place {
+            // The body is incomplete. The parser of the rest will notice that its end is missing.
+            BodySection::File => file.append(&mut self.pending),
+            BodySection::Headers | BodySection::Field => self.rest.append(&mut self.pending),
+        }
+        self.rest
+    }
+
+    /// Processes one step. True if another one may be possible.
+    fn step(&mut self, file: &mut Vec<u8>) -> Result<bool, FormError> {
+        if self.place == BodySection::Headers {
+            let Some(end) = memmem::find(&self.pending, b"\r\n\r\n") else {
+                return Ok(false);
+            };
+            let headers: Vec<u8> = self.pending.drain(..end + 4).collect();
+            let part = Part {
+                headers: headers.get(..end).unwrap_or_default(),
+                value: &[],
+            };
+            self.place = if part.name()? == FILE {
+                BodySection::File
+            } else {
+                BodySection::Field
+            };
+            self.rest.extend_from_slice(&headers);
+            return Ok(true);
+        }
+        let found = memmem::find(&self.pending, &self.delimiter);
+        let kept = self.delimiter.len() + DELIMITER_LOOKAHEAD;
+        let (value, is_end) = match found {
+            Some(at) if self.pending.len() < at + kept && !self.is_closed(at) => (at, false),
+            Some(at) => match end_of_line(&self.pending[at + self.delimiter.len()..]) {
+                Some(_) => (at, true),
+                // A line of the value that only begins like a delimiter.
+                None => (at + 1, false),
+            },
+            None => (self.pending.len().saturating_sub(kept), false),
+        };
+        let value: Vec<u8> = self.pending.drain(..value).collect();
+        match self.place {
+            BodySection::File => file.extend_from_slice(&value),
+            BodySection::Headers | BodySection::Field => self.rest.extend_from_slice(&value),
+        }
+        if is_end {
+            let delimiter = self.pending.drain(..self.delimiter.len());
+            self.rest.extend(delimiter);
+            self.place = BodySection::Headers;
+        }
+        Ok(is_end || (found.is_some() && !value.is_empty()))
+    }
+
+    /// True if the delimiter at this position is certainly complete.
+    fn is_closed(&self, at: usize) -> bool {
+        self.pending
+            .get(at + self.delimiter.len()..)
+            .is_some_and(|rest| rest.starts_with(b"--") || rest.starts_with(b"\r\n"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::MultipartFields;
+    use super::*;
+    use crate::http::form::Params;
+
+    const KIND: &[u8] = b"multipart/form-data; boundary=xyz";
+
+    fn body(file: &[u8]) -> Vec<u8> {
+        let mut body = b"--xyz\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\nSKIP\r\n--xyz\r\n\
+            Content-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\nContent-Type: application/zip\r\n\r\n"
+            .to_vec();
+        body.extend_from_slice(file);
+        body.extend_from_slice(
+            b"\r\n--xyz\r\nContent-Disposition: form-data; name=\"namespaceId\"\r\n\r\ndev\r\n--xyz--\r\n",
+        );
+        body
+    }
+
+    #[test]
+    fn file_is_extracted_for_any_chunking() {
+        let files: [&[u8]; 6] = [
+            b"",
+            b"PK\x03\x04 zip",
+            b"\r\n--xy",
+            b"a\r\n--xyzz\r\n--xyz-\r\n--xyz a",
+            b"\r\n\r\n--xy",
+            &[b'-'; 200],
+        ];
+        for file in files {
+            let body = body(file);
+            for size in 1..body.len() {
+                let mut cutter = FileExtractor::new(KIND).expect("a boundary");
+                let mut found = Vec::new();
+                for piece in body.chunks(size) {
+                    cutter.push(piece, &mut found).expect("parts with names");
+                }
+                let rest = cutter.finish(&mut found);
+                assert_eq!(found, file, "in pieces of {size}");
+                let parts = MultipartFields::new(KIND, &rest).expect("a body");
+                let params = Params::with_parts(b"", parts).expect("fields");
+                assert_eq!(
+                    (params.get("policy"), params.get("namespaceId")),
+                    (Some("SKIP"), Some("dev"))
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn large_file_is_not_buffered() {
+        let mut cutter = FileExtractor::new(KIND).expect("a boundary");
+        let mut found = Vec::new();
+        let long = vec![b'\r'; 1 << 20];
+        for piece in body(&long).chunks(10_000) {
+            cutter.push(piece, &mut found).expect("parts with names");
+            assert!(cutter.buffered_bytes() < 12_000, "{}", cutter.buffered_bytes());
+        }
+        assert_eq!(found.len(), long.len());
+    }
+}

@@ -1,0 +1,20 @@
+//! The number of stored items of each kind in a namespace. Commands that copy a namespace use it to report what they
+//! skip.
+
+use crate::http::handler_output::HandlerOutput;
+use crate::http::names;
+use crate::http::routes::{Call, Route, rows};
+use domain::model::NamespaceId;
+use engine::error::Result;
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/namespaces/holdings" NamespaceRead Log V3 get;
+};
+
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
+    let name = names::config(&call.params);
+    name.check_characters()?;
+    let namespace = NamespaceId::from(name.namespace);
+    call.reply_searching(move |services| services.namespaces.resource_counts(&namespace))
+}

@@ -1,0 +1,102 @@
+//! Runs admission control before a handler, while the node is under pressure or has limits configured.
+
+use std::time::Duration;
+
+use http::header::{CONNECTION, HeaderValue};
+
+use crate::http::dialect::failure;
+use crate::http::guard;
+use crate::http::naming::heartbeat;
+use crate::http::reply::Reply;
+use crate::http::routes::{Access, Call, Route, Verb};
+use crate::service::access::Identity;
+use crate::service::clients::admission::{Client, ConnectionSlot, ExemptRequest, PendingRequest, Request};
+use crate::service::clients::busiest::ClientCounterKey;
+
+/// Waits until a request is admitted, and returns the time spent waiting.
+///
+/// # Errors
+/// The response that rejects the request.
+pub(super) async fn wait(
+    call: &Call<'_>,
+    seat: &ConnectionSlot,
+    tally: ClientCounterKey,
+) -> Result<Duration, Box<Reply>> {
+    let (access, admission) = (&call.services.access, &call.services.clients.admission);
+    let lifeline = exempt_request(call).filter(|lifeline| admission.try_exempt(seat, *lifeline));
+    let client = client(call.request);
+    let who = match &call.who {
+        Identity::Nobody => access.bearer(guard::token(call), client.address).await,
+        who => who.clone(),
+    };
+    // Administrators must be able to log in, or they could lock themselves out. Failed logins have a separate limit.
+    let is_administrator = access.is_administrator(&who) || is_login(call.route);
+    if lifeline.is_none()
+        && !is_administrator
+        && let Err(error) = admission.check_connection(seat, || tally)
+    {
+        let mut reply = failure(call.route.dialect, &error);
+        reply
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+        return Err(Box::new(reply));
+    }
+    let arrival = PendingRequest {
+        request: Request {
+            client,
+            user: who.name(),
+            is_administrator,
+            is_write: is_write(call.route),
+        },
+        lifeline,
+        bytes: call.request.body.len(),
+        tally,
+    };
+    // An HTTP/1 connection has one request at a time, so no other request waits for this permit.
+    let turn = admission.admit(seat, &arrival).await;
+    turn.map(|turn| turn.waited)
+        .map_err(|error| Box::new(failure(call.route.dialect, &error)))
+}
+
+/// The client that a request is accounted to.
+pub(super) fn client(request: &crate::http::request::Request) -> Client {
+    Client {
+        address: guard::address(request),
+        connection: None,
+    }
+}
+
+/// True for routes that write.
+pub(super) fn is_write(route: &Route) -> bool {
+    route.verb != Verb::Get && route.access != Access::Open && route.path != "/v1/cs/configs/listener"
+}
+
+/// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
+fn is_login(route: &Route) -> bool {
+    let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
+    let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
+    route.access == Access::Open && (is_page || ends.iter().any(|end| route.path.ends_with(end)))
+}
+
+fn exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
+    let Route {
+        verb, path, access, ..
+    } = *call.route;
+    let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
+    // Without authentication there is no administrator, and a limit must still be removable.
+    if (access == Access::Open && is_probe.iter().any(|part| path.contains(part)))
+        || path.ends_with("/rnacos/limits")
+    {
+        return Some(ExemptRequest::Probe);
+    }
+    let is_upkeep = match verb {
+        Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
+        Verb::Put if path.ends_with("/instance/beat") => heartbeat::is_known(call),
+        Verb::Put => path.ends_with("/endpoints/heartbeat"),
+        Verb::Post if path == "/v3/client/ns/instance" => {
+            call.params.flag("heartBeat") == Ok(Some(true)) && heartbeat::is_known(call)
+        }
+        Verb::Post | Verb::Get | Verb::Patch => false,
+    };
+    is_upkeep.then_some(ExemptRequest::Upkeep)
+}

@@ -1,0 +1,132 @@
+//! Reads the body of a request, within the limits.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+use bytes::{Bytes, BytesMut};
+use http::header::CONTENT_LENGTH;
+use http::{HeaderMap, StatusCode};
+use http_body_util::BodyExt;
+use hyper::body::{Body as _, Frame, Incoming};
+
+use super::limits::{BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_IDLE_TIMEOUT, BODY_SMALL_BYTES_MAX};
+use crate::http::reply::{self, Reply, TEXT};
+use crate::http::router::RouteMatch;
+
+/// Limits the total size of request bodies that are being read in this process.
+static BODIES: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(BODIES_BYTES_MAX);
+
+/// How much of the body was read from the connection.
+pub(super) struct Read {
+    /// Declared length; `None` for a chunked body.
+    pub(super) announced: Option<u64>,
+    pub(super) to_the_end: bool,
+}
+
+/// Declared length of a body; `None` if it is chunked.
+pub(super) fn declared_length(headers: &HeaderMap) -> Option<usize> {
+    let length = headers.get(CONTENT_LENGTH)?;
+    length.to_str().ok()?.parse().ok()
+}
+
+/// Reason why a request body is rejected before it is read completely.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BodyRejection {
+    status: StatusCode,
+    text: &'static str,
+}
+
+pub(super) fn body_rejection(status: StatusCode, text: &'static str) -> BodyRejection {
+    BodyRejection { status, text }
+}
+
+impl BodyRejection {
+    /// The error response in the format of the route, or as plain text if no route matches.
+    pub(super) fn answer(self, found: RouteMatch) -> Reply {
+        match found {
+            RouteMatch::Route(_, route, _) => route.dialect.refuse(self.status, self.text),
+            RouteMatch::OtherMethod(_) | RouteMatch::Nothing => {
+                reply::reply(self.status, Some(TEXT), self.text)
+            }
+        }
+    }
+}
+
+/// Reads a complete body into memory, within the limits.
+pub(super) async fn read_body(
+    mut body: Incoming,
+    headers: &HeaderMap,
+    read: &mut Read,
+) -> std::result::Result<Bytes, BodyRejection> {
+    if body.is_end_stream() {
+        return Ok(Bytes::new());
+    }
+    let too_large = || {
+        body_rejection(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            "the request body is larger than 32 MiB",
+        )
+    };
+    let announced = declared_length(headers);
+    read.announced = announced.map(|length| length as u64);
+    if announced.is_some_and(|length| length > BODY_BYTES_MAX) {
+        return Err(too_large());
+    }
+    let expected = announced.unwrap_or(BODY_BYTES_MAX);
+    let _room = if expected > BODY_SMALL_BYTES_MAX {
+        // Each permit stands for one byte. 32 MiB fits into u32.
+        match BODIES.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
+            Ok(room) => Some(room),
+            Err(_) => {
+                let text = "too many concurrent large requests: nothing was done, try again";
+                return Err(body_rejection(StatusCode::SERVICE_UNAVAILABLE, text));
+            }
+        }
+    } else {
+        None
+    };
+    let mut first = Bytes::new();
+    let mut whole = BytesMut::new();
+    loop {
+        let Some(frame) = next_frame(&mut body).await? else {
+            break;
+        };
+        let Ok(data) = frame.into_data() else { continue };
+        if first.is_empty() && whole.is_empty() {
+            first = data;
+            if body.is_end_stream() {
+                break;
+            }
+            continue;
+        }
+        if whole.is_empty() {
+            whole.reserve(announced.unwrap_or(2 * first.len()));
+            whole.extend_from_slice(&std::mem::take(&mut first));
+        }
+        if whole.len() + data.len() > BODY_BYTES_MAX {
+            return Err(too_large());
+        }
+        whole.extend_from_slice(&data);
+    }
+    read.to_the_end = true;
+    Ok(if whole.is_empty() { first } else { whole.freeze() })
+}
+
+/// The next frame, or a rejection if it does not arrive in time. Usually it has already arrived, and no timer is
+/// needed.
+pub(super) async fn next_frame(
+    body: &mut Incoming,
+) -> std::result::Result<Option<Frame<Bytes>>, BodyRejection> {
+    let mut frame = pin!(body.frame());
+    let at_once = poll_fn(|cx| Poll::Ready(frame.as_mut().poll(cx))).await;
+    let arrived = match at_once {
+        Poll::Ready(frame) => frame,
+        Poll::Pending => tokio::time::timeout(BODY_IDLE_TIMEOUT, frame)
+            .await
+            .map_err(|_| body_rejection(StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"))?,
+    };
+    arrived
+        .transpose()
+        .map_err(|_| body_rejection(StatusCode::BAD_REQUEST, "unexpected end of the request body"))
+}

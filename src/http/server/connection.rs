@@ -1,0 +1,440 @@
+//! Handles a connection: runs hyper and processes each request.
+
+use std::convert::Infallible;
+use std::future::{Future, poll_fn};
+use std::net::SocketAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{ALLOW, CONNECTION, HeaderValue};
+use http::{HeaderMap, StatusCode};
+use hyper::body::{Body as _, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+use super::Port;
+use super::body::{BodyRejection, Read, body_rejection, declared_length, read_body};
+use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
+use super::proxying::Proxying;
+use super::wire::{Exchange, LongQuery, Wire};
+use super::{admission, upload};
+use crate::api_code::quoted;
+use crate::http::consistency;
+use crate::http::dialect::{Dialect, failure};
+use crate::http::expensive;
+use crate::http::file::Upload;
+use crate::http::form::Params;
+use crate::http::guard::{self, CallerPermissions};
+use crate::http::handler_output::HandlerOutput;
+use crate::http::naming::admission::naming_rejection;
+use crate::http::reply::{self, JSON, Reply, TEXT, coded};
+use crate::http::request::{Request, without_context};
+use crate::http::router::{self, RouteMatch};
+use crate::http::routes::{Call, Needs, Route, Verb};
+use crate::service::Services;
+use crate::service::access::Identity;
+use crate::service::clients::admission::ConnectionSlot;
+use crate::service::clients::busiest::{ClientCounterKey, CountedRequest};
+use engine::clock;
+use engine::error::{Error, Result};
+use engine::shutdown::Shutdown;
+
+/// Serves a connection until it ends. After `shutdown`, it ends once the current request completes.
+pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
+    socket: S,
+    peer: SocketAddr,
+    port: Port,
+    seat: &ConnectionSlot,
+    services: Arc<Services>,
+    shutdown: Shutdown,
+) {
+    let exchange = Arc::new(Exchange::new(clock::now()));
+    let io = TokioIo::new(Wire::new(socket, Arc::clone(&exchange)));
+    let service = service_fn(move |request| {
+        let (services, exchange) = (Arc::clone(&services), Arc::clone(&exchange));
+        async move {
+            Ok::<_, Infallible>(handle_one_request(&services, &exchange, seat, peer, port, request).await)
+        }
+    });
+    let mut hyper = http1::Builder::new();
+    // NOTE: `pipeline_flush` must stay off. With it, hyper (1.12, io.rs) delays writing while there are unread bytes in
+    // its buffer. After a head that cannot be parsed there are always some, so its 400, 414 or 431 would never be sent.
+    hyper
+        .max_headers(HEADERS_MAX)
+        .max_buf_size(READ_BUFFER_BYTES_MAX)
+        .header_read_timeout(None);
+    let mut connection = pin!(hyper.serve_connection(io, service));
+    // Connection errors are caused by the client or the network. Request errors have already been sent and counted.
+    tokio::select! {
+        biased;
+        ended = connection.as_mut() => {
+            if let Err(error) = ended {
+                tracing::debug!(%peer, %error, "connection");
+            }
+            return;
+        }
+        () = shutdown.begun() => {}
+    }
+    connection.as_mut().graceful_shutdown();
+    drop(connection.await);
+}
+
+/// Reads, routes, handles and counts one request.
+async fn handle_one_request(
+    services: &Arc<Services>,
+    exchange: &Exchange,
+    seat: &ConnectionSlot,
+    peer: SocketAddr,
+    port: Port,
+    request: http::Request<Incoming>,
+) -> Reply {
+    let started = clock::now();
+    exchange.begin();
+    let counts = &services.operation.metrics.http;
+    let in_flight = InFlight::new(services);
+    let (head, body) = request.into_parts();
+    let found = match router::find(&head.method, head.uri.path()) {
+        RouteMatch::Route(_, route, _) | RouteMatch::OtherMethod(route) if !port.serves(route) => {
+            RouteMatch::Nothing
+        }
+        found => found,
+    };
+    let logged =
+        tracing::enabled!(tracing::Level::DEBUG).then(|| (head.method.clone(), head.uri.path().to_owned()));
+    let long_query = exchange.take_long_query();
+    let mut read = Read {
+        announced: Some(0),
+        to_the_end: body.is_end_stream(),
+    };
+    let mut reply = match admit(&head, long_query) {
+        Err(refusal) => refusal.answer(found),
+        Ok(long_query) => match read_form(services, found, body, &head.headers, &mut read).await {
+            Err(refusal) => refusal.answer(found),
+            Ok((body, upload)) => {
+                let request = Request {
+                    proxying: Proxying::of(&head.headers, peer.ip(), &services.node.trusted.proxies),
+                    method: head.method,
+                    uri: head.uri,
+                    headers: head.headers,
+                    body,
+                    upload,
+                    long_query,
+                    peer,
+                };
+                answer(services, seat, found, request).await
+            }
+        },
+    };
+    if !read.to_the_end {
+        reply
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    let ended = clock::now();
+    drop(in_flight);
+    log(&logged, peer, &reply, ended.saturating_duration_since(started));
+    let position = if let RouteMatch::Route(position, ..) = found {
+        Some(position)
+    } else {
+        None
+    };
+    counts.record_request(
+        position,
+        reply.status().as_u16(),
+        ended.saturating_duration_since(started),
+    );
+    exchange.end(read.announced.filter(|_| read.to_the_end), ended);
+    reply
+}
+
+/// Logs each request at level debug, without the query, which may contain contents or secrets.
+fn log(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply, took: Duration) {
+    if let Some((method, path)) = request {
+        tracing::debug!(
+            %peer, %method, path, status = reply.status().as_u16(), us = took.as_micros(), "http.request"
+        );
+    }
+}
+
+/// Counts a request while it is served. If the client closes its connection, the future of the request is dropped and
+/// this ends as well.
+struct InFlight<'a>(&'a Services);
+
+impl InFlight<'_> {
+    fn new(services: &Services) -> InFlight<'_> {
+        services.operation.metrics.http.in_flight.fetch_add(1, Relaxed);
+        InFlight(services)
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.0.operation.metrics.http.in_flight.fetch_sub(1, Relaxed);
+    }
+}
+
+/// Checks the limits for the request line and headers.
+fn admit(
+    head: &http::request::Parts,
+    long_query: Option<LongQuery>,
+) -> std::result::Result<Option<Bytes>, BodyRejection> {
+    let header_bytes: usize = head
+        .headers
+        .iter()
+        .map(|(name, value)| name.as_str().len() + value.len() + 4)
+        .sum();
+    if header_bytes > HEADER_BYTES_MAX {
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Err(body_rejection(
+            status,
+            "the request headers are larger than 16 KiB",
+        ));
+    }
+    match long_query {
+        None => Ok(None),
+        Some(LongQuery::Query(query)) => Ok(Some(query)),
+        Some(LongQuery::TooLong) => Err(body_rejection(
+            StatusCode::URI_TOO_LONG,
+            "the request line is longer than 1 MiB: send the content as a form body",
+        )),
+        Some(LongQuery::TooMany) => Err(body_rejection(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "too many concurrent requests with a very long request line: nothing was done, try again",
+        )),
+    }
+}
+
+/// Reads a body. A large file in it is written to the disk.
+async fn read_form(
+    services: &Services,
+    found: RouteMatch,
+    body: Incoming,
+    headers: &HeaderMap,
+    read: &mut Read,
+) -> std::result::Result<(Bytes, Option<Upload>), BodyRejection> {
+    let route = if let RouteMatch::Route(_, route, _) = found {
+        Some(route)
+    } else {
+        None
+    };
+    if body.is_end_stream() || !upload::is_file_upload(route, headers) {
+        return Ok((read_body(body, headers, read).await?, None));
+    }
+    read.announced = declared_length(headers).map(|length| length as u64);
+    let (rest, upload) = upload::receive(services, body, headers).await?;
+    read.to_the_end = true;
+    Ok((rest, Some(upload)))
+}
+
+/// The response to a request whose handler has failed. `rights` is set if the handler has checked permissions.
+fn failed(route: &Route, path: &str, rights: Option<&CallerPermissions>, error: &Error) -> Reply {
+    let Error::Denied(denied) = *error else {
+        return failure(route.dialect, error);
+    };
+    if let Some(rights) = rights {
+        rights.record_rejected(denied);
+    }
+    guard::denied_reply(route, path, denied)
+}
+
+/// Calls the handler of a route, unless the registry currently rejects such requests.
+fn handle(call: Call<'_>) -> Result<HandlerOutput> {
+    let route = call.route;
+    if route.needs == Needs::Registry
+        && let Some((status, text)) = naming_rejection(call.services, call.request, route.verb == Verb::Get)
+    {
+        return Ok(HandlerOutput::Ready(route.dialect.refuse(status, &text)));
+    }
+    (route.handler)(call)
+}
+
+/// Admits a request, calls its handler and renders the result.
+async fn answer(
+    services: &Arc<Services>,
+    seat: &ConnectionSlot,
+    found: RouteMatch,
+    request: Request,
+) -> Reply {
+    let (route, head_only) = match found {
+        RouteMatch::Route(_, route, head_only) => (route, head_only),
+        RouteMatch::OtherMethod(route) => return wrong_method_reply(route, &request),
+        RouteMatch::Nothing => return not_found_reply(&request),
+    };
+    let (tally, client) = (count(services, route, &request), admission::client(&request));
+    if matches!(route.needs, Needs::Log | Needs::Leader)
+        && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
+    {
+        return failure(route.dialect, &not_yet);
+    }
+    let params = match params(route, &request) {
+        Ok(params) => params,
+        Err(error) => return failure(route.dialect, &error),
+    };
+    let ((who, authorization), mut refusal) = match guard::admit(services, route, &request, &params).await {
+        Ok(admitted) => (admitted, None),
+        Err(refusal) => ((Identity::Nobody, None), Some(refusal)),
+    };
+    let mut call = Call {
+        services,
+        route,
+        request: &request,
+        params,
+        who,
+        waited: Duration::ZERO,
+        authorization,
+    };
+    refusal = refusal.or_else(|| crate::http::cross_site::cross_site_rejection(&call));
+    // A flood of unauthorized requests is throttled like any other. Boxed, because few requests need it.
+    let admission = &services.clients.admission;
+    if admission.is_needed() {
+        let waited = Box::pin(admission::wait(&call, seat, tally)).await;
+        refusal = refusal.or(waited.map(|waited| call.waited = waited).err());
+    }
+    if let Some(refusal) = refusal {
+        return *refusal;
+    }
+    if let Err(lagging) = consistency::check_not_lagging(&call) {
+        return failure(route.dialect, &lagging);
+    }
+    if consistency::must_catch_up(&call)
+        && let Err(error) = Box::pin(services.configs.catch_up()).await
+    {
+        return failure(route.dialect, &error);
+    }
+    let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
+    let rights = guard::is_checked_by_handler(&call).then(|| call.rights());
+    let called = catch_unwind(AssertUnwindSafe(|| handle(call)));
+    // The request is dropped before waiting: a long poll may last half a minute, and its body may have 32 MiB.
+    let uri = request.uri.clone();
+    drop(request);
+    let result = match called {
+        Ok(Ok(HandlerOutput::Ready(reply))) => Ok(Ok(reply)),
+        Ok(Ok(HandlerOutput::Later(reply))) => catch_panic(reply).await,
+        Ok(Err(error)) => Ok(Err(error)),
+        Err(_panic) => Err(()),
+    };
+    let result = result.unwrap_or_else(|()| Err(panicked(services, route)));
+    let reply = result.unwrap_or_else(|error| failed(route, uri.path(), rights.as_ref(), &error));
+    if let Some((who, from)) = audited {
+        let (user, method, status) = (who.name(), route.verb.as_str(), reply.status().as_u16());
+        tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
+    }
+    admission.charge(client, tally, expensive::cost(&reply));
+    if head_only {
+        reply::without_body(reply)
+    } else {
+        reply
+    }
+}
+
+/// Counts the request for the list of the busiest clients.
+fn count(services: &Services, route: &'static Route, request: &Request) -> ClientCounterKey {
+    let counted = CountedRequest {
+        from: guard::address(request),
+        client: request.header("user-agent").unwrap_or_default(),
+        application: request.application(),
+        asked: (route.verb.as_str(), route.path),
+        is_write: admission::is_write(route),
+    };
+    services.clients.busiest.count(&counted, clock::now())
+}
+
+fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
+    let params = request.params()?.of(route.dialect.version());
+    if route.rejects_ambiguous_params()
+        && let Some(name) = params.ambiguous()
+    {
+        let text = format!("Param '{}' is illegal, it must be a single text.", quoted(name));
+        return Err(Error::Invalid(text));
+    }
+    Ok(params)
+}
+
+fn panicked(services: &Services, route: &Route) -> Error {
+    services.operation.metrics.http.panics.fetch_add(1, Relaxed);
+    tracing::error!(path = route.path, "request handler panicked");
+    Error::Internal("internal server error; the outcome of the request is unknown".to_owned())
+}
+
+/// Runs the future of a handler and turns a panic into an error.
+async fn catch_panic(future: impl Future<Output = Result<Reply>>) -> std::result::Result<Result<Reply>, ()> {
+    let mut future = pin!(future);
+    poll_fn(move |cx| {
+        match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
+            Ok(Poll::Ready(result)) => Poll::Ready(Ok(result)),
+            Ok(Poll::Pending) => Poll::Pending,
+            // The caller drops the future and never polls it again.
+            Err(_panic) => Poll::Ready(Err(())),
+        }
+    })
+    .await
+}
+
+fn wrong_method_reply(route: &Route, request: &Request) -> Reply {
+    let mut reply = match route.dialect {
+        Dialect::V1Naming => not_found_reply(request),
+        dialect => dialect.render_wrong_method(request.method.as_str(), request.uri.path()),
+    };
+    let allowed = router::allowed(request.uri.path());
+    if let Ok(allowed) = HeaderValue::try_from(allowed) {
+        reply.headers_mut().insert(ALLOW, allowed);
+    }
+    reply
+}
+
+fn not_found_reply(request: &Request) -> Reply {
+    let path = request.uri.path();
+    if without_context(path).starts_with("/v1/ns/") {
+        let (method, path) = (request.method.as_str(), quoted(path));
+        let text = format!("no such api:{}:{path}", quoted(method));
+        return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT), text);
+    }
+    if is_ai_path(without_context(path)) {
+        return coded(
+            StatusCode::NOT_IMPLEMENTED,
+            501,
+            "this AI registry API is not supported by this server",
+            (),
+        );
+    }
+    let message = if without_context(path).starts_with("/v3/") {
+        format!(
+            "No endpoint {} {}.",
+            quoted(request.method.as_str()),
+            quoted(path)
+        )
+    } else {
+        "No message available".to_owned()
+    };
+    reply::spring_error(StatusCode::NOT_FOUND, JSON, &message, path)
+}
+
+/// True for the AI registry of Nacos 3, of which this server supports a part.
+fn is_ai_path(path: &str) -> bool {
+    let areas = ["/v3/client/ai", "/v3/admin/ai", "/v3/console/ai"];
+    let below = |area: &str| {
+        path.strip_prefix(area)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    areas.into_iter().any(below)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn panic_in_handler_future_is_caught() {
+        let panics = async { panic!("deliberate") };
+        assert!(catch_panic(panics).await.is_err());
+        let fine = async { Ok(reply::text("x")) };
+        assert!(matches!(catch_panic(fine).await, Ok(Ok(_))));
+    }
+}

@@ -1,0 +1,513 @@
+//! Adapter between the socket and hyper.
+//!
+//! It does three things that hyper cannot do:
+//!
+//! 1. **Very long request lines.** Old Python clients publish configs in the query, which may have up to a megabyte,
+//!    but `http::Uri` is limited to 64 KiB. If the line of a POST or PUT is longer, it is read here. Its query is
+//!    stored for the handler ([`Exchange::take_long_query`]), and hyper receives the line without it.
+//! 2. **Two timeouts.** A head must be complete soon after its first byte, while an idle connection may stay open for
+//!    much longer. hyper has a single timer for both.
+//! 3. **Error messages.** hyper rejects requests that it cannot parse with a status but without a body ([`hyper_errors`]).
+//!
+//! # When a line is rewritten
+//! A line may only be rewritten at the start of a request, and that start must be certain. If a part of a body were
+//! mistaken for a request line, this server and a proxy in front of it could disagree about where a request ends
+//! (request smuggling). The bytes passed to hyper are therefore counted. If they equal the length of the request's head
+//! and body, hyper's buffer is empty, and the next byte starts a request. Otherwise (pipelining, chunked bodies) long
+//! lines are no longer supported on this connection; everything else works as usual.
+
+mod hyper_errors;
+
+use std::io;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Instant, Sleep};
+
+use super::limits::{
+    HEAD_TIMEOUT, KEEP_ALIVE, LONG_LINE_BYTES_MAX, LONG_LINES_MAX, READ_BUFFER_BYTES_MAX,
+    SHORT_LINE_BYTES_MAX,
+};
+use engine::clock;
+
+/// How long a closing connection is still read, so that the client receives the response and not a reset.
+const LINGER: Duration = Duration::from_secs(1);
+/// Maximum number of bytes read while lingering. A client that sends more gets a reset.
+const LINGER_BYTES_MAX: usize = 4 << 20;
+/// Passed to hyper in place of a request that this module rejects. The handler recognises it by [`LongQuery`].
+const PLACEHOLDER_REQUEST: &[u8] = b"POST / HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n";
+
+/// Number of long request lines that are being read in this process.
+static LONG_LINES: AtomicUsize = AtomicUsize::new(0);
+
+/// Result of reading a long request line.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::http) enum LongQuery {
+    /// Query of the request.
+    Query(Bytes),
+    /// Longer than [`LONG_LINE_BYTES_MAX`].
+    TooLong,
+    /// [`LONG_LINES_MAX`] others are being read.
+    TooMany,
+}
+
+/// State of a connection between its requests. It is shared by the reader and the request handler, which run in the
+/// same task. Relaxed atomics are therefore sufficient; they only satisfy the borrow checker.
+#[derive(Debug)]
+pub(in crate::http) struct Exchange {
+    phase: AtomicU8,
+    /// Bytes passed to hyper since the start of this request.
+    handed: AtomicU64,
+    /// Length of this request's head; 0 if unknown.
+    head: AtomicU64,
+    /// True if the next byte certainly starts a request, judging by all requests so far.
+    in_step: AtomicBool,
+    /// True if a response was sent before the request body was read.
+    unread: AtomicBool,
+    /// Start of the current phase, in milliseconds since `born`.
+    since_ms: AtomicU64,
+    born: Instant,
+    has_long_query: AtomicBool,
+    long_query: Mutex<Option<LongQuery>>,
+}
+
+/// Phase: nothing of the next request has arrived.
+const BETWEEN: u8 = 0;
+/// Phase: the head is being received.
+const HEAD: u8 = 1;
+/// Phase: the request is being served.
+const BUSY: u8 = 2;
+
+impl Exchange {
+    pub(in crate::http) fn new(now: Instant) -> Exchange {
+        Exchange {
+            phase: AtomicU8::new(HEAD),
+            handed: AtomicU64::new(0),
+            head: AtomicU64::new(0),
+            in_step: AtomicBool::new(true),
+            unread: AtomicBool::new(false),
+            since_ms: AtomicU64::new(0),
+            born: now,
+            has_long_query: AtomicBool::new(false),
+            long_query: Mutex::new(None),
+        }
+    }
+
+    /// Called when hyper has parsed a head.
+    pub(in crate::http) fn begin(&self) {
+        if self.phase.swap(BUSY, Relaxed) != HEAD {
+            // The head was already in hyper's buffer, so the client uses pipelining.
+            self.in_step.store(false, Relaxed);
+        }
+    }
+
+    /// Called when the response is ready. `body` is the declared length of the request body, if it was read to the end.
+    pub(in crate::http) fn end(&self, body: Option<u64>, now: Instant) {
+        match body {
+            Some(length) if self.handed.load(Relaxed) == self.head.load(Relaxed) + length => {}
+            Some(_) => self.in_step.store(false, Relaxed),
+            None => {
+                self.in_step.store(false, Relaxed);
+                self.unread.store(true, Relaxed);
+            }
+        }
+        self.set_since(now);
+        self.phase.store(BETWEEN, Relaxed);
+    }
+
+    /// The query that [`Wire`] has stored for this request.
+    pub(in crate::http) fn take_long_query(&self) -> Option<LongQuery> {
+        if !self.has_long_query.swap(false, Relaxed) {
+            return None;
+        }
+        self.long_query
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take()
+    }
+
+    fn put_long_query(&self, query: LongQuery) {
+        *self.long_query.lock().unwrap_or_else(PoisonError::into_inner) = Some(query);
+        self.has_long_query.store(true, Relaxed);
+    }
+
+    fn set_since(&self, now: Instant) {
+        let elapsed = now.saturating_duration_since(self.born).as_millis();
+        self.since_ms
+            .store(u64::try_from(elapsed).unwrap_or(u64::MAX), Relaxed);
+    }
+
+    /// When the connection is closed if nothing more arrives; `None` while a request is served.
+    fn deadline(&self) -> Option<Instant> {
+        let wait = match self.phase.load(Relaxed) {
+            BETWEEN => KEEP_ALIVE,
+            HEAD => HEAD_TIMEOUT,
+            _ => return None,
+        };
+        Some(self.born + Duration::from_millis(self.since_ms.load(Relaxed)) + wait)
+    }
+}
+
+/// A socket with the adaptations described in the module documentation.
+#[derive(Debug)]
+pub(in crate::http) struct Wire<S> {
+    socket: S,
+    exchange: Arc<Exchange>,
+    mode: Mode,
+    timer: Pin<Box<Sleep>>,
+    lingered: usize,
+    closing: bool,
+    /// The response that replaces one generated by hyper, and the number of its bytes already written.
+    replacement: Option<(Vec<u8>, usize)>,
+}
+
+#[derive(Debug)]
+enum Mode {
+    /// Bytes are passed on unchanged.
+    Pass,
+    /// The request line of a POST or PUT is being read.
+    Gather(PartialRequestLine),
+    /// The bytes read so far are passed to hyper, from this offset on.
+    Give(Vec<u8>, usize),
+    /// The request was rejected. Its remaining bytes are discarded.
+    Refused,
+}
+
+impl<S> Wire<S> {
+    pub(in crate::http) fn new(socket: S, exchange: Arc<Exchange>) -> Wire<S> {
+        let timer = Box::pin(tokio::time::sleep_until(exchange.born + HEAD_TIMEOUT));
+        Wire {
+            socket,
+            exchange,
+            mode: Mode::Pass,
+            timer,
+            lingered: 0,
+            closing: false,
+            replacement: None,
+        }
+    }
+
+    /// Checks the timeout while nothing arrives. `Ready` if it has expired; hyper then sees the end of the connection.
+    fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        loop {
+            let Some(deadline) = self.exchange.deadline() else {
+                return Poll::Pending;
+            };
+            // The timer is only moved forward when it fires, and back when a head begins. A busy connection therefore
+            // rarely changes it.
+            if self.timer.deadline() > deadline {
+                self.timer.as_mut().reset(deadline);
+            }
+            ready!(self.timer.as_mut().poll(cx));
+            if clock::now() >= deadline {
+                return Poll::Ready(Ok(()));
+            }
+            self.timer.as_mut().reset(deadline);
+        }
+    }
+
+    /// Checks whether these bytes start a request whose line must be read here.
+    fn detect_long_line(&mut self, fresh: &[u8]) -> Option<PartialRequestLine> {
+        let exchange = &self.exchange;
+        let first = match exchange.phase.load(Relaxed) {
+            BETWEEN => true,
+            HEAD => exchange.handed.load(Relaxed) == 0,
+            _ => false,
+        };
+        if !first {
+            exchange.handed.fetch_add(fresh.len() as u64, Relaxed);
+            return None;
+        }
+        if exchange.phase.swap(HEAD, Relaxed) == BETWEEN {
+            exchange.set_since(clock::now());
+        }
+        if exchange.in_step.load(Relaxed) && is_start_of_long_line(fresh) {
+            return Some(PartialRequestLine {
+                bytes: fresh.to_vec(),
+                searched: fresh.len(),
+                end: None,
+                permit: None,
+            });
+        }
+        exchange.handed.store(fresh.len() as u64, Relaxed);
+        exchange.head.store(head_length(fresh), Relaxed);
+        None
+    }
+
+    /// Handles more bytes of a long line, or its end.
+    fn advance_long_line(&mut self, mut line: PartialRequestLine) -> Mode {
+        if line.end.is_none() {
+            let end = line
+                .bytes
+                .iter()
+                .skip(line.searched)
+                .position(|byte| *byte == b'\n');
+            line.end = end.map(|end| end + line.searched + 1);
+        }
+        if let Some(end) = line.end {
+            if end > LONG_LINE_BYTES_MAX {
+                return self.reject_long_line(LongQuery::TooLong);
+            }
+            // If the line will be rewritten, the complete head must be read, so that its length is known.
+            let headers = line.bytes.get(end.saturating_sub(2)..).unwrap_or_default();
+            let complete = head_length(headers) > 0 || headers.len() > READ_BUFFER_BYTES_MAX;
+            if end <= SHORT_LINE_BYTES_MAX || complete {
+                return self.line_complete(line, end);
+            }
+            return Mode::Gather(line);
+        }
+        line.searched = line.bytes.len();
+        if line.searched > LONG_LINE_BYTES_MAX {
+            return self.reject_long_line(LongQuery::TooLong);
+        }
+        if line.searched > SHORT_LINE_BYTES_MAX && line.permit.is_none() {
+            line.permit = Permit::take();
+            if line.permit.is_none() {
+                return self.reject_long_line(LongQuery::TooMany);
+            }
+        }
+        Mode::Gather(line)
+    }
+
+    fn line_complete(&mut self, line: PartialRequestLine, end: usize) -> Mode {
+        let bytes = match split_query(&line.bytes, end) {
+            Some((without, query)) if end > SHORT_LINE_BYTES_MAX => {
+                self.exchange.put_long_query(LongQuery::Query(query));
+                without
+            }
+            _ => line.bytes,
+        };
+        self.exchange.handed.store(bytes.len() as u64, Relaxed);
+        self.exchange.head.store(head_length(&bytes), Relaxed);
+        Mode::Give(bytes, 0)
+    }
+
+    fn reject_long_line(&mut self, why: LongQuery) -> Mode {
+        self.exchange.put_long_query(why);
+        self.exchange.unread.store(true, Relaxed);
+        Mode::Give(PLACEHOLDER_REQUEST.to_vec(), 0)
+    }
+}
+
+impl<S: AsyncRead + Unpin> Wire<S> {
+    fn poll_long_line(&mut self, cx: &mut Context<'_>, mut line: PartialRequestLine) -> Poll<io::Result<()>> {
+        let mut room = [0; 16 << 10];
+        let mut read = ReadBuf::new(&mut room);
+        match Pin::new(&mut self.socket).poll_read(cx, &mut read) {
+            Poll::Ready(Ok(())) if read.filled().is_empty() => {
+                // The client has closed the connection within the line. hyper receives what has arrived.
+                self.mode = Mode::Give(line.bytes, 0);
+                Poll::Ready(Ok(()))
+            }
+            Poll::Ready(Ok(())) => {
+                line.bytes.extend_from_slice(read.filled());
+                self.mode = self.advance_long_line(line);
+                Poll::Ready(Ok(()))
+            }
+            Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
+            Poll::Pending => {
+                self.mode = Mode::Gather(line);
+                Poll::Pending
+            }
+        }
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Wire<S> {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let wire = self.get_mut();
+        loop {
+            match std::mem::replace(&mut wire.mode, Mode::Pass) {
+                Mode::Pass => {
+                    let before = buf.filled().len();
+                    match Pin::new(&mut wire.socket).poll_read(cx, buf) {
+                        Poll::Ready(Ok(())) => {}
+                        Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
+                        Poll::Pending => return wire.poll_timeout(cx),
+                    }
+                    let fresh = buf.filled().get(before..).unwrap_or_default();
+                    if fresh.is_empty() {
+                        return Poll::Ready(Ok(()));
+                    }
+                    let Some(line) = wire.detect_long_line(fresh) else {
+                        return Poll::Ready(Ok(()));
+                    };
+                    buf.set_filled(before);
+                    wire.mode = wire.advance_long_line(line);
+                }
+                Mode::Gather(line) => match wire.poll_long_line(cx, line) {
+                    Poll::Ready(Ok(())) => {}
+                    Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
+                    Poll::Pending => return wire.poll_timeout(cx),
+                },
+                Mode::Give(bytes, from) => {
+                    let rest = bytes.get(from..).unwrap_or_default();
+                    let now = rest.len().min(buf.remaining());
+                    buf.put_slice(rest.get(..now).unwrap_or_default());
+                    if now < rest.len() {
+                        wire.mode = Mode::Give(bytes, from + now);
+                    } else if wire.exchange.unread.load(Relaxed) {
+                        wire.mode = Mode::Refused;
+                    }
+                    return Poll::Ready(Ok(()));
+                }
+                Mode::Refused => {
+                    wire.mode = Mode::Refused;
+                    return Poll::Pending;
+                }
+            }
+        }
+    }
+}
+
+impl<S: AsyncWrite + Unpin> Wire<S> {
+    /// True while hyper writes an error of its own: it has received a head, but no handler was called.
+    fn is_hyper_error(&mut self, bytes: &[u8]) -> bool {
+        if self.replacement.is_none() && self.exchange.phase.load(Relaxed) == HEAD {
+            self.replacement = hyper_errors::explained(bytes).map(|answer| (answer, 0));
+        }
+        self.replacement.is_some()
+    }
+
+    /// Writes the replacement, then reports that hyper's `length` bytes were written.
+    fn poll_replacement(&mut self, cx: &mut Context<'_>, length: usize) -> Poll<io::Result<usize>> {
+        while let Some((answer, written)) = &mut self.replacement
+            && let Some(rest @ [_, ..]) = answer.get(*written..)
+        {
+            match ready!(Pin::new(&mut self.socket).poll_write(cx, rest))? {
+                0 => return Poll::Ready(Ok(0)),
+                more => *written += more,
+            }
+        }
+        self.replacement = None;
+        Poll::Ready(Ok(length))
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Wire<S> {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let wire = self.get_mut();
+        if wire.is_hyper_error(bytes) {
+            return wire.poll_replacement(cx, bytes.len());
+        }
+        Pin::new(&mut wire.socket).poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let wire = self.get_mut();
+        if let Some(first) = slices.first()
+            && wire.is_hyper_error(first)
+        {
+            return wire.poll_replacement(cx, first.len());
+        }
+        Pin::new(&mut wire.socket).poll_write_vectored(cx, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.socket.is_write_vectored()
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().socket).poll_flush(cx)
+    }
+
+    /// Shuts down the write side. If the client may still be sending, briefly reads and discards input: closing with
+    /// unread bytes makes the kernel send a reset, which could reach the client before it has read the response.
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let wire = self.get_mut();
+        if !wire.closing {
+            ready!(Pin::new(&mut wire.socket).poll_shutdown(cx))?;
+            wire.closing = true;
+            wire.timer.as_mut().reset(clock::now() + LINGER);
+        }
+        let sending = wire.exchange.unread.load(Relaxed) || wire.exchange.phase.load(Relaxed) == HEAD;
+        let mut room = [0; 16 << 10];
+        while sending && wire.lingered < LINGER_BYTES_MAX && wire.timer.as_mut().poll(cx).is_pending() {
+            let mut read = ReadBuf::new(&mut room);
+            match Pin::new(&mut wire.socket).poll_read(cx, &mut read) {
+                Poll::Ready(Ok(())) if !read.filled().is_empty() => wire.lingered += read.filled().len(),
+                Poll::Ready(_) => break,
+                Poll::Pending => return Poll::Pending,
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// An incomplete request line.
+#[derive(Debug)]
+struct PartialRequestLine {
+    bytes: Vec<u8>,
+    /// Number of bytes that were searched for the end of the line.
+    searched: usize,
+    /// End of the line, once it was found.
+    end: Option<usize>,
+    permit: Option<Permit>,
+}
+
+/// A permit to hold a long line in memory.
+#[derive(Debug)]
+struct Permit;
+
+impl Permit {
+    fn take() -> Option<Permit> {
+        let taken = LONG_LINES.fetch_update(Relaxed, Relaxed, |n| (n < LONG_LINES_MAX).then_some(n + 1));
+        taken.is_ok().then_some(Permit)
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        LONG_LINES.fetch_sub(1, Relaxed);
+    }
+}
+
+/// True for a POST or PUT whose line does not end within these bytes.
+fn is_start_of_long_line(bytes: &[u8]) -> bool {
+    let method = [b"POST ".as_slice(), b"PUT "].iter().any(|method| {
+        let common = method.len().min(bytes.len());
+        method.get(..common) == bytes.get(..common)
+    });
+    method && !bytes.contains(&b'\n')
+}
+
+/// Length of the head at the start of `bytes`; 0 if it is incomplete.
+fn head_length(bytes: &[u8]) -> u64 {
+    const END: &[u8] = b"\r\n\r\n";
+    if bytes.ends_with(END) && bytes.starts_with(b"GET ") {
+        return bytes.len() as u64;
+    }
+    bytes
+        .windows(END.len())
+        .position(|window| window == END)
+        .map_or(0, |at| (at + END.len()) as u64)
+}
+
+/// Removes the query from the request line that ends at `end`. `None` if it has no query or is invalid.
+fn split_query(bytes: &[u8], end: usize) -> Option<(Vec<u8>, Bytes)> {
+    let (line, rest) = bytes.split_at_checked(end)?;
+    let target = line.iter().position(|byte| *byte == b' ')? + 1;
+    let version = line.iter().rposition(|byte| *byte == b' ')?;
+    let question = line.iter().position(|byte| *byte == b'?')?;
+    if !(target < question && question < version) {
+        return None;
+    }
+    let query = Bytes::copy_from_slice(line.get(question + 1..version)?);
+    let mut without = Vec::with_capacity(bytes.len() - query.len());
+    without.extend_from_slice(line.get(..question)?);
+    without.extend_from_slice(line.get(version..)?);
+    without.extend_from_slice(rest);
+    Some((without, query))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,133 @@
+//! Aggregates the login and permission records that each node keeps for its own clients, and propagates logouts to all
+//! nodes.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::Access;
+use super::logins::{self, Login};
+use super::observed::{ObservedRequests, latest_first};
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
+
+/// Interval at which a node polls its peers for logouts, which it may have missed during a restart or partition.
+const LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Initial polling interval, used until a peer responds, such as after startup.
+const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Requests that would be rejected if logins were required, from all nodes and the last day.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterObservedRequests {
+    /// False if nothing is recorded, because there is no administrator yet or the settings do not require it.
+    pub observing: bool,
+    /// IDs of members that did not respond.
+    pub silent: Vec<u64>,
+    /// Requests, newest first, limited to the number that a page can show.
+    pub requests: Vec<ObservedRequests>,
+}
+
+/// Logins on all nodes since each node started.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterLogins {
+    /// IDs of members that did not respond.
+    pub silent: Vec<u64>,
+    /// Logins, newest first, limited to the number that a page can show.
+    pub logins: Vec<Login>,
+}
+
+/// Access control operations that query the other nodes.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterAccess<'a> {
+    pub(super) access: &'a Access,
+    pub(super) others: &'a PeerQuerier,
+}
+
+impl Access {
+    /// Access control of this node together with that of `others`.
+    pub fn with_others<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
+        ClusterAccess { access: self, others }
+    }
+}
+
+impl ClusterAccess<'_> {
+    /// Requests on all nodes that would be rejected if logins were required.
+    pub async fn cluster_observed_requests(&self) -> ClusterObservedRequests {
+        let (mut requests, mut silent) = (self.access.observed.rows(), Vec::new());
+        for (member, seen) in self
+            .others
+            .query::<Vec<ObservedRequests>>(&PeerQuery::Observed {})
+            .await
+        {
+            match seen {
+                Some(seen) => requests.extend(seen),
+                None => silent.push(member.id.0),
+            }
+        }
+        latest_first(&mut requests);
+        let directory = self.access.directory();
+        for request in &mut requests {
+            if let Some(source) = directory.source_of(&request.user) {
+                request.source = source.to_string();
+            }
+        }
+        ClusterObservedRequests {
+            observing: self.access.is_observing(),
+            silent,
+            requests,
+        }
+    }
+
+    /// Logs out a console session. No reachable node renews its tokens afterwards.
+    pub async fn log_out(&self, token: &str) {
+        let Some(login) = self.access.console_login(token) else {
+            return;
+        };
+        self.access.record_logouts(&[login]);
+        self.others
+            .broadcast(&PeerQuery::EndLogins { logins: vec![login] })
+            .await;
+    }
+
+    /// Periodically fetches the logouts that other nodes have handled. Never returns.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn poll_logouts(&self) {
+        let mut pause = INITIAL_LOGOUT_POLL_INTERVAL;
+        loop {
+            let known = self
+                .others
+                .query_connected::<Vec<(u64, u64)>>(&PeerQuery::EndedLogins {})
+                .await;
+            pause = if known.is_empty() {
+                // Nodes that run older versions reject this query.
+                (2 * pause).min(LOGOUT_POLL_INTERVAL)
+            } else {
+                LOGOUT_POLL_INTERVAL
+            };
+            for logins in known {
+                self.access.record_logouts(&logins);
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Successful and failed logins on all nodes.
+    pub async fn cluster_logins(&self) -> ClusterLogins {
+        let here = self.others.own_id();
+        let of_node = |node: u64, rows: Vec<Login>| rows.into_iter().map(move |row| Login { node, ..row });
+        let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
+        let mut silent = Vec::new();
+        for (member, rows) in self.others.query::<Vec<Login>>(&PeerQuery::Logins {}).await {
+            match rows {
+                Some(rows) => all.extend(of_node(member.id.0, rows)),
+                None => silent.push(member.id.0),
+            }
+        }
+        logins::latest_first(&mut all);
+        ClusterLogins { silent, logins: all }
+    }
+}

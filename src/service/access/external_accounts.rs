@@ -1,0 +1,331 @@
+//! Logins with external accounts, through LDAP or an identity provider (`at_provider`).
+//!
+//! Local users are only authenticated locally, so their passwords are never sent to LDAP. Other names are looked up in
+//! LDAP, which returns the account and the roles mapped from its groups; the user linked to that account is then logged
+//! in. The first login of an account creates its user. Later logins wait for the Raft log only if they change
+//! something, so users can log in while the cluster has no quorum.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use identity::SetUpError;
+use identity::ldap::{LdapAuthenticator, LdapOutcome};
+use identity::oidc::OidcAuthenticator;
+use serde::{Deserialize, Serialize};
+
+use super::accounts::check_name;
+use super::logins::LoginResult;
+use super::users::password_of;
+use super::{Access, Denied, Identity};
+use crate::service::caller::Caller;
+use domain::access::{Account, DirectoryError, Edit, ExternalLogin, LDAP};
+use domain::state::Outcome;
+use engine::clock;
+use engine::error::{Error, Result};
+use engine::settings;
+
+/// Maximum number of unlinked accounts that a node tracks; the oldest is evicted.
+const UNLINKED_ACCOUNTS_MAX: usize = 1_000;
+
+/// A login that changes nothing is stored only if the last stored login is older than this, in milliseconds.
+const LOGIN_RECORD_INTERVAL_MS: i64 = 3_600_000;
+
+/// Authenticates external accounts through LDAP and SSO.
+#[derive(Debug, Default)]
+pub struct ExternalAuthenticator {
+    ldap: Option<LdapAuthenticator>,
+    pub(super) oidc: Option<OidcAuthenticator>,
+    /// Accounts that could not log in, because another user has their name.
+    strangers: Mutex<VecDeque<UnlinkedAccount>>,
+}
+
+/// An external account that cannot log in, because another user has its name. An administrator can link the two.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UnlinkedAccount {
+    /// The name that its user would have.
+    pub user: String,
+    /// `ldap`, or the address of the provider.
+    pub source: String,
+    /// Stable ID of the account in the external source.
+    pub id: String,
+    /// Current name in the external source.
+    pub name: String,
+    /// Time of the last attempt, as Unix time in milliseconds.
+    pub at_ms: i64,
+}
+
+impl ExternalAuthenticator {
+    /// Reads the files referenced by the settings. Blocks the thread.
+    ///
+    /// # Errors
+    /// A file or a filter is invalid.
+    pub fn new(
+        settings: &settings::Company,
+        proxy: Option<settings::Proxy>,
+    ) -> std::result::Result<ExternalAuthenticator, SetUpError> {
+        Ok(ExternalAuthenticator {
+            ldap: settings.ldap.as_ref().map(LdapAuthenticator::new).transpose()?,
+            oidc: settings
+                .oidc
+                .as_ref()
+                .map(|oidc| OidcAuthenticator::new(oidc, proxy))
+                .transpose()?,
+            strangers: Mutex::default(),
+        })
+    }
+
+    fn unlinked_accounts(&self) -> MutexGuard<'_, VecDeque<UnlinkedAccount>> {
+        self.strangers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record_unlinked_account(&self, login: &ExternalLogin) {
+        let Account { source, id, name } = &login.company.account;
+        let mut strangers = self.unlinked_accounts();
+        strangers.retain(|one| (&*one.source, &*one.id) != (&**source, &**id));
+        if strangers.len() == UNLINKED_ACCOUNTS_MAX {
+            strangers.pop_front();
+        }
+        strangers.push_back(UnlinkedAccount {
+            user: login.user.to_string(),
+            source: source.to_string(),
+            id: id.to_string(),
+            name: name.to_string(),
+            at_ms: clock::wall_ms(),
+        });
+    }
+}
+
+impl Access {
+    /// The reason why the LDAP server is unavailable; `None` if it responds or is not configured.
+    pub fn ldap_failure(&self) -> Option<String> {
+        self.company.ldap.as_ref()?.failure()
+    }
+
+    /// Accounts that could not log in on this node, because another user has their name.
+    pub(in crate::service) fn unlinked_accounts(&self) -> Vec<UnlinkedAccount> {
+        let directory = self.directory();
+        let strangers = self.company.unlinked_accounts();
+        let linked = |one: &&UnlinkedAccount| directory.user_of_account(&one.source, &one.id).is_none();
+        strangers.iter().filter(linked).cloned().collect()
+    }
+
+    /// Authenticates a user through LDAP. `None` if LDAP must not be queried, because it is not configured or the user
+    /// has a local password.
+    pub(super) async fn authenticate_with_ldap(
+        &self,
+        user: &str,
+        password: &str,
+        from: IpAddr,
+    ) -> Option<std::result::Result<Arc<str>, Denied>> {
+        let ldap = self.company.ldap.as_ref()?;
+        let is_local = || {
+            let directory = self.directory();
+            !directory.is_initialized() || password_of(&directory, user).is_some()
+        };
+        if is_local() {
+            return None;
+        }
+        let mark = self.passwords.fingerprint(None, password);
+        if !ldap.is_cached(user, password) {
+            if self.failures.is_blocked(from, user, &mark) {
+                self.logins.record(LoginResult::LockedOut, user, from);
+                return Some(Err(Denied::TooManyFailures));
+            }
+            // A local password may have just been set for the user through another node.
+            self.catch_up().await;
+            if is_local() {
+                return None;
+            }
+        }
+        Some(
+            self.query_ldap(ldap, user, password, from)
+                .await
+                .unwrap_or_else(|| Err(self.record_failed_login(user, mark, from))),
+        )
+    }
+
+    /// Returns `None` if the user name or password is wrong.
+    async fn query_ldap(
+        &self,
+        ldap: &LdapAuthenticator,
+        user: &str,
+        password: &str,
+        from: IpAddr,
+    ) -> Option<std::result::Result<Arc<str>, Denied>> {
+        let is_new = !ldap.is_cached(user, password);
+        let known = self
+            .directory()
+            .user(&user.to_lowercase())
+            .and_then(|user| user.company.clone());
+        let known = known.filter(|known| &*known.account.source == LDAP && !known.has_left);
+        let id = known.as_ref().map(|known| &*known.account.id);
+        // The second attempt handles a cached account whose user was deleted locally.
+        for _ in 0..2 {
+            let enter = async |login| self.record_external_login(login, from).await.map(drop);
+            match ldap.check(user, password, id, enter).await {
+                Err(denied) => return Some(Err(denied)),
+                Ok(LdapOutcome::Silent) => return Some(Err(Denied::CompanySilent)),
+                Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::Gone)) => {
+                    if let (LdapOutcome::Gone, Some(known)) = (verdict, &known) {
+                        self.accounts.record_account_status(&known.account, None);
+                    }
+                    if is_new {
+                        // Take as long as for a wrong local password; otherwise the timing would reveal which names
+                        // have one.
+                        self.passwords.verify(None, password).await;
+                    }
+                    return None;
+                }
+                Ok(LdapOutcome::Proven(id)) => {
+                    let directory = self.directory();
+                    let Some(name) = directory.user_of_account(LDAP, &id) else {
+                        ldap.forget(user, password);
+                        continue;
+                    };
+                    let is_locked = directory.user(name).is_none_or(|user| user.locked);
+                    return Some(if is_locked {
+                        Err(Denied::Locked)
+                    } else {
+                        Ok(Arc::clone(name))
+                    });
+                }
+            }
+        }
+        Some(Err(Denied::NotStored))
+    }
+
+    /// Stores the account data from an external login, if it has changed. Returns the name of the linked user.
+    ///
+    /// # Errors
+    /// The account is denied access, permanently or temporarily.
+    pub(super) async fn record_external_login(
+        &self,
+        login: ExternalLogin,
+        from: IpAddr,
+    ) -> std::result::Result<Arc<str>, Denied> {
+        let directory = self.directory();
+        let account = &login.company.account;
+        let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
+        if let Some(name) = directory.user_of_account(&source, &id) {
+            let user = directory.user(name);
+            if user.is_some_and(|user| user.locked) {
+                return Err(Denied::Locked);
+            }
+            let known = user.and_then(|user| user.company.as_ref());
+            if let Some(known) = known.filter(|known| known.is_same(&login.company)) {
+                if login.company.login_ms.saturating_sub(known.login_ms) > LOGIN_RECORD_INTERVAL_MS {
+                    self.accounts
+                        .record_account_status(account, Some(login.company.login_ms));
+                }
+                return Ok(Arc::clone(name));
+            }
+        } else if !directory.is_initialized() {
+            return Err(Denied::NoAdministrator);
+        } else if is_taken(&login.user, directory.users().map(|(name, _)| name)) {
+            return Err(self.reject_name_conflict(&login));
+        }
+        // The account may have been renamed.
+        let known = directory.user_of_account(&source, &id).cloned();
+        let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
+        if self.accounts.require_external_accounts_level().is_err() {
+            return Err(Denied::NotStored);
+        }
+        let stored = self
+            .accounts
+            .propose(Edit::CompanyLogin(login.clone()), &Caller::at(who, from))
+            .await;
+        match stored {
+            Ok(Outcome::AccessDone) => {
+                let name = self.directory().user_of_account(&source, &id).cloned();
+                name.ok_or(Denied::NotStored)
+            }
+            Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
+            Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(Denied::Locked),
+            Ok(Outcome::AccessRefused(DirectoryError::NotBegun)) => Err(Denied::NoAdministrator),
+            other => {
+                let why = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
+                tracing::warn!(user = %login.user, "failed to store the login of an external account: {why}");
+                Err(Denied::NotStored)
+            }
+        }
+    }
+
+    fn reject_name_conflict(&self, login: &ExternalLogin) -> Denied {
+        self.company.record_unlinked_account(login);
+        tracing::warn!(
+            target: "rnacos::audit", user = %login.user, source = %login.company.account.source,
+            "an external account has the same name as an existing user; an administrator can link them"
+        );
+        Denied::NameTaken
+    }
+
+    /// Links a user to an external account. The user can no longer log in with a local password.
+    ///
+    /// # Errors
+    /// The user does not exist or is the last administrator, or the account is already linked; otherwise as for any
+    /// write.
+    pub async fn link(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
+        check_name("source", &account.source)?;
+        check_name("id", &account.id)?;
+        let directory = self.directory();
+        if let Some(other) = directory.user_of_account(&account.source, &account.id) {
+            return Err(Error::Invalid(format!(
+                "the account is already linked to user {other}"
+            )));
+        }
+        self.accounts.require_external_accounts_level()?;
+        let user = user.into();
+        self.accounts.edit(Edit::Link { user, account }, caller).await
+    }
+
+    /// Locks or unlocks a user. Locking revokes all tokens of the user.
+    ///
+    /// # Errors
+    /// The user does not exist, or is the last administrator; otherwise as for any write.
+    pub async fn lock(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
+        self.accounts.require_external_accounts_level()?;
+        let user = user.into();
+        self.accounts.edit(Edit::LockUser { user, locked }, caller).await
+    }
+}
+
+/// True if the name is unavailable for a new user: another user has it (ignoring case), or it is reserved in the audit
+/// log.
+fn is_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
+    let is_reserved = [Identity::Server, Identity::Machine]
+        .iter()
+        .any(|other| other.name() == name)
+        || ["token ", "client ", "person "]
+            .iter()
+            .any(|start| name.starts_with(start));
+    is_reserved || check_name("username", name).is_err() || users.any(|user| user.to_lowercase() == *name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_user_names_are_unique() {
+        let users = ["nacos", "Ann", "ÄRA"];
+        for taken in [
+            "nacos",
+            "ann",
+            "ära",
+            "token ci",
+            "client ci",
+            "person ann via ci",
+            "server identity",
+            "command line",
+            "",
+            "a\tb",
+        ] {
+            assert!(is_taken(taken, users.into_iter()), "{taken}");
+        }
+        for free in ["anna", "token", "李"] {
+            assert!(!is_taken(free, users.into_iter()), "{free}");
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The permissions of the caller of one request, for resources that only the handler or the service knows.
+
+use std::sync::Arc;
+
+use super::observed::UnauthorizedRequest;
+use super::{Access, AccessRequirement, Denied};
+use crate::service::caller::Caller;
+use domain::access::{Action, Kind, Resource, VisibilityFilter};
+use domain::model::NamespaceId;
+use engine::error::Result;
+
+impl Access {
+    /// Checks a permission. Everything is allowed while the caller's area requires no login.
+    ///
+    /// # Errors
+    /// The caller does not have the permission.
+    pub fn allow(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
+        if self.requires_auth(caller.area) {
+            self.permit(&caller.who, needs)?;
+            // Writes are confirmed against the revision at which the request was admitted, so that revision must also
+            // allow them.
+            if let Some(admitted) = &caller.authorization
+                && admitted.directory.revision() != self.state.access_revision()
+            {
+                self.permit_by(|| Arc::clone(&admitted.directory), &caller.who, needs)?;
+            }
+        } else if caller.asked.is_some() {
+            self.record_served(caller, self.permit(&caller.who, needs).err());
+        }
+        Ok(())
+    }
+
+    /// Records a request that would be rejected if logins were required.
+    fn record_served(&self, caller: &Caller, denied: Option<Denied>) {
+        if let Some((request, denied)) = unauthorized_request(caller).zip(denied) {
+            self.observed.record_served(&request, denied);
+        }
+    }
+}
+
+/// A caller bundled with its permission checks, for work that continues after the request.
+#[derive(Clone, Debug)]
+pub struct CallerPermissions {
+    access: Arc<Access>,
+    caller: Caller,
+}
+
+impl CallerPermissions {
+    /// The permissions of `caller`.
+    pub fn new(access: &Arc<Access>, caller: Caller) -> CallerPermissions {
+        CallerPermissions {
+            access: Arc::clone(access),
+            caller,
+        }
+    }
+
+    /// Checks the permission for a resource.
+    ///
+    /// # Errors
+    /// As [`Access::allow`].
+    pub fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+        self.access
+            .allow(&self.caller, &AccessRequirement::Resource(*resource, action))
+    }
+
+    /// Checks the permissions for a request that covers many resources. The calling code must omit those that are not
+    /// permitted.
+    ///
+    /// # Errors
+    /// None of the resources is permitted.
+    pub fn permit_some<'r>(
+        &self,
+        resources: impl Iterator<Item = Resource<'r>>,
+        action: Action,
+    ) -> Result<()> {
+        let (mut is_some_permitted, mut refused) = (false, None);
+        for resource in resources {
+            match self.permit(&resource, action) {
+                Ok(()) => is_some_permitted = true,
+                Err(error) => refused = Some(error),
+            }
+        }
+        match refused {
+            Some(error) if !is_some_permitted => return Err(error),
+            Some(_) => self.record_rejected(Denied::NotAllowed),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Checks the permission for an operation that affects all namespaces.
+    ///
+    /// # Errors
+    /// As [`Access::allow`].
+    pub fn require_administrator(&self) -> Result<()> {
+        self.access.allow(&self.caller, &AccessRequirement::Administrator)
+    }
+
+    /// The subset of a list that the caller may see, in one namespace or in all.
+    ///
+    /// # Errors
+    /// The caller may read nothing in that scope.
+    pub fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
+        let CallerPermissions { access, caller } = self;
+        let find = || access.visible(&caller.who, kind, namespace.map(NamespaceId::as_str));
+        if access.requires_auth(caller.area) {
+            return Ok(find()?);
+        }
+        if caller.asked.is_some() {
+            access.record_served(caller, find().err());
+        }
+        Ok(VisibilityFilter::everything())
+    }
+
+    /// Whether the caller may read any config, service or entry of the AI registry in a namespace.
+    pub fn can_read_in(&self, namespace: &NamespaceId) -> bool {
+        let kinds = [Kind::Config, Kind::Naming, Kind::Ai];
+        kinds
+            .into_iter()
+            .any(|kind| self.visible(kind, Some(namespace)).is_ok())
+    }
+
+    /// As [`CallerPermissions::visible`] for all namespaces, for a list that is empty if the caller may read nothing.
+    pub fn readable(&self, kind: Kind) -> VisibilityFilter {
+        self.visible(kind, None)
+            .unwrap_or_else(|_denied| VisibilityFilter::nothing())
+    }
+
+    /// Records that the request, or a part of it, was rejected.
+    pub fn record_rejected(&self, denied: Denied) {
+        if let Some(request) = unauthorized_request(&self.caller) {
+            self.access.observed.record_rejected(&request, denied);
+        }
+    }
+}
+
+fn unauthorized_request(caller: &Caller) -> Option<UnauthorizedRequest<'_>> {
+    let asked = caller.asked.as_ref()?;
+    Some(UnauthorizedRequest {
+        from: caller.address?,
+        client: &asked.client,
+        application: &asked.application,
+        user: caller.user(),
+        asked: (asked.method, &asked.request),
+    })
+}

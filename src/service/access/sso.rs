@@ -1,0 +1,169 @@
+//! Single sign-on at the identity provider: browser logins of users, and authentication of programs with the provider's
+//! tokens.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use identity::oidc::{AccessTokenError, LoginRedirect, OidcAuthenticator, OidcError, flow_key};
+pub use identity::oidc::{COOKIE_S, CallbackParams};
+use serde::Serialize;
+
+use super::logins::LoginResult;
+use super::users::LoginGrant;
+use super::{Access, Denied, Identity};
+use crate::service::caller::Program;
+use domain::access::{ADMINISTRATOR, Account, TokenError};
+
+/// Login methods that the login page offers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LoginMethods {
+    /// False if password login is disabled for console users. Local administrators can always use it.
+    pub with_form: bool,
+    /// True if there is an identity provider.
+    pub with_provider: bool,
+    /// Label of the SSO button; `None` for the default.
+    pub button: Option<String>,
+}
+
+/// Reason why an SSO login failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SsoLoginError {
+    /// The provider did not authenticate the user.
+    Provider(OidcError),
+    /// The account is denied access, permanently or temporarily.
+    Denied(Denied),
+}
+
+impl SsoLoginError {
+    /// Error code for the login page, which shows the localized message.
+    pub fn code(self) -> &'static str {
+        match self {
+            SsoLoginError::Provider(OidcError::Silent) => "silent",
+            SsoLoginError::Provider(OidcError::Late) => "late",
+            SsoLoginError::Provider(OidcError::Refused) => "refused",
+            SsoLoginError::Provider(OidcError::Invalid) => "invalid",
+            SsoLoginError::Denied(Denied::Locked) => "locked",
+            SsoLoginError::Denied(Denied::NameTaken) => "taken",
+            SsoLoginError::Denied(_) => "later",
+        }
+    }
+}
+
+impl Access {
+    /// Returns the login methods that the login page offers.
+    pub fn login_methods(&self) -> LoginMethods {
+        let (settings, oidc) = (&self.settings.company, self.company.oidc.as_ref());
+        LoginMethods {
+            with_form: settings.with_passwords || settings.ldap.is_some(),
+            with_provider: oidc.is_some(),
+            button: oidc.and_then(OidcAuthenticator::button).map(str::to_owned),
+        }
+    }
+
+    /// The callback URL of this server, to which the provider redirects the browser. `None` without a provider.
+    pub fn provider_callback(&self) -> Option<&str> {
+        self.company.oidc.as_ref().map(OidcAuthenticator::redirect_url)
+    }
+
+    /// Starts an SSO login, after which the browser returns to the given console page.
+    ///
+    /// # Errors
+    /// The provider does not respond, or this node has not loaded any users yet.
+    pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
+        // The leader stores the secret soon after the first start.
+        self.wait_briefly_for(|access| access.directory().secret().is_some())
+            .await;
+        let (oidc, key) = self.provider_with_key()?;
+        oidc.begin(&key, page).await.map_err(SsoLoginError::Provider)
+    }
+
+    /// Completes an SSO login when the browser returns from the provider. Also returns the console page to redirect to.
+    ///
+    /// # Errors
+    /// See [`SsoLoginError`].
+    pub async fn finish_sso_login(
+        &self,
+        back: &CallbackParams<'_>,
+        from: IpAddr,
+    ) -> Result<(LoginGrant, String), SsoLoginError> {
+        let (oidc, key) = self.provider_with_key()?;
+        let arrival = oidc.finish(&key, back).await.map_err(SsoLoginError::Provider)?;
+        // The user may have been locked or linked through another node a moment ago.
+        self.catch_up().await;
+        let user = self.record_external_login(arrival.login, from).await;
+        let user = user.map_err(SsoLoginError::Denied)?;
+        self.logins.record(LoginResult::LoggedIn, &user, from);
+        let token = self.issue(&user, true);
+        let (token, ttl_s) = token.ok_or(SsoLoginError::Denied(Denied::Starting))?;
+        let welcome = LoginGrant {
+            is_administrator: self.directory().is_administrator(&user),
+            user: user.to_string(),
+            token,
+            ttl_s,
+        };
+        Ok((welcome, arrival.page))
+    }
+
+    /// The provider, and the key with which any node of the cluster can finish a login.
+    fn provider_with_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
+        let unknown = SsoLoginError::Denied(Denied::Starting);
+        let oidc = self.company.oidc.as_ref().ok_or(unknown)?;
+        let directory = self.directory();
+        let secret = directory.secret().ok_or(unknown)?;
+        Ok((oidc, flow_key(secret)))
+    }
+
+    /// The logout URL of the provider; `None` if it has none.
+    ///
+    /// # Errors
+    /// The provider does not respond.
+    pub async fn provider_logout(&self) -> Result<Option<String>, SsoLoginError> {
+        match &self.company.oidc {
+            Some(oidc) => oidc.logout_url().await.map_err(SsoLoginError::Provider),
+            None => Ok(None),
+        }
+    }
+
+    /// Authenticates a program by a token of the provider. `None` if the token was not issued by the provider.
+    pub(super) async fn identify_program(&self, token: &str) -> Option<Result<Identity, Denied>> {
+        let oidc = self.company.oidc.as_ref()?;
+        Some(match oidc.authenticate_application(token).await? {
+            Ok(found) => {
+                let name = match &found.person {
+                    Some(person) => format!("person {} via {}", person.name, found.name),
+                    None => format!("client {}", found.name),
+                };
+                let account = found.person.map(|person| Account {
+                    source: oidc.source().into(),
+                    id: person.id,
+                    name: person.name,
+                });
+                let program = Program {
+                    name: name.into(),
+                    account: account.map(Arc::new),
+                    roles: found.roles,
+                    ends_s: found.ends_s,
+                };
+                match program.is_locked(&self.directory()) {
+                    true => Err(Denied::Locked),
+                    false => Ok(Identity::Program(program)),
+                }
+            }
+            Err(AccessTokenError::Silent) => Err(Denied::CompanySilent),
+            Err(AccessTokenError::Expired) => Err(TokenError::Expired.into()),
+            Err(AccessTokenError::Refused) => Err(TokenError::Signature.into()),
+        })
+    }
+
+    /// True for local users who may not use the console because it requires an external account. Local administrators
+    /// are always allowed, so that a provider outage does not lock everyone out.
+    pub fn is_only_for_applications(&self, who: &Identity) -> bool {
+        let Identity::User(name) = who else { return false };
+        if self.settings.company.with_passwords {
+            return false;
+        }
+        let directory = self.directory();
+        directory.source_of(name).is_none() && !directory.has_binding(name, ADMINISTRATOR)
+    }
+}

@@ -1,0 +1,102 @@
+//! Cache of the endpoints of clients that send heartbeats over HTTP, by client ID.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::service::naming::ServiceRegistry;
+use domain::model::{Endpoint, ServiceKey};
+use engine::clock;
+
+/// Instance metadata keys: the client that keeps the instance alive, and the server.
+pub(super) const CLIENT: &str = "__nacos.ai.client__";
+pub(super) const SERVER: &str = "__nacos.ai.mcp.name__";
+
+/// Interval at which the instances are rescanned.
+const RESCAN_INTERVAL_MS: u64 = 2_000;
+/// Rescan interval for an unknown client, which may have just registered through another node.
+const UNKNOWN_CLIENT_RESCAN_MS: u64 = 200;
+/// The time between scans is at least this multiple of the duration of the last scan.
+const SCAN_INTERVAL_FACTOR: u32 = 50;
+
+/// An endpoint of a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ClientEndpoint {
+    pub(super) server: Box<str>,
+    pub(super) service: ServiceKey,
+    pub(super) endpoint: Endpoint,
+}
+
+/// The endpoints of each client, as of the last scan.
+#[derive(Debug, Default)]
+pub(super) struct ClientEndpointCache(Mutex<EndpointScan>);
+
+#[derive(Debug, Default)]
+struct EndpointScan {
+    /// Time and duration of the last scan.
+    read: Option<(Instant, Duration)>,
+    places: HashMap<Box<str>, Vec<ClientEndpoint>>,
+}
+
+impl ClientEndpointCache {
+    pub(super) fn endpoints(&self, registry: &ServiceRegistry, client: &str) -> Vec<ClientEndpoint> {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let pause = if seen.places.contains_key(client) {
+            RESCAN_INTERVAL_MS
+        } else {
+            UNKNOWN_CLIENT_RESCAN_MS
+        };
+        let begun = clock::now();
+        let is_due = seen.read.is_none_or(|(at, took)| {
+            begun.duration_since(at) >= Duration::from_millis(pause).max(took * SCAN_INTERVAL_FACTOR)
+        });
+        if is_due {
+            seen.places = read(registry);
+            seen.read = Some((begun, clock::now().duration_since(begun)));
+        }
+        seen.places.get(client).cloned().unwrap_or_default()
+    }
+
+    /// Adds an endpoint that was just registered on this node, because its first heartbeat may arrive before the next
+    /// scan.
+    pub(super) fn add(&self, client: &str, place: ClientEndpoint) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let places = seen.places.entry(client.into()).or_default();
+        if !places.contains(&place) {
+            places.push(place);
+        }
+    }
+
+    pub(super) fn remove(&self, client: &str, place: &ClientEndpoint) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(places) = seen.places.get_mut(client) {
+            places.retain(|known| known != place);
+        }
+    }
+
+    /// Evicts a client whose cached endpoints are stale.
+    pub(super) fn evict(&self, client: &str) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        seen.places.remove(client);
+    }
+}
+
+fn read(registry: &ServiceRegistry) -> HashMap<Box<str>, Vec<ClientEndpoint>> {
+    let mut places: HashMap<Box<str>, Vec<ClientEndpoint>> = HashMap::new();
+    registry.scan_all(|registry, service| {
+        for (endpoint, seen) in registry.instances(service) {
+            let metadata = &seen.instance.metadata;
+            if let (Some(client), Some(server)) = (metadata.get(CLIENT), metadata.get(SERVER)) {
+                let place = ClientEndpoint {
+                    server: server.into(),
+                    service: service.clone(),
+                    endpoint: endpoint.clone(),
+                };
+                places.entry(client.into()).or_default().push(place);
+            }
+        }
+    });
+    places
+}

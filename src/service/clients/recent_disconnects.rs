@@ -1,0 +1,151 @@
+//! The services and configs of recently closed connections. A crashed process can no longer be queried, and the config
+//! that caused the crash is the first thing that operators look for.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::Clients;
+use crate::service::peer_queries::{NamedService, PeerQuery};
+use domain::model::address;
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use engine::clock;
+
+/// Maximum number of closed connections that a node stores; the oldest are dropped.
+const DISCONNECTS_MAX: usize = 1_000;
+/// Maximum number of services or configs that are stored per connection.
+const NAMES_MAX: usize = 100;
+/// Maximum number of connections in a response.
+const REPORTED_MAX: usize = 50;
+/// Maximum time between the exit of a process and the loss of its service, in milliseconds. Missed heartbeats are only
+/// detected after 30 s.
+const LOST_WITHIN_MS: u64 = 60_000;
+/// The connections of one process close within this window, in milliseconds.
+const SAME_PROCESS_WINDOW_MS: u64 = 2_000;
+
+#[derive(Debug)]
+struct DisconnectRecord {
+    at_ms: i64,
+    ip: Box<str>,
+    services: Vec<ServiceKey>,
+    configs: Vec<ConfigKey>,
+}
+
+/// The recently closed connections of this node.
+#[derive(Debug, Default)]
+pub struct RecentDisconnects(Mutex<VecDeque<DisconnectRecord>>);
+
+/// A closed connection, as reported to peers.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::service) struct DisconnectReport {
+    at_ms: i64,
+    ip: String,
+    /// Namespace, group and Data ID of the configs that the connection listened to.
+    configs: Vec<(String, String, String)>,
+}
+
+impl RecentDisconnects {
+    /// Records a closed connection, with the address that its client reported.
+    pub fn record(&self, ip: &str, mut services: Vec<ServiceKey>, mut configs: Vec<ConfigKey>) {
+        if services.is_empty() && configs.is_empty() {
+            return;
+        }
+        services.truncate(NAMES_MAX);
+        configs.truncate(NAMES_MAX);
+        services.shrink_to_fit();
+        configs.shrink_to_fit();
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() == DISCONNECTS_MAX {
+            all.pop_front();
+        }
+        all.push_back(DisconnectRecord {
+            at_ms: clock::wall_ms(),
+            ip: ip.into(),
+            services,
+            configs,
+        });
+    }
+
+    /// The response to [`PeerQuery::Departed`].
+    pub(in crate::service) fn near_time(
+        &self,
+        at_ms: i64,
+        service: Option<&ServiceKey>,
+        ip: &str,
+    ) -> Vec<DisconnectReport> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let near = all
+            .iter()
+            .rev()
+            .filter(|one| one.at_ms.abs_diff(at_ms) <= LOST_WITHIN_MS);
+        let wanted = near.filter(|one| match service {
+            Some(service) => one.services.contains(service),
+            None => address::same_host(&one.ip, ip) && !one.configs.is_empty(),
+        });
+        let name = |key: &ConfigKey| {
+            [key.namespace(), key.group(), key.data_id()]
+                .map(str::to_owned)
+                .into()
+        };
+        let told = wanted.take(REPORTED_MAX).map(|one| DisconnectReport {
+            at_ms: one.at_ms,
+            ip: one.ip.to_string(),
+            configs: one.configs.iter().map(name).collect(),
+        });
+        told.collect()
+    }
+}
+
+impl Clients {
+    /// The configs that were read by the process of a service's last instance, given the address of the instance and
+    /// the time at which it was lost. Queries all nodes.
+    pub(in crate::service) async fn last_read_configs(
+        &self,
+        service: &ServiceKey,
+        ip: &str,
+        at_ms: i64,
+    ) -> Vec<ConfigKey> {
+        let nearest = |all: &[DisconnectReport], at_ms: i64| {
+            let found = all.iter().min_by_key(|one| one.at_ms.abs_diff(at_ms));
+            found.map(|one| (one.ip.clone(), one.at_ms))
+        };
+        // The address of an instance may differ from the one that its client reports.
+        let publishers = self.cluster_disconnects(at_ms, Some(service), "").await;
+        let (ip, at_ms) = nearest(&publishers, at_ms).unwrap_or((ip.to_owned(), at_ms));
+        let readers = self.cluster_disconnects(at_ms, None, &ip).await;
+        let Some((_, ended_ms)) = nearest(&readers, at_ms) else {
+            return Vec::new();
+        };
+        let together = readers
+            .iter()
+            .filter(|one| one.at_ms.abs_diff(ended_ms) <= SAME_PROCESS_WINDOW_MS);
+        let names: BTreeSet<_> = together.flat_map(|one| &one.configs).collect();
+        let keys = names.into_iter().take(NAMES_MAX);
+        keys.map(|(namespace, group, data_id)| ConfigKey::new(&NamespaceId::new(namespace), group, data_id))
+            .collect()
+    }
+
+    async fn cluster_disconnects(
+        &self,
+        at_ms: i64,
+        service: Option<&ServiceKey>,
+        ip: &str,
+    ) -> Vec<DisconnectReport> {
+        let question = PeerQuery::Departed {
+            at_ms,
+            service: service.map(NamedService::of),
+            ip: ip.to_owned(),
+        };
+        let mut all = self.departures.near_time(at_ms, service, ip);
+        all.extend(
+            self.others
+                .query_connected::<Vec<DisconnectReport>>(&question)
+                .await
+                .into_iter()
+                .flatten(),
+        );
+        all
+    }
+}

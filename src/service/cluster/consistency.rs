@@ -1,0 +1,415 @@
+//! Checks that this node has the same state as the other members.
+//!
+//! Once a second, this node queries all peers for digests of their state after certain log entries: its own latest
+//! entry, those that the peers had reached a second ago, and checkpoints further back, so that nodes that are far apart
+//! still have an entry in common. The responses are evaluated without I/O in [`comparison`]. A divergence is reported
+//! to operators, and a node that differs from a majority reports itself as unhealthy to load balancers. There is no
+//! other effect: Raft and the membership are unchanged. The responses also show whether this node lags, and whether its
+//! clock is correct.
+//!
+//! A node without a state (because it has just joined, or a snapshot is being installed) returns no digests. Nodes
+//! whose version does not support the query are skipped.
+
+mod clocks;
+mod comparison;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use raft::{Checksum, Index, Member, NodeId};
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+
+use self::clocks::{Clocks, Offset};
+use self::comparison::{Comparison, MemberDigests, add_conflict};
+use super::Cluster;
+use super::replica::ReplicaMonitor;
+use crate::service::peer_queries::PeerQuery;
+use crate::service::wall_clock::{Reading, WallClock};
+use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestPoint};
+use engine::clock;
+use engine::cluster::{Call, CallReply, Credentials, Divergence, ExpectedPeer, PeerClient, ReplicaState};
+use engine::metrics::{Page, names};
+
+/// Interval between two rounds.
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Timeout for connecting to a member, and separately for its response.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Maximum number of log indexes in a query. Additional ones are ignored.
+const QUERIED_INDEXES_MAX: usize = 128;
+
+/// Number of checkpoints in a query. Each is twice as far back as the previous one.
+const CHECKPOINTS: u32 = 10;
+
+/// Result of the last round.
+#[derive(Debug)]
+pub(in crate::service) struct ConsistencyCheck {
+    result: ArcSwap<ComparisonResult>,
+    clock: Arc<WallClock>,
+}
+
+impl ConsistencyCheck {
+    pub(super) fn new(clock: Arc<WallClock>) -> ConsistencyCheck {
+        ConsistencyCheck {
+            result: ArcSwap::default(),
+            clock,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct ComparisonResult {
+    divergences: Vec<Divergence>,
+    /// Number of members that differ from this node.
+    differing: usize,
+    /// Time of the last comparison with another node, as Unix time in milliseconds; 0 if there was none.
+    compared_ms: i64,
+    /// Warnings about clocks and settings that differ. Only the leader reports them, so that each appears once.
+    warnings: Vec<String>,
+}
+
+/// Response of a node: digests of its state after the requested entries, and after its latest one. A point consists of
+/// the index, the checksum of the entry, and the digest in hex.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::service) struct StateDigests {
+    definition: u32,
+    points: Vec<(u64, u32, String)>,
+    /// Time of the response, as Unix time in milliseconds. Older versions send 0.
+    #[serde(default)]
+    wall_ms: i64,
+    /// Fingerprint of the role mapping settings for external accounts. `None` from older versions.
+    #[serde(default)]
+    company: Option<u64>,
+    /// Name of the node's [`ReplicaState`]. `None` from versions before 0.5.
+    #[serde(default)]
+    state: Option<String>,
+}
+
+/// Response of a member.
+struct MemberResponse {
+    digests: MemberDigests,
+    /// The member's clock compared with that of this node.
+    clock: Option<Offset>,
+    /// The member's clock, and when it was read. `None` from versions before 0.4.
+    reading: Option<Reading>,
+    company: Option<u64>,
+    state: Option<String>,
+}
+
+/// Connections to members, reused in each round.
+type MemberConnections = BTreeMap<NodeId, (Member, PeerClient)>;
+
+impl Cluster {
+    /// Compares this node with the others; never returns.
+    pub async fn compare_states(&self) {
+        let mut comparison = Comparison::default();
+        let mut lines = MemberConnections::new();
+        let mut stood = BTreeSet::new();
+        let (mut clocks, mut replica) = (Clocks::default(), ReplicaMonitor::default());
+        loop {
+            tokio::time::sleep(COMPARISON_INTERVAL).await;
+            let status = self.log.consensus().status();
+            let (here, members) = (&status.identity, &status.raft.configuration);
+            let at = self.indexes_to_query(&stood);
+            let others = members.members.values().filter(|member| member.id != here.id);
+            let answers = query_all(&self.others.credentials, others, &mut lines, &at).await;
+            clocks.round(
+                answers
+                    .iter()
+                    .filter_map(|(node, answer)| Some((*node, answer.clock?))),
+            );
+            self.update_replica_state(&mut replica, best_peer(&answers, status.raft.leader));
+            self.clock().record(
+                answers
+                    .iter()
+                    .filter_map(|(node, answer)| Some((*node, answer.reading?))),
+            );
+            let settings = self.role_mapping_warnings(&answers);
+            let digests = answers.into_iter().map(|(node, answer)| (node, answer.digests));
+            let mut digests: BTreeMap<NodeId, MemberDigests> = digests.collect();
+            stood = digests
+                .values()
+                .filter_map(|member| member.points.keys().next_back().copied())
+                .collect();
+            let places: BTreeSet<Index> = digests
+                .values()
+                .flat_map(|member| member.points.keys().copied())
+                .collect();
+            let own = places.iter().filter_map(|index| self.state.point(*index));
+            let own = MemberDigests {
+                boot: here.boot,
+                definition: DIGEST_DEFINITION,
+                points: own.map(|point| (point.index, point)).collect(),
+            };
+            digests.insert(here.id, own);
+            let compared = comparison.round(members, &digests);
+            let mut divergences = comparison.divergences(members);
+            let mut differing: BTreeSet<NodeId> = comparison.differing_from(here.id).into_iter().collect();
+            if let Some(conflict) = status.raft.conflict {
+                let leader = digests.get(&conflict.leader);
+                let applied = leader.and_then(|member| member.points.keys().next_back().copied());
+                add_conflict(&mut divergences, here.id, conflict, applied);
+                differing.insert(conflict.leader);
+            }
+            let found = ComparisonResult {
+                divergences,
+                differing: differing.len(),
+                compared_ms: match compared {
+                    true => clock::wall_ms(),
+                    false => self.agreement.result.load().compared_ms,
+                },
+                warnings: if status.leads() {
+                    [clocks.warnings(here.id), settings].concat()
+                } else {
+                    Vec::new()
+                },
+            };
+            self.store_comparison(&found);
+        }
+    }
+
+    fn store_comparison(&self, found: &ComparisonResult) {
+        let before = self.agreement.result.swap(Arc::new(found.clone()));
+        log_changes(&before.divergences, &found.divergences);
+        if before.warnings.is_empty() {
+            for warning in &found.warnings {
+                tracing::warn!("{warning}");
+            }
+        }
+    }
+
+    /// The wall clock of this node, as checked against those of the members.
+    pub fn clock(&self) -> &Arc<WallClock> {
+        &self.agreement.clock
+    }
+
+    /// Members whose state differs from that of others.
+    pub fn divergences(&self) -> Vec<Divergence> {
+        self.agreement.result.load().divergences.clone()
+    }
+
+    /// Warnings for operators: damage on this node and, if it is the leader, members whose clocks or settings differ
+    /// from its own.
+    pub fn member_warnings(&self) -> Vec<String> {
+        let warnings = self.agreement.result.load().warnings.clone();
+        warnings.into_iter().chain(self.damage_warning()).collect()
+    }
+
+    /// A warning for each member that maps external accounts to different roles. A login on that member would overwrite
+    /// the roles stored by a login on this node.
+    fn role_mapping_warnings(&self, answers: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
+        let here = self.node.external_auth_fingerprint();
+        let differ = |answer: &MemberResponse| answer.company.is_some_and(|there| there != here);
+        let others = answers.iter().filter(|(_, answer)| differ(answer));
+        let sentence = |(id, _): (&NodeId, &MemberResponse)| {
+            format!(
+                "node {} has different SSO or LDAP settings (accounts or roles) than node {}: set the same \
+                 RNACOS_LDAP_*, RNACOS_OIDC_* and RNACOS_OAUTH2_* variables on all nodes",
+                id.0,
+                self.node.id()
+            )
+        };
+        others.map(sentence).collect()
+    }
+
+    /// Set if this node is the one that differs from a majority.
+    pub(in crate::service) fn differs_from_majority(&self) -> Option<Divergence> {
+        let here = self.log.consensus().status().identity.id;
+        let found = self.agreement.result.load();
+        found
+            .divergences
+            .iter()
+            .find(|found| found.node == here && found.from_majority)
+            .cloned()
+    }
+
+    /// Digests of the state after these entries, where still available, and of the current state.
+    pub(in crate::service) fn digests_at(&self, at: &[u64]) -> StateDigests {
+        let asked = at
+            .iter()
+            .take(QUERIED_INDEXES_MAX)
+            .filter_map(|index| self.state.point(Index(*index)));
+        let points = asked.chain(self.state.newest_point());
+        StateDigests {
+            definition: DIGEST_DEFINITION,
+            points: points
+                .map(|point| (point.index.0, point.log.0, format!("{:x}", point.state.0)))
+                .collect(),
+            wall_ms: clock::wall_ms(),
+            company: Some(self.node.external_auth_fingerprint()),
+            state: Some(self.readiness.state().as_str().to_owned()),
+        }
+    }
+
+    pub(in crate::service) fn render_consistency_metrics(&self, page: &mut Page) {
+        let found = self.agreement.result.load();
+        page.count(&names::STATE_DIFFERS, &[], found.differing as u64);
+        page.number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
+    }
+
+    /// The log indexes to query.
+    fn indexes_to_query(&self, stood: &BTreeSet<Index>) -> Vec<u64> {
+        let Some(newest) = self.state.newest_point() else {
+            return Vec::new();
+        };
+        let mark = newest.index.0 / CHECKPOINT_INTERVAL;
+        let marks = (0..CHECKPOINTS).filter_map(|step| mark.checked_sub((1 << step) - 1));
+        let marks = marks
+            .map(|mark| mark * CHECKPOINT_INTERVAL)
+            .filter(|index| *index > 0);
+        let stood = stood.iter().map(|index| index.0);
+        std::iter::once(newest.index.0)
+            .chain(marks)
+            .chain(stood)
+            .collect()
+    }
+}
+
+/// The up-to-date peer with the highest applied index. A peer that runs an older version counts as up to date if it is
+/// the leader.
+fn best_peer(answers: &BTreeMap<NodeId, MemberResponse>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
+    let current = answers.iter().filter(|(id, answer)| match &answer.state {
+        Some(state) => state == ReplicaState::Current.as_str(),
+        None => leader == Some(**id),
+    });
+    let applied = current.filter_map(|(id, answer)| Some((*id, *answer.digests.points.keys().next_back()?)));
+    applied.max_by_key(|(_, index)| *index)
+}
+
+async fn query_all(
+    credentials: &Credentials,
+    others: impl Iterator<Item = &Member>,
+    lines: &mut MemberConnections,
+    at: &[u64],
+) -> BTreeMap<NodeId, MemberResponse> {
+    let mut kept = std::mem::take(lines);
+    let question = PeerQuery::Points { at: at.to_vec() };
+    let Ok(question) = serde_json::to_vec(&question).map(Bytes::from) else {
+        return BTreeMap::new();
+    };
+    let mut asking = JoinSet::new();
+    for member in others.cloned() {
+        let line = kept.remove(&member.id).filter(|(known, _)| *known == member);
+        let (credentials, question) = (credentials.clone(), question.clone());
+        asking.spawn(async move {
+            let line = match line {
+                Some((_, line)) => Some(line),
+                None => connect(&credentials, &member).await,
+            };
+            (member, query_member(line, question).await)
+        });
+    }
+    let mut answers = BTreeMap::new();
+    while let Some(asked) = asking.join_next().await {
+        // A task that panicked counts as no response.
+        if let Ok((member, Some((line, answer)))) = asked {
+            if let Some(answer) = answer {
+                answers.insert(member.id, answer);
+            }
+            lines.insert(member.id, (member, line));
+        }
+    }
+    answers
+}
+
+async fn connect(credentials: &Credentials, member: &Member) -> Option<PeerClient> {
+    let target = ExpectedPeer {
+        cluster_id: credentials.identity.cluster_id,
+        node_id: Some(member.id),
+        incarnation: Some(member.incarnation),
+        ..ExpectedPeer::default()
+    };
+    // Connection problems between members are reported elsewhere.
+    PeerClient::connect(&member.address, credentials, target, QUERY_TIMEOUT)
+        .await
+        .ok()
+}
+
+/// Returns the connection, if it can be reused, and the response. A member that runs an older version gives no
+/// response.
+async fn query_member(
+    line: Option<PeerClient>,
+    question: Bytes,
+) -> Option<(PeerClient, Option<MemberResponse>)> {
+    let mut line = line?;
+    let asked = clock::wall_ms();
+    let answer = match line.call(&Call::Ask(question), QUERY_TIMEOUT).await.ok()? {
+        CallReply::Answer(answer) => serde_json::from_slice::<StateDigests>(&answer).ok(),
+        _ => None,
+    };
+    let answered = clock::wall_ms();
+    let boot = line.server_identity().identity.boot;
+    let answer = answer.map(|answer| {
+        let points = answer.points.iter().filter_map(read);
+        let digests = MemberDigests {
+            boot,
+            definition: answer.definition,
+            points: points.map(|point| (point.index, point)).collect(),
+        };
+        MemberResponse {
+            digests,
+            clock: Offset::of(answer.wall_ms, asked, answered),
+            reading: (answer.wall_ms > 0).then(|| Reading {
+                wall_ms: answer.wall_ms,
+                at: clock::now(),
+            }),
+            company: answer.company,
+            state: answer.state,
+        }
+    });
+    Some((line, answer))
+}
+
+fn read((index, log, state): &(u64, u32, String)) -> Option<DigestPoint> {
+    Some(DigestPoint {
+        index: Index(*index),
+        log: Checksum(*log),
+        state: Digest(u128::from_str_radix(state, 16).ok()?),
+    })
+}
+
+/// Logs new divergences, and when all of them are resolved.
+fn log_changes(before: &[Divergence], now: &[Divergence]) {
+    let among = |all: &[Divergence], one: &Divergence| {
+        all.iter().any(|other| {
+            (other.node, other.from_majority, &other.from) == (one.node, one.from_majority, &one.from)
+        })
+    };
+    for found in now.iter().filter(|found| !among(before, found)) {
+        tracing::error!("{found}");
+    }
+    if !before.is_empty() && now.is_empty() {
+        tracing::info!("the data of all members is consistent again, as far as it can be compared");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn digest_point_round_trips() {
+        let point = DigestPoint {
+            index: Index(u64::MAX),
+            log: Checksum(7),
+            state: Digest(u128::MAX - 1),
+        };
+        let sent = (point.index.0, point.log.0, format!("{:x}", point.state.0));
+        let answer = StateDigests {
+            definition: 1,
+            points: vec![sent],
+            wall_ms: 1,
+            company: Some(2),
+            state: None,
+        };
+        let bytes = serde_json::to_vec(&answer).expect("JSON");
+        let back: StateDigests = serde_json::from_slice(&bytes).expect("reads");
+        assert_eq!(back.points.iter().filter_map(read).collect::<Vec<_>>(), [point]);
+        assert_eq!(read(&(1, 1, "none".to_owned())), None);
+    }
+}

@@ -1,0 +1,115 @@
+//! Clock skew between members. The state comparison queries each member once a second, so its responses also carry the
+//! time.
+//!
+//! Small skew is only reported. It matters because operators compare timestamps in logs and histories, and each node
+//! uses its own clock to decide whether a login token has expired. `service::wall_clock` handles large skew.
+
+use std::collections::BTreeMap;
+
+use raft::NodeId;
+
+/// Minimum skew that is reported, in milliseconds.
+const SKEW_THRESHOLD_MS: i64 = 1_000;
+
+/// Number of rounds that must detect the skew. A node that was briefly paused responds with an old time.
+const ROUNDS: u32 = 5;
+
+/// Time of another node compared with that of this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Offset {
+    /// The member's time minus the local time, in milliseconds.
+    ms: i64,
+    /// Maximum error, in milliseconds.
+    error_ms: i64,
+}
+
+impl Offset {
+    /// `theirs` was read between `asked` and `answered`, all as Unix time in milliseconds. `None` if the peer reported
+    /// no time.
+    pub(super) fn of(theirs: i64, asked: i64, answered: i64) -> Option<Offset> {
+        let error_ms = answered
+            .checked_sub(asked)
+            .filter(|took| *took >= 0)?
+            .div_euclid(2)
+            + 1;
+        let ms = theirs.checked_sub(asked.checked_add(error_ms)?)?;
+        (theirs > 0).then_some(Offset { ms, error_ms })
+    }
+
+    fn is_skewed(self) -> bool {
+        self.ms.saturating_abs().saturating_sub(self.error_ms) >= SKEW_THRESHOLD_MS
+    }
+}
+
+/// Members whose clocks differ from that of this node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Clocks(BTreeMap<NodeId, (u32, Offset)>);
+
+impl Clocks {
+    /// Records the offsets of one round. Members that did not respond are removed.
+    pub(super) fn round(&mut self, offsets: impl IntoIterator<Item = (NodeId, Offset)>) {
+        let wrong = offsets.into_iter().filter(|(_, offset)| offset.is_skewed());
+        let wrong = wrong.map(|(node, offset)| {
+            let rounds = self.0.get(&node).map_or(0, |(rounds, _)| *rounds);
+            (node, (rounds.saturating_add(1), offset))
+        });
+        self.0 = wrong.collect();
+    }
+
+    /// One warning for each member with clock skew.
+    pub(super) fn warnings(&self, here: NodeId) -> Vec<String> {
+        let lasting = self.0.iter().filter(|(_, (rounds, _))| *rounds >= ROUNDS);
+        lasting
+            .map(|(node, (_, offset))| {
+                let direction = if offset.ms > 0 { "ahead of" } else { "behind" };
+                format!(
+                    "the clock of node {node} is {} s {direction} the clock of node {here}: check the time \
+                     synchronization (NTP) of both hosts",
+                    offset.ms.unsigned_abs().div_ceil(1_000)
+                )
+            })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn persistent_skew_is_reported_but_slow_response_is_not() {
+        let mut clocks = Clocks::default();
+        let offset = |theirs| Offset::of(theirs, 100_000, 100_010).expect("an offset");
+        let round = |clocks: &mut Clocks, theirs: i64| clocks.round([(NodeId(2), offset(theirs))]);
+        for _ in 1..ROUNDS {
+            round(&mut clocks, 65_000);
+            assert!(clocks.warnings(NodeId(1)).is_empty());
+        }
+        round(&mut clocks, 65_000);
+        let [warning] = &clocks.warnings(NodeId(1))[..] else {
+            panic!("one warning expected: {clocks:?}")
+        };
+        assert!(
+            warning.contains("node 2 is 36 s behind the clock of node 1"),
+            "{warning}"
+        );
+        round(&mut clocks, 100_900);
+        assert!(clocks.warnings(NodeId(1)).is_empty());
+        // The response took 3 s, so the time may have been read at any point in that interval.
+        let slow = Offset::of(102_400, 100_000, 103_000).expect("an offset");
+        assert!(!slow.is_skewed(), "{slow:?}");
+    }
+
+    #[test]
+    fn missing_and_impossible_times_are_ignored() {
+        assert_eq!(Offset::of(0, 100_000, 100_001), None, "an older version");
+        assert_eq!(
+            Offset::of(100_000, 100_001, 100_000),
+            None,
+            "the clock here was set back"
+        );
+        assert_eq!(Offset::of(i64::MIN, 100_000, 100_001), None);
+        let far = Offset::of(i64::MAX, 0, 0).expect("an offset");
+        assert!(far.is_skewed());
+    }
+}

@@ -1,0 +1,248 @@
+//! Detects members whose state has diverged. Performs no I/O; it receives the digests of all members once a second.
+//!
+//! Two members are compared at the highest log entry for which both digests are known. The state after an entry depends
+//! only on the log, so a single mismatch proves a divergence. It is nevertheless reported only after two rounds, which
+//! costs a second. A divergence ends when the two members agree at the entry where they differed, or at a later one;
+//! after a restart of either member, any entry suffices. Missing responses do not end a divergence: a node that cannot
+//! keep up stays at an old entry whose digest the others eventually discard.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft::{Boot, Configuration, Conflict, Incarnation, Index, NodeId};
+
+use domain::state::DigestPoint;
+use engine::cluster::Divergence;
+
+/// Digests reported by a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct MemberDigests {
+    /// The current boot of the member. Entries that an earlier boot reported may have been lost.
+    pub(super) boot: Boot,
+    /// Version of the digest algorithm. Only digests of the same version can be compared.
+    pub(super) definition: u32,
+    /// Digests of the state by log entry.
+    pub(super) points: BTreeMap<Index, DigestPoint>,
+}
+
+/// Results for each pair of members.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), Pair>);
+
+/// A pair of members, the one with the lower ID first.
+#[derive(Clone, Debug)]
+struct Pair {
+    incarnations: [Incarnation; 2],
+    boots: [Boot; 2],
+    /// The last entry after which both were equal; 0 if there is none.
+    equal: Index,
+    difference: Option<Difference>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Difference {
+    /// The first entry after which they are known to differ.
+    since: Index,
+    /// They count as equal again if they agree at this entry or a later one. 0 once one of them was restarted.
+    newest: Index,
+    /// Number of rounds that have found the difference.
+    rounds: u32,
+}
+
+/// Number of rounds that must find a difference before it is reported.
+const ROUNDS: u32 = 2;
+
+impl Comparison {
+    /// Evaluates the responses of one round. Returns true if any two members could be compared.
+    pub(super) fn round(
+        &mut self,
+        members: &Configuration,
+        digests: &BTreeMap<NodeId, MemberDigests>,
+    ) -> bool {
+        self.0.retain(|(first, second), pair| {
+            let [one, other] = pair.incarnations;
+            members.incarnation_of(*first) == Some(one) && members.incarnation_of(*second) == Some(other)
+        });
+        let mut compared = false;
+        for (first, one) in digests {
+            for (second, other) in digests.range(first..).skip(1) {
+                let incarnations = (members.incarnation_of(*first), members.incarnation_of(*second));
+                if let (Some(of_first), Some(of_second)) = incarnations {
+                    let pair = self.0.entry((*first, *second)).or_insert_with(|| Pair {
+                        incarnations: [of_first, of_second],
+                        boots: [one.boot, other.boot],
+                        equal: Index(0),
+                        difference: None,
+                    });
+                    compared |= pair.compare(one, other);
+                }
+            }
+        }
+        compared
+    }
+
+    /// Members that differ from others: each one that differs from a majority whose members agree, and all other
+    /// differing pairs.
+    pub(super) fn divergences(&self, members: &Configuration) -> Vec<Divergence> {
+        let alone: BTreeSet<NodeId> = members
+            .members
+            .keys()
+            .copied()
+            .filter(|node| self.differs_from_majority(*node, members))
+            .collect();
+        let mut found: Vec<Divergence> = alone
+            .iter()
+            .map(|node| self.divergence_of(*node, &self.differing_from(*node), true))
+            .collect();
+        for ((first, second), pair) in &self.0 {
+            if pair.confirmed().is_some() && !alone.contains(first) && !alone.contains(second) {
+                found.push(self.divergence_of(*first, &[*second], false));
+            }
+        }
+        found
+    }
+
+    /// Members that differ from this one.
+    pub(super) fn differing_from(&self, node: NodeId) -> Vec<NodeId> {
+        let pairs = self.0.iter().filter(|(_, pair)| pair.confirmed().is_some());
+        pairs
+            .filter_map(|((first, second), _)| match node {
+                _ if node == *first => Some(*second),
+                _ if node == *second => Some(*first),
+                _ => None,
+            })
+            .collect()
+    }
+
+    /// True if the voters of a quorum agree with each other and `node` differs from all of them.
+    fn differs_from_majority(&self, node: NodeId, members: &Configuration) -> bool {
+        let differing = self.differing_from(node);
+        differing.iter().any(|one| {
+            members
+                .has_quorum(|other| differing.contains(&other) && (other == *one || self.agree(*one, other)))
+        })
+    }
+
+    fn agree(&self, one: NodeId, other: NodeId) -> bool {
+        self.pair(one, other)
+            .is_some_and(|pair| pair.equal > Index(0) && pair.difference.is_none())
+    }
+
+    fn pair(&self, one: NodeId, other: NodeId) -> Option<&Pair> {
+        self.0.get(&(one.min(other), one.max(other)))
+    }
+
+    fn divergence_of(&self, node: NodeId, from: &[NodeId], from_majority: bool) -> Divergence {
+        let pairs = from.iter().filter_map(|other| self.pair(node, *other));
+        let pairs: Vec<&Pair> = pairs.collect();
+        let since = pairs
+            .iter()
+            .filter_map(|pair| pair.confirmed())
+            .map(|found| found.since);
+        Divergence {
+            node,
+            from: from.to_vec(),
+            from_majority,
+            since: since.min().unwrap_or_default(),
+            equal: pairs.iter().map(|pair| pair.equal).max().unwrap_or_default(),
+        }
+    }
+}
+
+impl Pair {
+    /// The difference, once enough rounds have found it.
+    fn confirmed(&self) -> Option<&Difference> {
+        self.difference.as_ref().filter(|found| found.rounds >= ROUNDS)
+    }
+
+    /// Compares two members. False if they have no log entry in common.
+    fn compare(&mut self, one: &MemberDigests, other: &MemberDigests) -> bool {
+        let boots = [one.boot, other.boot];
+        if self.boots != boots {
+            self.boots = boots;
+            if let Some(difference) = &mut self.difference {
+                difference.newest = Index(0);
+            }
+        }
+        let same_definition = one.definition == other.definition;
+        let common: Vec<(Index, bool)> = one
+            .points
+            .values()
+            .filter_map(|point| Some((point, other.points.get(&point.index)?)))
+            .map(|(a, b)| {
+                (
+                    a.index,
+                    a.log == b.log && (a.state == b.state || !same_definition),
+                )
+            })
+            .collect();
+        let Some((newest, are_equal)) = common.last().copied() else {
+            return false;
+        };
+        let equal = common
+            .iter()
+            .rev()
+            .find(|(_, equal)| *equal)
+            .map(|(index, _)| *index);
+        if are_equal {
+            if self
+                .difference
+                .is_none_or(|difference| newest >= difference.newest)
+            {
+                self.difference = None;
+                self.equal = self.equal.max(newest);
+            }
+            return true;
+        }
+        // A node that was restored from a copy differs from the first entry after the last one at which both were
+        // equal.
+        let first = common
+            .iter()
+            .find(|(index, _)| equal.is_none_or(|equal| *index > equal));
+        let first = first.map_or(newest, |(index, _)| *index);
+        self.equal = match equal {
+            Some(equal) => equal,
+            None if self.equal < first => self.equal,
+            None => Index(0),
+        };
+        let found = self.difference.get_or_insert(Difference {
+            since: first,
+            newest,
+            rounds: 0,
+        });
+        found.since = found.since.min(first);
+        found.newest = newest;
+        found.rounds = found.rounds.saturating_add(1);
+        true
+    }
+}
+
+/// Adds a conflict that the Raft core of `node` has detected: the leader's log contradicts entries that `node`
+/// considers committed, so it accepts no more entries. The node may have stopped at an entry whose digest the others
+/// have long discarded, so that it cannot be compared.
+///
+/// If the leader has applied a different entry at that index, a majority agrees with the leader.
+pub(super) fn add_conflict(
+    found: &mut Vec<Divergence>,
+    node: NodeId,
+    conflict: Conflict,
+    leader_applied: Option<Index>,
+) {
+    let from_majority = leader_applied.is_some_and(|applied| applied >= conflict.index);
+    let is_known = found
+        .iter()
+        .any(|one| (one.node == node || one.from.contains(&node)) && (one.from_majority || !from_majority));
+    if is_known {
+        return;
+    }
+    found.retain(|one| one.node != node && !one.from.contains(&node));
+    found.push(Divergence {
+        node,
+        from: vec![conflict.leader],
+        from_majority,
+        since: conflict.index,
+        equal: Index(0),
+    });
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,334 @@
+//! Notices that require operator action before clients are affected: expiring certificates and API tokens, renewed
+//! certificates that are invalid, plaintext connections, cluster token rotation, legacy Nacos settings, and limits that
+//! are almost reached.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::capacity::Gauges;
+use crate::service::access::Access;
+use crate::service::access::api_tokens::ListedApiToken;
+use domain::model::date_time;
+use engine::capacity::LimitUsage;
+use engine::clock::{self, Validity};
+use engine::cluster::{ClusterToken, Transport};
+use engine::metrics::{Page, names};
+use engine::tls::{ActiveCertificate, Tls};
+
+/// Interval at which the server checks for notices to log.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Interval at which the same notice is logged again, in milliseconds.
+const RELOG_INTERVAL_MS: i64 = 24 * 3_600 * 1_000;
+
+/// A notice for operators, including the action to take.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Notice {
+    /// A complete sentence that does not name the reporting node.
+    pub sentence: String,
+    /// Whether something is already failing. If not, nodes can still be restarted and upgraded.
+    pub is_problem: bool,
+    /// Whether the notice applies to this node rather than the entire cluster.
+    pub is_of_node: bool,
+}
+
+impl Notice {
+    /// The message for a list that combines the notices of all nodes.
+    pub fn of(&self, node: u64) -> String {
+        if self.is_of_node {
+            format!("node {node}: {}", self.sentence)
+        } else {
+            self.sentence.clone()
+        }
+    }
+}
+
+/// Collects the notices of this node.
+#[derive(Debug)]
+pub struct Notices {
+    access: Arc<Access>,
+    /// Connections to other nodes.
+    pub(in crate::service) transport: Transport,
+    /// The cluster token of this node.
+    token: ClusterToken,
+    /// TLS of the ports that have a certificate.
+    tls: Vec<Arc<Tls>>,
+    /// Messages about settings carried over from Nacos or an earlier version.
+    carried: Vec<String>,
+    /// The usage of each limit.
+    pub gauges: Gauges,
+}
+
+impl Notices {
+    /// `tls` lists the ports that have a certificate. `carried` contains messages about settings carried over from
+    /// Nacos or an earlier version.
+    pub fn new(
+        access: Arc<Access>,
+        transport: Transport,
+        token: ClusterToken,
+        tls: Vec<Arc<Tls>>,
+        carried: Vec<String>,
+        gauges: Gauges,
+    ) -> Notices {
+        Notices {
+            access,
+            transport,
+            token,
+            tls,
+            carried,
+            gauges,
+        }
+    }
+
+    /// All notices of this node.
+    pub fn all(&self) -> Vec<Notice> {
+        let now_ms = clock::wall_ms();
+        let mut notices = self.certificate_notices(now_ms);
+        notices.extend(self.api_token_notices(now_ms));
+        notices.extend(self.peer_notices());
+        notices.extend(self.gauges.oversized_services());
+        let shares = self.gauges.usage();
+        let sentences = self
+            .carried
+            .iter()
+            .cloned()
+            .chain(shares.iter().filter_map(LimitUsage::notice));
+        notices.extend(sentences.map(|sentence| Notice {
+            sentence,
+            is_problem: false,
+            is_of_node: true,
+        }));
+        notices.sort();
+        // Both ports usually have the same certificate.
+        notices.dedup();
+        notices
+    }
+
+    /// Logs each notice when it appears, and then once a day. Runs until its task is cancelled.
+    pub async fn log(&self) {
+        let mut logged: BTreeMap<Notice, i64> = BTreeMap::new();
+        loop {
+            let (notices, now_ms) = (self.all(), clock::wall_ms());
+            logged.retain(|notice, _| notices.contains(notice));
+            for notice in notices {
+                let is_due = logged
+                    .get(&notice)
+                    .is_none_or(|at_ms| now_ms - at_ms >= RELOG_INTERVAL_MS);
+                if is_due {
+                    tracing::warn!("{}", notice.sentence);
+                    logged.insert(notice, now_ms);
+                }
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    fn certificate_notices(&self, now_ms: i64) -> Vec<Notice> {
+        let mut notices = Vec::new();
+        for (files, failure) in self.tls.iter().flat_map(|tls| tls.failures()) {
+            notices.push(Notice {
+                sentence: format!(
+                    "failed to reload {files}, so the previously loaded version stays in use: {failure}. Corrected \
+                     files are reloaded within 10 s"
+                ),
+                is_problem: true,
+                is_of_node: true,
+            });
+        }
+        let in_use: Vec<ActiveCertificate> = self
+            .tls
+            .iter()
+            .flat_map(|tls| tls.active_certificates())
+            .collect();
+        // During CA rotation, the file also contains the old CA certificate.
+        let has_authority = in_use.iter().any(|one| {
+            one.is_authority
+                && one
+                    .certificate
+                    .validity
+                    .is_none_or(|validity| !validity.has_expired(now_ms))
+        });
+        notices.extend(
+            in_use
+                .iter()
+                .filter_map(|one| certificate_notice(one, has_authority, now_ms)),
+        );
+        notices
+    }
+
+    fn api_token_notices(&self, now_ms: i64) -> Vec<Notice> {
+        let tokens = self.access.accounts.api_tokens().into_iter();
+        let notice = |token: ListedApiToken| {
+            let (ends, _) = describe_expiry(token.validity(), now_ms)?;
+            Some(Notice {
+                sentence: format!(
+                    "API token {} {ends}: create a replacement if it is still needed, then revoke it \
+                     (docs/operations.md, \"Tokens\")",
+                    token.name
+                ),
+                // Many tokens expire because they are no longer needed.
+                is_problem: false,
+                is_of_node: false,
+            })
+        };
+        tokens.filter_map(notice).collect()
+    }
+
+    fn peer_notices(&self) -> Vec<Notice> {
+        let mut notices = Vec::new();
+        let mut add = |sentence| {
+            notices.push(Notice {
+                sentence,
+                is_problem: false,
+                is_of_node: true,
+            });
+        };
+        let peers = self.transport.peers();
+        for (id, why) in peers
+            .iter()
+            .filter_map(|peer| Some((peer.id, peer.clear_text.as_ref()?)))
+        {
+            add(format!(
+                "connections to node {id} are unencrypted, although both nodes have a certificate ({why}): once all \
+                 nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each"
+            ));
+        }
+        for peer in peers.iter().filter(|peer| peer.has_old_token) {
+            add(format!(
+                "node {} still uses the old cluster token: set RNACOS_CLUSTER_TOKEN=NEW,OLD on it and restart it \
+                 (docs/operations.md, \"Replace the cluster token\")",
+                peer.id
+            ));
+        }
+        if self.token.count() > 1 {
+            add(
+                "this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: \
+                 once all nodes use the new token, set only that one and restart the node (docs/operations.md, \
+                 \"Replace the cluster token\")"
+                    .to_owned(),
+            );
+        }
+        notices
+    }
+
+    /// Renders the metrics for limits and expiry times.
+    pub(in crate::service) fn render(&self, page: &mut Page) {
+        self.gauges.render(page);
+        let in_use: Vec<(ActiveCertificate, String)> = self
+            .tls
+            .iter()
+            .flat_map(|tls| tls.active_certificates())
+            .map(|one| {
+                let place = one.place.to_string();
+                (one, place)
+            })
+            .collect();
+        type Time = fn(Validity) -> i64;
+        let times: [(_, Time); 2] = [
+            (&names::CERTIFICATE_EXPIRES, |validity| validity.until_ms),
+            (&names::CERTIFICATE_NOTICE, Validity::notice_ms),
+        ];
+        for (family, time) in times {
+            page.header(family);
+            for (one, place) in &in_use {
+                let Some(validity) = one.certificate.validity else {
+                    continue;
+                };
+                let labels = [
+                    ("port", one.port),
+                    (
+                        "kind",
+                        if one.is_authority {
+                            "client_authority"
+                        } else {
+                            "server"
+                        },
+                    ),
+                    ("subject", &one.certificate.subject),
+                    ("place", place),
+                ];
+                page.number(family, &labels, time(validity) as f64 / 1_000.0);
+            }
+        }
+        page.header(&names::CERTIFICATE_UNUSABLE);
+        for tls in &self.tls {
+            let unusable = !tls.failures().is_empty();
+            page.count(
+                &names::CERTIFICATE_UNUSABLE,
+                &[("port", tls.port())],
+                u64::from(unusable),
+            );
+        }
+        let tokens = self.access.accounts.api_tokens();
+        for (family, time) in [
+            (&names::API_TOKEN_EXPIRES, times[0].1),
+            (&names::API_TOKEN_NOTICE, times[1].1),
+        ] {
+            page.header(family);
+            for token in &tokens {
+                page.number(
+                    family,
+                    &[("name", &token.name)],
+                    time(token.validity()) as f64 / 1_000.0,
+                );
+            }
+        }
+    }
+}
+
+fn certificate_notice(one: &ActiveCertificate, has_authority: bool, now_ms: i64) -> Option<Notice> {
+    let (ends, has_ended) = describe_expiry(one.certificate.validity?, now_ms)?;
+    let (file, subject) = (one.file.display(), &one.certificate.subject);
+    let next_step = match (one.is_authority, has_ended) {
+        (false, false) => "renew it; the new files are loaded without a restart",
+        (false, true) => "TLS clients reject this node. Renew it; the new files are loaded without a restart",
+        (true, false) => {
+            "add the new CA certificate to the file, and issue client certificates from the new CA"
+        }
+        (true, true) => {
+            "clients with certificates from this CA are rejected. Replace it with the new CA certificate"
+        }
+    };
+    Some(Notice {
+        sentence: format!("certificate {subject} in {file} {ends}: {next_step}"),
+        is_problem: has_ended && !(one.is_authority && has_authority),
+        is_of_node: true,
+    })
+}
+
+/// Describes an imminent or past expiry, and returns whether it has passed. `None` if the expiry is not near.
+fn describe_expiry(validity: Validity, now_ms: i64) -> Option<(String, bool)> {
+    let until = date_time(validity.until_ms);
+    if validity.has_expired(now_ms) {
+        return Some((format!("has expired ({until} UTC)"), true));
+    }
+    validity
+        .expires_soon(now_ms)
+        .then(|| (format!("expires on {until} UTC"), false))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DAY_MS: i64 = 24 * 3_600 * 1_000;
+
+    #[test]
+    fn expiry_is_reported_14_days_ahead() {
+        let validity = Validity {
+            from_ms: 0,
+            until_ms: 365 * DAY_MS,
+        };
+        let ends = |day| describe_expiry(validity, day * DAY_MS);
+        assert_eq!(ends(350), None);
+        assert_eq!(
+            ends(351),
+            Some(("expires on 1971-01-01 00:00:00 UTC".to_owned(), false))
+        );
+        assert_eq!(
+            ends(365),
+            Some(("has expired (1971-01-01 00:00:00 UTC)".to_owned(), true))
+        );
+    }
+}

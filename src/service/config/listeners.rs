@@ -1,0 +1,148 @@
+//! Lists which clients listen to which configs on all nodes, for operators. Nodes that do not respond in time are
+//! omitted.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
+use domain::config::ClientConfigVersion;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::state::Reader;
+use engine::push::ConfigPush;
+
+/// Maximum size of a response to a peer, in bytes as counted by [`cost_bytes`]. Additional configs are omitted. This is
+/// enough for 30,000 configs with names of typical length, more than an operator will read.
+const RESPONSE_BYTES_MAX: usize = 6 << 20;
+
+/// The listeners of a config: for each address the MD5 of its version, or an empty string if it has none.
+type Addresses = BTreeMap<String, String>;
+
+/// A config that a client listens to, as sent between nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::service) struct ListenedConfigReport {
+    namespace: String,
+    group: String,
+    data_id: String,
+    /// MD5 of the version that the client has; empty if it has none.
+    md5: String,
+}
+
+/// Reports for operators about the clients that listen to configs, on this node and on all nodes.
+#[derive(Debug)]
+pub struct Listeners {
+    pub(super) state: Arc<Reader>,
+    pub(super) push: Arc<ConfigPush>,
+    pub(super) others: PeerQuerier,
+}
+
+impl Listeners {
+    /// Clients of this node that listen to a config: their addresses and the versions that they have.
+    pub fn listeners_of(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
+        self.push.listeners_of(key)
+    }
+
+    /// Configs that clients with this address listen to on this node, with the versions that they have.
+    pub fn listened_from(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
+        self.push.configs_by_address(ip)
+    }
+
+    /// Clients of all nodes that listen to a config: their addresses and the versions that they have. If an address has
+    /// clients on several nodes, the version reported by this node is returned.
+    pub async fn cluster_listeners(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
+        let question = PeerQuery::Listeners {
+            namespace: key.namespace().to_owned(),
+            group: key.group().to_owned(),
+            data_id: key.data_id().to_owned(),
+        };
+        let others = self.others.query::<Addresses>(&question).await;
+        let others = others.into_iter().filter_map(|(_, answer)| answer);
+        let mut all: BTreeMap<_, _> = others
+            .flatten()
+            .map(|(ip, md5)| (ip, ClientConfigVersion::parse(&md5)))
+            .collect();
+        all.extend(self.listeners_of(key));
+        all
+    }
+
+    /// Configs that clients with this address listen to on all nodes, with the versions that they have.
+    pub async fn cluster_listened_configs(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
+        let question = PeerQuery::Listened { ip: ip.to_owned() };
+        let others = self.others.query::<Vec<ListenedConfigReport>>(&question).await;
+        let others = others.into_iter().filter_map(|(_, answer)| answer);
+        let mut all: BTreeMap<_, _> = others.flatten().map(|one| one.read()).collect();
+        all.extend(self.listened_from(ip));
+        all
+    }
+
+    /// Handles [`PeerQuery::Listeners`].
+    pub(in crate::service) fn handle_listeners_query(&self, key: &ConfigKey) -> Addresses {
+        let all = self.listeners_of(key).into_iter();
+        all.map(|(ip, seen)| (ip, seen.md5_text())).collect()
+    }
+
+    /// Handles [`PeerQuery::Listened`].
+    pub(in crate::service) fn handle_listened_query(&self, ip: &str) -> Vec<ListenedConfigReport> {
+        let mut bytes = 0;
+        let all = self.listened_from(ip).into_iter();
+        all.take_while(|(key, _)| {
+            bytes += cost_bytes(key);
+            bytes <= RESPONSE_BYTES_MAX
+        })
+        .map(|(key, seen)| ListenedConfigReport {
+            namespace: key.namespace().to_owned(),
+            group: key.group().to_owned(),
+            data_id: key.data_id().to_owned(),
+            md5: seen.md5_text(),
+        })
+        .collect()
+    }
+}
+
+impl ListenedConfigReport {
+    fn read(&self) -> (ConfigKey, ClientConfigVersion) {
+        let namespace = NamespaceId::new(&self.namespace);
+        let key = ConfigKey::new(&namespace, &self.group, &self.data_id);
+        (key, ClientConfigVersion::parse(&self.md5))
+    }
+}
+
+/// Upper bound for the size of a config in JSON, given the characters that names may contain.
+fn cost_bytes(key: &ConfigKey) -> usize {
+    100 + key.as_bytes().len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use domain::model::Md5;
+
+    #[test]
+    fn listener_report_round_trips() {
+        for (namespace, seen) in [
+            ("", ClientConfigVersion::Nothing),
+            ("dev", ClientConfigVersion::Md5(Md5::of(b"x"))),
+            ("dev", ClientConfigVersion::Other),
+        ] {
+            let key = ConfigKey::new(&NamespaceId::new(namespace), "g", "d");
+            let listened = ListenedConfigReport {
+                namespace: namespace.to_owned(),
+                group: "g".to_owned(),
+                data_id: "d".to_owned(),
+                md5: seen.md5_text(),
+            };
+            let bytes = serde_json::to_vec(&listened).expect("JSON");
+            let back: ListenedConfigReport = serde_json::from_slice(&bytes).expect("JSON");
+            let shown = if seen == ClientConfigVersion::Other {
+                ClientConfigVersion::Nothing
+            } else {
+                seen
+            };
+            assert_eq!(back.read(), (key, shown));
+        }
+        let newer = br#"{"group":"g","data_id":"d","port":7}"#;
+        assert!(serde_json::from_slice::<ListenedConfigReport>(newer).is_ok());
+    }
+}

@@ -1,0 +1,163 @@
+//! Workarounds for the Rust SDK (0.8.3), which differs from other clients in three ways.
+//!
+//! - It reads a config, then sends a listen request for it and ignores the response. Changes between the two must
+//!   therefore also be sent as notifications.
+//! - After a reconnect it does not report which configs it listens to before its next comparison, which takes place
+//!   once a minute. Until then it is notified of every changed config of its namespace. It ignores those that it does
+//!   not listen to.
+//! - It does not notice a closed connection until it sends a request, which may take ten seconds. It is therefore
+//!   notified of one of its configs just before the connection is closed. It tries to read that config, finds the
+//!   connection closed, and reconnects two seconds later.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::ConfigWatch;
+use domain::config::ClientLabels;
+use domain::model::{ConfigKey, NamespaceId};
+use engine::clock;
+use engine::push::{ConfigPush, NewClient, Outbox};
+
+/// Prefix of the SDK's version.
+const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";
+
+/// Time after which the client has certainly reported its configs. It compares them every 60 s.
+const REPORT_DEADLINE: Duration = Duration::from_secs(70);
+
+/// Maximum number of speculative notifications, for configs that a client has not reported. The client finds additional
+/// changes at its next comparison. Notifying it of everything in a busy namespace would be too expensive.
+const SPECULATIVE_NOTIFICATIONS_MAX: usize = 1_000;
+
+/// Properties of a client that listens to configs.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ListenerInfo<'a> {
+    /// ID of the connection.
+    pub id: &'a str,
+    /// Address of the client, which determines the beta version that it sees.
+    pub ip: &'a str,
+    /// Tag of the client, which determines the tag version that it sees.
+    pub tag: Option<&'a str>,
+    /// Labels of the connection, which determine the label-based gray versions that the client sees.
+    pub labels: Option<&'a Arc<ClientLabels>>,
+    /// Name and version of its SDK.
+    pub agent: &'a str,
+    /// The module of the SDK that uses this connection (`config` or `naming`), if the client reports it.
+    pub module: Option<&'a str>,
+    /// Namespace of the client, in its own spelling.
+    pub namespace: &'a str,
+}
+
+impl ListenerInfo<'_> {
+    /// True if the client may listen to configs without reporting them for a while after it has connected.
+    pub fn reports_configs_late(&self) -> bool {
+        self.ignores_listen_response() && self.module.is_none_or(|module| module == "config")
+    }
+
+    /// True if the client ignores the response to a listen request for a single config.
+    pub(super) fn ignores_listen_response(&self) -> bool {
+        self.agent.starts_with(RUST_SDK_PREFIX)
+    }
+}
+
+/// A connection whose client may listen to configs that it has not reported.
+#[derive(Debug)]
+pub(super) struct UnreportedListens {
+    namespace: NamespaceId,
+    /// The client's spelling of the namespace. The client uses it as a key of its own cache.
+    spelling: Box<str>,
+    /// Time by which the client will have reported its configs.
+    until: Instant,
+    /// Taken by [`UnreportedListens::begin`].
+    newcomer: Mutex<Option<NewClient>>,
+}
+
+impl UnreportedListens {
+    /// `None` for a client that reports its configs as soon as it has connected.
+    pub(super) fn of(who: &ListenerInfo<'_>, push: &Arc<ConfigPush>) -> Option<UnreportedListens> {
+        who.reports_configs_late().then(|| UnreportedListens {
+            namespace: NamespaceId::new(who.namespace),
+            spelling: who.namespace.into(),
+            until: clock::now() + REPORT_DEADLINE,
+            newcomer: Mutex::new(Some(push.register_new_client(who.namespace))),
+        })
+    }
+
+    /// The client's spelling of the namespace of a config that it may listen to. `None` if it cannot listen to this
+    /// config, or has reported all its configs by now.
+    pub(super) fn spelling_of(&self, key: &ConfigKey) -> Option<&str> {
+        let may_listen = self.is_in_its_namespace(key) && clock::now() < self.until;
+        may_listen.then_some(&*self.spelling)
+    }
+
+    pub(super) fn is_in_its_namespace(&self, key: &ConfigKey) -> bool {
+        key.namespace() == self.namespace.as_str()
+    }
+
+    /// The stream of changes to notify the client of; `None` on the second call.
+    pub(super) fn begin(&self) -> Option<SpeculativeChanges> {
+        let mut newcomer = self.newcomer.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(SpeculativeChanges {
+            newcomer: newcomer.take()?,
+            until: self.until,
+            left: SPECULATIVE_NOTIFICATIONS_MAX,
+        })
+    }
+}
+
+/// Changed configs that a client may listen to.
+#[derive(Debug)]
+pub(super) struct SpeculativeChanges {
+    newcomer: NewClient,
+    until: Instant,
+    /// Number of speculative notifications that may still be sent.
+    left: usize,
+}
+
+impl SpeculativeChanges {
+    /// Waits for the next changes. Never completes if there will be no more.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub(super) async fn next(guesses: &mut Option<SpeculativeChanges>) -> Vec<ConfigKey> {
+        if let Some(them) = guesses
+            && them.left > 0
+            && let Ok(mut changes) = timeout_at(them.until, them.newcomer.changes()).await
+        {
+            changes.truncate(them.left);
+            them.left -= changes.len();
+            return changes;
+        }
+        // Dropped, so that later changes do not wake this task.
+        *guesses = None;
+        std::future::pending().await
+    }
+}
+
+/// Queues speculative notifications for configs that the client may be listening to. Configs that it has reported are
+/// handled elsewhere.
+pub(super) fn enqueue_speculative(
+    watch: &ConfigWatch,
+    changed: Vec<ConfigKey>,
+    outbox: &mut Outbox<ConfigKey>,
+) {
+    let now = clock::now();
+    let mut inner = watch.inner();
+    for key in changed {
+        if inner.watched_mut(&key).is_none() {
+            outbox.mark(key, now);
+        }
+    }
+}
+
+impl ConfigWatch {
+    /// A config that the client listens to, if the client does not detect a closed connection by itself. A notification
+    /// for it, sent just before the connection is closed, makes the client reconnect.
+    pub fn reconnect_trigger_key(&self) -> Option<ConfigKey> {
+        let silence = self.silence.as_ref()?;
+        let inner = self.inner();
+        let mut keys = inner.by_key.keys();
+        keys.find(|key| silence.is_in_its_namespace(key)).cloned()
+    }
+}

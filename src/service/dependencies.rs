@@ -1,0 +1,347 @@
+//! The dependencies of a service: its callers, the services that its instances call, and the configs that both read.
+//!
+//! Applications do not report dependencies; they are inferred from what their connections register, subscribe to and
+//! listen to. An instance belongs to the process that registered it. An instance that was registered over HTTP or by an
+//! operator has no connection, so all processes at its address are included, and the result is marked as uncertain.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::clients::ConnectedClient;
+use super::clients::processes::{Process, processes};
+use super::naming::subscribers::Subscriber;
+use super::peer_queries::{DependencyQuery, PeerQuery};
+use super::services::Services;
+use domain::access::{Resource, VisibilityFilter};
+use domain::model::address;
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use domain::naming::{Publisher, ServiceCounts};
+
+/// Maximum number of callers that are analysed; all are counted.
+const CALLERS_MAX: usize = 1_000;
+
+/// Maximum number of connections and addresses in a peer query. For any beyond this limit, configs and called services
+/// are missing.
+const QUERIED_CLIENTS_MAX: usize = 2_000;
+
+/// Maximum size of the names in a node's response, in bytes. Additional names are omitted.
+const RESPONSE_BYTES_MAX: usize = 4 << 20;
+
+/// Maximum length of each list in the result.
+const LISTED_MAX: usize = 200;
+
+/// Maximum number of addresses that are listed per application.
+const ADDRESSES_MAX: usize = 5;
+
+/// A name as sent between nodes: namespace, group, and name of the service or config.
+type Name = (String, String, String);
+
+/// A client of a node, and the services and configs that it uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ClientDependencies {
+    client: ConnectedClient,
+    /// Services that it subscribes to.
+    services: Vec<Name>,
+    /// Configs that it listens to.
+    configs: Vec<Name>,
+}
+
+/// Processes of an application that call a service.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Callers {
+    /// The services that these processes provide, which identify them to operators.
+    pub services: BTreeSet<ServiceKey>,
+    /// Name of the application; may be empty.
+    pub application: String,
+    /// Name and version of the SDK.
+    pub sdk: String,
+    /// Number of connections that subscribe.
+    pub count: usize,
+    /// Some of their addresses.
+    pub addresses: BTreeSet<String>,
+    /// Configs that they read.
+    pub configs: BTreeSet<ConfigKey>,
+}
+
+/// The dependencies of a service.
+#[derive(Clone, Debug, Default)]
+pub struct ServiceDependencies {
+    /// Number of clients that subscribe to the service, on all nodes.
+    pub caller_count: usize,
+    /// The analysed callers, grouped by application, largest group first.
+    pub callers: Vec<Callers>,
+    /// Services that the instances call, with their instance counts.
+    pub called: Vec<(ServiceKey, ServiceCounts)>,
+    /// Configs that the instances read.
+    pub configs: BTreeSet<ConfigKey>,
+    /// False if the result may include another process at the same address.
+    pub is_certain: bool,
+    /// Nodes that did not respond.
+    pub silent: Vec<u64>,
+}
+
+/// The connections and addresses that keep a service registered.
+#[derive(Debug, Default)]
+struct ServiceProviders {
+    connections: HashSet<String>,
+    /// Addresses of instances without a connection.
+    addresses: HashSet<String>,
+}
+
+impl Services {
+    /// The dependencies of a service, limited to what the client may see. Queries all nodes.
+    pub async fn service_dependencies(
+        &self,
+        service: &ServiceKey,
+        naming: &VisibilityFilter,
+        config: &VisibilityFilter,
+    ) -> ServiceDependencies {
+        let callers = self
+            .naming
+            .subscribers
+            .cluster_subscribers(service, CALLERS_MAX)
+            .await;
+        let own = self.service_providers(service);
+        let mut wanted = DependencyQuery {
+            connections: own.connections.clone(),
+            addresses: own.addresses.clone(),
+        };
+        // Query by address, because a caller reads its configs over another connection.
+        wanted
+            .addresses
+            .extend(callers.first.iter().map(|one| one.ip.clone()));
+        let mut links = self.local_client_dependencies(&wanted);
+        let mut silent = Vec::new();
+        let here = self.node.id();
+        let mut nodes: HashMap<String, u64> = links.iter().map(|one| (one.client.id.clone(), here)).collect();
+        let question = PeerQuery::Links(wanted);
+        for (member, answer) in self
+            .cluster
+            .others
+            .query::<Vec<ClientDependencies>>(&question)
+            .await
+        {
+            match answer {
+                Some(answer) => {
+                    nodes.extend(answer.iter().map(|one| (one.client.id.clone(), member.id.0)));
+                    links.extend(answer);
+                }
+                None => silent.push(member.id.0),
+            }
+        }
+        let used: HashMap<String, ClientDependencies> = links
+            .into_iter()
+            .map(|one| (one.client.id.clone(), one))
+            .collect();
+        let clients = used.values().map(|one| {
+            let node = nodes.get(&one.client.id).copied().unwrap_or(here);
+            (node, one.client.clone())
+        });
+        let processes = processes(clients.collect());
+        let mut found = ServiceDependencies {
+            caller_count: callers.count,
+            callers: self.by_application(&callers.first, &processes, &used),
+            silent,
+            ..ServiceDependencies::default()
+        };
+        self.add_provider_dependencies(&mut found, &own, &processes, &used);
+        found
+            .called
+            .retain(|(service, _)| naming.shows(&Resource::service(service)));
+        found.configs.retain(|key| config.shows(&Resource::config(key)));
+        for callers in &mut found.callers {
+            callers
+                .services
+                .retain(|one| naming.shows(&Resource::service(one)));
+            callers.configs.retain(|key| config.shows(&Resource::config(key)));
+        }
+        found
+    }
+
+    fn service_providers(&self, service: &ServiceKey) -> ServiceProviders {
+        let mut own = ServiceProviders::default();
+        self.naming.registry.discovery.with_registry(|registry, _| {
+            for (endpoint, publisher, _) in registry.publishers(service).take(QUERIED_CLIENTS_MAX) {
+                match publisher {
+                    Publisher::Connection(id) => own.connections.insert(id.to_string()),
+                    Publisher::Beats | Publisher::Persistent => {
+                        own.addresses.insert(address::canonical(&endpoint.ip))
+                    }
+                };
+            }
+        });
+        own
+    }
+
+    /// Handles [`PeerQuery::Links`].
+    pub(super) fn local_client_dependencies(&self, wanted: &DependencyQuery) -> Vec<ClientDependencies> {
+        let named = |id: &str| wanted.connections.contains(id);
+        // The other connections of a process have the same address.
+        let mut addresses = wanted.addresses.clone();
+        addresses.extend(
+            self.clients
+                .filtered(&|id, _| named(id))
+                .into_iter()
+                .map(|client| client.client_ip),
+        );
+        addresses.extend(wanted.connections.iter().filter_map(|id| address_in(id)));
+        let is_wanted = |ip: &str| {
+            addresses.contains(ip) || (ip.contains(':') && addresses.contains(&address::canonical(ip)))
+        };
+        let clients = self.clients.filtered(&|_, ip| is_wanted(ip));
+        let watched = self.configs.push.watches_by_address(is_wanted);
+        let mut configs: HashMap<String, Vec<ConfigKey>> = HashMap::new();
+        for (watcher, keys) in watched {
+            configs.entry(watcher.id().to_owned()).or_default().extend(keys);
+        }
+        let mut bytes = 0;
+        let mut fits = |name: &Name| {
+            bytes += 20 + name.0.len() + name.1.len() + name.2.len();
+            bytes <= RESPONSE_BYTES_MAX
+        };
+        clients
+            .into_iter()
+            .take(QUERIED_CLIENTS_MAX)
+            .map(|client| {
+                let services = self
+                    .naming
+                    .subscribers
+                    .naming_push
+                    .subscribed_by(&client.id)
+                    .into_iter();
+                let services = services.map(|key| name(key.namespace(), key.group(), key.name()));
+                let configs = configs.remove(&client.id).unwrap_or_default().into_iter();
+                let configs = configs.map(|key| name(key.namespace(), key.group(), key.data_id()));
+                ClientDependencies {
+                    services: services.take_while(&mut fits).collect(),
+                    configs: configs.take_while(&mut fits).collect(),
+                    client,
+                }
+            })
+            .collect()
+    }
+
+    /// Groups callers by the services that they provide, their application and their SDK.
+    fn by_application(
+        &self,
+        callers: &[Subscriber],
+        processes: &[Process],
+        used: &HashMap<String, ClientDependencies>,
+    ) -> Vec<Callers> {
+        let ids: HashSet<&str> = callers.iter().map(|one| &*one.id).collect();
+        let mut offered: HashMap<String, BTreeSet<ServiceKey>> = HashMap::new();
+        self.naming.registry.scan_all(|registry, service| {
+            for (_, publisher, _) in registry.publishers(service) {
+                if let Publisher::Connection(id) = publisher
+                    && ids.contains(&*id)
+                {
+                    offered.entry(id.to_string()).or_default().insert(service.clone());
+                }
+            }
+        });
+        let process_of = by_connection(processes);
+        let mut all: BTreeMap<_, Callers> = BTreeMap::new();
+        for one in callers {
+            let services = offered.remove(&one.id).unwrap_or_default();
+            let process = process_of.get(&*one.id).and_then(|at| processes.get(*at));
+            let application = match &*one.app {
+                "" | "unknown" => process.map_or("", |process| &process.application),
+                name => name,
+            };
+            // Without any name, only the address distinguishes them.
+            let address = if services.is_empty() && application.is_empty() {
+                &*one.ip
+            } else {
+                ""
+            };
+            let kind = (
+                services.clone(),
+                application.to_owned(),
+                one.agent.clone(),
+                address.to_owned(),
+            );
+            let callers = all.entry(kind).or_default();
+            callers.services = services;
+            callers.application = application.to_owned();
+            callers.sdk.clone_from(&one.agent);
+            callers.count += 1;
+            if callers.addresses.len() < ADDRESSES_MAX {
+                callers.addresses.insert(one.ip.clone());
+            }
+            for client in process.into_iter().flat_map(|process| &process.connections) {
+                let configs = used.get(&client.1.id).into_iter().flat_map(|one| &one.configs);
+                let room = LISTED_MAX.saturating_sub(callers.configs.len());
+                callers.configs.extend(configs.take(room).map(config_key));
+            }
+        }
+        let mut all: Vec<_> = all.into_values().collect();
+        all.sort_by_key(|callers| std::cmp::Reverse(callers.count));
+        all.truncate(LISTED_MAX);
+        all
+    }
+
+    /// Adds what the instances of the service use.
+    fn add_provider_dependencies(
+        &self,
+        found: &mut ServiceDependencies,
+        own: &ServiceProviders,
+        processes: &[Process],
+        used: &HashMap<String, ClientDependencies>,
+    ) {
+        let is_connected = |process: &Process| {
+            let mut connections = process.connections.iter();
+            connections.any(|(_, client)| own.connections.contains(&client.id))
+        };
+        let mut called = BTreeSet::new();
+        found.is_certain = own.addresses.is_empty();
+        for process in processes {
+            if !is_connected(process) && !own.addresses.contains(&address::canonical(&process.ip)) {
+                continue;
+            }
+            found.is_certain &= process.count == 1;
+            for links in process
+                .connections
+                .iter()
+                .filter_map(|(_, client)| used.get(&client.id))
+            {
+                called.extend(links.services.iter().map(service_key));
+                found.configs.extend(links.configs.iter().map(config_key));
+            }
+        }
+        while found.configs.len() > LISTED_MAX {
+            found.configs.pop_last();
+        }
+        self.naming.registry.discovery.with_registry(|registry, _| {
+            let called = called.into_iter().take(LISTED_MAX);
+            found.called = called
+                .map(|service| (service.clone(), registry.service_counts(&service)))
+                .collect();
+        });
+    }
+}
+
+fn by_connection(processes: &[Process]) -> HashMap<&str, usize> {
+    let places = processes.iter().enumerate().flat_map(|(at, process)| {
+        let connections = process.connections.iter();
+        connections.map(move |(_, client)| (&*client.id, at))
+    });
+    places.collect()
+}
+
+/// The address in a connection ID: `<epochMillis>_<remoteIp>_<remotePort>`.
+fn address_in(id: &str) -> Option<String> {
+    id.split('_').nth(1).map(str::to_owned)
+}
+
+fn name(namespace: &str, group: &str, name: &str) -> Name {
+    (namespace.to_owned(), group.to_owned(), name.to_owned())
+}
+
+fn service_key((namespace, group, name): &Name) -> ServiceKey {
+    ServiceKey::new(&NamespaceId::new(namespace), group, name)
+}
+
+fn config_key((namespace, group, data_id): &Name) -> ConfigKey {
+    ConfigKey::new(&NamespaceId::new(namespace), group, data_id)
+}

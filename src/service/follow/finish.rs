@@ -1,0 +1,343 @@
+//! Finishes a sync: lists the clients that still use the remote registry, and withdraws the copies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+use serde::Serialize;
+use tokio::time::sleep;
+
+use super::error::Result;
+use super::follower::Follower;
+use super::instances::RemoteServices;
+use super::keys::service_path;
+use super::pool::Pool;
+use super::preview::list_namespaces;
+use super::progress::SyncLoopKind;
+use super::remote_configs::RemoteConfigs;
+use super::services::{endpoint_of, has_mark};
+use super::sync_loop::{SyncContext, SyncedKind as _};
+use super::watch::SYNC_MARKER_SERVICE;
+use super::{Follow, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
+use crate::service::caller::Caller;
+use client::{Client, FullInstance};
+use domain::follow::{BaseMd5s, Comparison, FollowRejection, WriteTarget, instance_md5};
+use domain::model::address;
+use domain::model::{NamespaceId, ServiceKey};
+use domain::naming::LocalInstances;
+use engine::error::Error;
+
+/// Number of services whose subscribers are queried concurrently.
+const QUERY_CONCURRENCY: usize = 16;
+/// Time after which a write is visible in the lists of Nacos.
+const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+/// The reason why a paused sync cannot be finished.
+const PAUSED: &str = "sync: paused, so the two registries may differ; resume it first";
+
+/// An application that still uses the remote registry.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RemainingClient {
+    /// Namespace, group and name of a service; empty for an application that is only connected.
+    pub service: String,
+    /// `instance`, `subscriber` or `connection`. With `difference`, `service` is what differs and `who` is the reason.
+    pub kind: &'static str,
+    /// Address and, if known, application and SDK.
+    pub who: String,
+}
+
+impl Follow {
+    /// Lists all clients that still use the remote registry.
+    ///
+    /// # Errors
+    /// There is no task, or the remote registry does not respond.
+    pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
+        let Some((task, _)) = self.task()? else {
+            return Err(Error::NotFound(FollowRejection::Nothing.to_string()));
+        };
+        // Another site keeps running whether or not it is synced.
+        if task.is_read_only {
+            return Ok(Vec::new());
+        }
+        Ok(remote_clients(self, &task).await?)
+    }
+
+    /// Lists the blockers for finishing the sync: the remaining clients, and the problems that the sync has found.
+    ///
+    /// # Errors
+    /// As [`Follow::remaining_clients`].
+    pub async fn finish_blockers(&self) -> engine::error::Result<Vec<RemainingClient>> {
+        let mut found = self.remaining_clients().await?;
+        let Some((task, report)) = self.task()? else {
+            return Ok(found);
+        };
+        // A site that is lost can no longer be brought in sync.
+        if task.is_read_only && Pool::default().connect(&task).await.is_err() {
+            return Ok(found);
+        }
+        let seconds = report.standstill_ms / 1_000;
+        let standstill = (seconds > 0).then(|| format!("sync: stalled for {seconds} s"));
+        // During a live migration, anything that was not copied differs, even if no check has detected it yet.
+        let is_moving = !task.is_read_only && report.displaced_by.is_empty();
+        let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED.to_owned());
+        let is_new = |line: &&String| {
+            let what = line.split_inclusive(": ").next().unwrap_or_default();
+            let is_named = report.differences.iter().any(|named| named.starts_with(what));
+            is_moving && !is_named && (what.starts_with("service ") || what.starts_with("config "))
+        };
+        let failed = report.failures.iter().filter(is_new);
+        for line in report
+            .differences
+            .iter()
+            .chain(failed)
+            .chain(&standstill)
+            .chain(&paused)
+        {
+            let (what, why) = line.split_once(": ").unwrap_or(("", line));
+            found.push(RemainingClient {
+                service: what.to_owned(),
+                kind: "difference",
+                who: why.to_owned(),
+            });
+        }
+        Ok(found)
+    }
+
+    /// All notes in the replicated state.
+    async fn stored_notes(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
+        let state = Arc::clone(&self.state);
+        let noted = tokio::task::spawn_blocking(move || {
+            let mut noted = BTreeMap::new();
+            let read = state.for_each_sync_record(|about, note| noted.extend([(about, note)]));
+            read.map(|()| noted)
+        });
+        Ok(noted.await??)
+    }
+}
+
+/// All clients that are registered in the remote registry, subscribe to one of its services, or are otherwise connected
+/// to it.
+async fn remote_clients(follow: &Follow, task: &SyncTask) -> Result<Vec<RemainingClient>> {
+    let (mut pool, noted) = (Pool::default(), follow.stored_notes().await?);
+    pool.connect(task).await?;
+    let (product, client) = (pool.product, pool.first()?);
+    let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
+    if namespaces.is_empty() {
+        let created = client.namespaces().await?;
+        let uncreated = client.implicit_namespaces(&created).await?.ids;
+        let ids = created.into_iter().map(|one| one.id).chain(uncreated);
+        namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
+    }
+    let (mut users, mut services) = (BTreeSet::new(), BTreeSet::new());
+    for id in namespaces {
+        let mut instances = client.all_services(id.as_public_str(), product).await?.instances;
+        instances.retain(|one| {
+            let service = ServiceKey::new(&id, &one.group, &one.service);
+            services.insert(service.clone());
+            let is_noted = noted.contains_key(&SyncKey::Copy(service, endpoint_of(one)));
+            !(one.is_copy || (is_noted && has_mark(one, follow.node.cluster_id())))
+        });
+        add_registered(client, &id, &instances, &mut users).await?;
+    }
+    let services = Vec::from_iter(services);
+    // r-nacos does not report which subscribers are sync connections, but each of those also subscribes to this name.
+    let followers = client.subscribers_of(SYNC_MARKER_SERVICE).await?;
+    let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
+    let found = services
+        .chunks(share)
+        .map(|part| subscribers(client.clone(), part));
+    let found = try_join_all(found).await?.into_iter().flatten();
+    users.extend(found.filter(|user| !followers.contains(&user.who)));
+    add_connected(client, &mut users).await?;
+    Ok(users.into_iter().collect())
+}
+
+async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<RemainingClient>> {
+    let mut users = Vec::new();
+    for service in services {
+        let id = service.namespace_id();
+        let key = (id.as_public_str(), service.group(), service.name());
+        let found = client.subscribers_of(key).await?;
+        users.extend(found.into_iter().map(|who| RemainingClient {
+            service: service_path(service),
+            kind: "subscriber",
+            who,
+        }));
+    }
+    Ok(users)
+}
+
+/// Adds the applications that are registered in a namespace.
+async fn add_registered(
+    client: &mut Client,
+    id: &NamespaceId,
+    instances: &[FullInstance],
+    users: &mut BTreeSet<RemainingClient>,
+) -> Result<()> {
+    let mut kinds = BTreeMap::new();
+    for one in instances {
+        let service = ServiceKey::new(id, &one.group, &one.service);
+        let known = one.ephemeral.or_else(|| kinds.get(&service).copied());
+        let is_ephemeral = match known {
+            Some(is_ephemeral) => is_ephemeral,
+            // Nacos 1 and 2 do not list it.
+            None => client
+                .is_ephemeral(id.as_public_str(), one)
+                .await?
+                .unwrap_or(true),
+        };
+        if is_ephemeral {
+            users.insert(RemainingClient {
+                service: service_path(&service),
+                kind: "instance",
+                who: address::join(&one.ip, one.port),
+            });
+        }
+        kinds.insert(service, is_ephemeral);
+    }
+    Ok(())
+}
+
+/// Adds the connected applications about which nothing else is known. They probably only read configs.
+async fn add_connected(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
+    let is_of = |user: &RemainingClient, ip: &str| {
+        let rest = user.who.strip_prefix(ip);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
+    };
+    for one in client.connected().await? {
+        if !users.iter().any(|user| is_of(user, &one.ip)) {
+            let parts = [one.ip, one.application, one.sdk];
+            let parts = parts.iter().filter(|part| !part.is_empty() && *part != "unknown");
+            users.insert(RemainingClient {
+                service: String::new(),
+                kind: "connection",
+                who: parts.map(String::as_str).collect::<Vec<_>>().join(" "),
+            });
+        }
+    }
+    Ok(())
+}
+
+impl Follower {
+    /// Withdraws the copies on both sides and deletes the task. Retries until it succeeds.
+    pub(super) async fn end(self: &Arc<Self>) {
+        while let Err(error) = self.try_to_end().await {
+            self.record_failure(SyncLoopKind::Ending, &error);
+            sleep(error.backoff()).await;
+        }
+        tracing::info!(url = %self.task.public_url(), "finished sync with the remote registry");
+    }
+
+    async fn try_to_end(self: &Arc<Self>) -> Result<()> {
+        if !self.task.is_read_only
+            && let Err(error) = self.remove_remote_copies().await
+        {
+            if self.task.phase != SyncPhase::Dropping {
+                return Err(error);
+            }
+            tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
+        }
+        self.remove_copies(&self.list_local_services()).await?;
+        let follow = &self.parts.follow;
+        let mut notes = follow.stored_notes().await?;
+        notes.retain(|about, note| self.task.uses_record(about, *note));
+        if follow.stores_base() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
+            Box::pin(self.add_notes_for_synced(&mut notes)).await?;
+        }
+        follow.store_notes(self.final_notes(notes)).await?;
+        Ok(follow.edit(SyncEdit::End, &Caller::follower()).await?)
+    }
+
+    /// Adds a note for everything that is now in sync. The most recent copies may not have one yet.
+    async fn add_notes_for_synced(self: &Arc<Self>, notes: &mut BTreeMap<SyncKey, SyncRecord>) -> Result<()> {
+        sleep(LIST_VISIBILITY_DELAY).await;
+        let mut tools = SyncContext::new(Arc::clone(self));
+        list_namespaces(&self.parts, &self.task, &mut tools).await?;
+        for (key, md5) in RemoteConfigs::list(&mut tools).await?.configs() {
+            if self
+                .parts
+                .configs
+                .state
+                .get(key)
+                .is_some_and(|entry| entry.md5 == md5)
+            {
+                notes.insert(
+                    SyncKey::Config(key.clone()),
+                    SyncRecord::for_current_task(BaseMd5s::on(md5), None),
+                );
+            }
+        }
+        let theirs = RemoteServices::list(&mut tools.for_other_kind()).await?.services;
+        for (service, here) in self.sides_of(theirs.keys()) {
+            let there = theirs
+                .get(&service)
+                .into_iter()
+                .flat_map(|there| &there.persistent);
+            for (at, it) in there.map(|(at, registered)| (at, &registered.instance)) {
+                if here
+                    .persistent
+                    .get(at)
+                    .is_some_and(|ours| here.with_overrides(at, &ours.instance) == *it)
+                {
+                    let agreed = BaseMd5s::on(instance_md5(it.weight, it.enabled, it.metadata.iter()));
+                    notes.insert(
+                        SyncKey::Persistent(service.clone(), at.clone()),
+                        SyncRecord::for_current_task(agreed, None),
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Converts the notes of the task into the base for a later export or task. Notes of read-only copies are dropped:
+    /// a site that was restored from a backup would appear to have changed everything that is newer locally.
+    fn final_notes(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
+        if self.task.is_read_only || !self.parts.follow.stores_base() {
+            return notes.into_keys().map(|about| (about, None)).collect();
+        }
+        let shared = self.report().kept.namespaces.clone();
+        let namespaces = shared
+            .iter()
+            .map(|id| (SyncKey::Namespace(NamespaceId::new(id)), Some(BaseMd5s::EXISTS)));
+        let others = notes.into_iter().map(|(about, note)| match about {
+            SyncKey::Copy(..) => (about, None),
+            _ => (about, note.base_md5s()),
+        });
+        let registry = self.task.registry_id();
+        let base = |(about, agreed): (_, Option<BaseMd5s>)| {
+            (about, agreed.map(|agreed| SyncRecord::base(agreed, registry)))
+        };
+        others.chain(namespaces).map(base).collect()
+    }
+
+    /// Removes the remote copies as if their applications had stopped.
+    async fn remove_remote_copies(&self) -> Result<()> {
+        let mut pool = Pool::default();
+        pool.connect(&self.task).await?;
+        let services: BTreeSet<ServiceKey> = self
+            .memory()
+            .remote_copies()
+            .map(|(service, _)| service)
+            .collect();
+        let (services, product) = (Vec::from_iter(services), pool.product);
+        let listed = self
+            .read_remote_services(pool.first()?, product, &services)
+            .await?;
+        let mut plans = Vec::new();
+        for (service, there) in services.into_iter().zip(listed) {
+            let mut known = self.memory().services.get(&service).cloned().unwrap_or_default();
+            let mut plan = known.compare(Comparison {
+                now_ms: self.now_ms(),
+                there: &there.unwrap_or_default(),
+                here: &LocalInstances::default(),
+                rules: self.rules(product),
+            });
+            plan.writes.retain(|write| write.target == WriteTarget::Copy);
+            plan.removed.clear();
+            plans.push((service, plan));
+        }
+        self.apply_remote_changes(&mut pool, plans).await?;
+        claim::release(pool.first()?, self.cluster()).await
+    }
+}

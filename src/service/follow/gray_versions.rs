@@ -1,0 +1,56 @@
+//! Gray versions are not copied, so local ones are monitored: they override the synced config for some clients.
+
+use std::collections::HashSet;
+
+use super::error::Result;
+use super::follower::Follower;
+use super::keys::{name, path};
+use super::sync_state::FailureCategory;
+use crate::service::caller::Caller;
+use client::Client;
+use domain::config::VersionSelector;
+use domain::model::{ConfigKey, Md5};
+
+/// A local gray version: its config, its name and the MD5 of its content.
+pub(super) type LocalGrayVersion = (ConfigKey, Box<str>, Md5);
+
+impl Follower {
+    /// Reports the local gray versions that are missing in the remote registry. One that was `equal` before was stopped
+    /// remotely, and is stopped locally too.
+    pub(super) async fn compare_gray_versions(
+        &self,
+        client: &mut Client,
+        equal: &mut HashSet<LocalGrayVersion>,
+    ) -> Result<()> {
+        let (state, mut failures, mut still) = (&self.parts.configs.state, Vec::new(), HashSet::new());
+        for key in state.keys_with_grays() {
+            if !self.task.covers(&key.namespace_id()) {
+                continue;
+            }
+            let theirs = client.variants(name(&key)).await?;
+            for gray in state.grays(&key).as_slice() {
+                let known = (key.clone(), gray.name.clone(), gray.md5);
+                let why = match theirs.iter().find(|there| there.name == *gray.name) {
+                    Some(there) if there.config.has_md5(gray.md5_hex.as_str()) => {
+                        still.insert(known);
+                        continue;
+                    }
+                    Some(_) => "differs in the remote registry",
+                    None if equal.contains(&known) => {
+                        let (name, rule) = (gray.name.clone(), gray.rule.clone());
+                        let (variant, caller) = (VersionSelector::Gray { name, rule }, Caller::follower());
+                        self.parts.configs.remove(key.clone(), variant, &caller).await?;
+                        continue;
+                    }
+                    None => {
+                        "active only in this cluster; stop it here if its clients should get the stable version"
+                    }
+                };
+                failures.push(format!("gray version {} of {}: {why}", gray.name, path(&key)));
+            }
+        }
+        *equal = still;
+        self.memory().set_failures(FailureCategory::Variants, failures);
+        Ok(())
+    }
+}

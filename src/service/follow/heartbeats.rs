@@ -1,0 +1,123 @@
+//! Sends heartbeats for the instance copies in the remote registry.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::sleep_until;
+
+use super::error::{Result, isolate_failure};
+use super::follower::Follower;
+use super::pool::Pool;
+use super::progress::SyncLoopKind;
+use super::services::to_full_instance;
+use client::{Client, Product};
+use domain::follow::{Registered, without_heartbeat_settings};
+use domain::model::{Endpoint, ServiceKey};
+use engine::clock;
+
+/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a copy is marked unhealthy.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+/// Number of heartbeats that one connection sends per round. Over a network, this takes a second or two.
+const HEARTBEATS_PER_CONNECTION: usize = 100;
+/// Maximum number of connections for heartbeats.
+const WORKERS_MAX: usize = 64;
+
+impl Follower {
+    /// Sends heartbeats for all remote copies, starting immediately because they may be about to expire.
+    pub(super) async fn keep_alive(&self) {
+        let mut pool = Pool::default();
+        loop {
+            let mut next = clock::now() + HEARTBEAT_INTERVAL;
+            if let Err(error) = self.send_all_heartbeats(&mut pool).await {
+                self.record_failure(SyncLoopKind::Beats, &error);
+                pool.handle_error(&error);
+                next = next.min(clock::now() + error.backoff());
+            }
+            sleep_until(next).await;
+        }
+    }
+
+    async fn send_all_heartbeats(&self, pool: &mut Pool) -> Result<()> {
+        // Let the copies expire once another cluster has taken over the sync.
+        let is_displaced = !self.report().displaced_by.is_empty();
+        let copies: Vec<_> = self.memory().remote_copies().collect();
+        let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
+            self.progress().clear_error(SyncLoopKind::Beats);
+            return Ok(());
+        };
+        pool.connect(&self.task).await?;
+        // The first heartbeat renews the login if it has expired.
+        let product = pool.product;
+        self.send_heartbeat_batch(pool.first()?, product, first).await?;
+        let (workers, mut sent) = (
+            others.len().div_ceil(HEARTBEATS_PER_CONNECTION).min(WORKERS_MAX),
+            Vec::new(),
+        );
+        for (client, part) in pool.distribute(others, workers) {
+            sent.push(self.send_heartbeat_batch(client, product, part));
+        }
+        join_all(sent).await.into_iter().collect::<Result<()>>()?;
+        self.record_progress(SyncLoopKind::Beats);
+        Ok(())
+    }
+
+    async fn send_heartbeat_batch(
+        &self,
+        client: &mut Client,
+        product: Product,
+        copies: &[(ServiceKey, Endpoint)],
+    ) -> Result<()> {
+        for (service, endpoint) in copies {
+            if let Err(error) =
+                isolate_failure(self.send_heartbeat(client, product, service, endpoint).await)?
+            {
+                let failure = format!("{endpoint}: {error}");
+                self.memory().set_service_failure(service, Some(failure));
+            }
+        }
+        Ok(())
+    }
+
+    async fn send_heartbeat(
+        &self,
+        client: &mut Client,
+        product: Product,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> Result<()> {
+        let _beating = self.beating.read().await;
+        let known = {
+            let memory = self.memory();
+            let copy = memory
+                .services
+                .get(service)
+                .and_then(|it| it.remote_copy(endpoint));
+            // The copy may have been removed since this round began.
+            let Some(copy) = copy else { return Ok(()) };
+            copy.cloned()
+        };
+        let discovery = &self.parts.registry.discovery;
+        let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
+        // A copy must be removed when its original is gone, even while the sync is paused.
+        let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
+            return Ok(());
+        };
+        let content = Registered {
+            instance: known.map_or_else(
+                || without_heartbeat_settings(&seen.instance),
+                |known| known.instance,
+            ),
+            healthy: seen.healthy,
+        };
+        let (id, mut copy) = (
+            service.namespace_id(),
+            to_full_instance(service, endpoint, &content, true),
+        );
+        self.mark(&mut copy);
+        // A heartbeat would mark the copy healthy again.
+        if !(content.healthy && client.beat(id.as_public_str(), &copy, product).await?) {
+            client.register_instance(id.as_public_str(), &copy).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,54 @@
+//! Instance counts. They are kept per service, so that a change does not require a full recount.
+
+use std::collections::HashMap;
+
+use domain::follow::SyncPlan;
+use domain::model::ServiceKey;
+use domain::naming::LocalInstances;
+
+/// Instance counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct InstanceCounts {
+    /// Local copies.
+    pub(super) copies: u64,
+    /// Registered locally by applications.
+    pub(super) here: u64,
+    /// Registered remotely by applications.
+    pub(super) there: u64,
+    /// Local persistent instances.
+    pub(super) persistent: u64,
+}
+
+/// The counts of all services.
+#[derive(Debug, Default)]
+pub(super) struct ServiceInstanceCounts {
+    services: HashMap<ServiceKey, InstanceCounts>,
+    total: InstanceCounts,
+}
+
+impl ServiceInstanceCounts {
+    /// Recounts a service.
+    pub(super) fn set(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
+        let now = InstanceCounts {
+            copies: ours.copies.len() as u64,
+            here: ours.clients.len() as u64,
+            there: plan.applications as u64,
+            persistent: ours.persistent.len() as u64,
+        };
+        let before = match now == InstanceCounts::default() {
+            true => self.services.remove(service),
+            false => self.services.insert(service.clone(), now),
+        };
+        let before = before.unwrap_or_default();
+        let total = &mut self.total;
+        total.copies = total.copies + now.copies - before.copies;
+        total.here = total.here + now.here - before.here;
+        total.there = total.there + now.there - before.there;
+        total.persistent = total.persistent + now.persistent - before.persistent;
+    }
+
+    /// The totals over all services.
+    pub(super) fn total(&self) -> InstanceCounts {
+        self.total
+    }
+}

@@ -1,0 +1,124 @@
+//! Names that have changed and are waiting to be compared.
+
+use std::collections::HashSet;
+use std::hash::Hash;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::Notify;
+
+use domain::model::{ConfigKey, ServiceKey};
+use domain::naming::RegistryEvent;
+use domain::state::Event;
+
+/// Maximum number of pending names per side. Above this limit, everything is compared.
+const PENDING_MAX: usize = 20_000;
+
+/// Local changes. They are only recorded while this node runs the sync.
+#[derive(Debug, Default)]
+pub struct LocalChanges {
+    is_followed: AtomicBool,
+    pub(super) configs: PendingNames<ConfigKey>,
+    pub(super) services: PendingNames<ServiceKey>,
+}
+
+/// Guard that enables recording until it is dropped.
+#[derive(Debug)]
+pub(super) struct Recording<'a>(&'a LocalChanges);
+
+impl LocalChanges {
+    /// Begins to record changes.
+    pub(super) fn record(&self) -> Recording<'_> {
+        self.is_followed.store(true, Ordering::Release);
+        Recording(self)
+    }
+
+    /// Called on the applier's thread. Never waits.
+    pub fn on_state(&self, events: &[Event]) {
+        if !self.is_followed.load(Ordering::Acquire) {
+            return;
+        }
+        for event in events {
+            match event {
+                Event::ConfigChanged { key, .. } => self.configs.add([key.clone()]),
+                Event::Reloaded { .. } => self.configs.mark_incomplete(),
+                _ => {}
+            }
+        }
+    }
+
+    /// Called under the lock of the registry. Never waits.
+    pub fn on_registry(&self, events: &[RegistryEvent]) {
+        if !self.is_followed.load(Ordering::Acquire) {
+            return;
+        }
+        let changed = events.iter().filter_map(|event| match event {
+            RegistryEvent::Changed { service, .. } | RegistryEvent::Replaced(service) => {
+                Some(service.clone())
+            }
+            _ => None,
+        });
+        self.services.add(changed);
+    }
+}
+
+impl Drop for Recording<'_> {
+    fn drop(&mut self) {
+        self.0.is_followed.store(false, Ordering::Release);
+        drop((self.0.configs.take(), self.0.services.take()));
+    }
+}
+
+/// Names that have changed on one side and have not been compared yet.
+#[derive(Debug)]
+pub(super) struct PendingNames<K> {
+    names: Mutex<HashSet<K>>,
+    /// Set when names may be missing: a connection has ended, or there are too many.
+    is_incomplete: AtomicBool,
+    wake: Notify,
+}
+
+impl<K> Default for PendingNames<K> {
+    fn default() -> PendingNames<K> {
+        PendingNames {
+            names: Mutex::default(),
+            is_incomplete: AtomicBool::new(false),
+            wake: Notify::new(),
+        }
+    }
+}
+
+impl<K: Eq + Hash> PendingNames<K> {
+    fn names(&self) -> MutexGuard<'_, HashSet<K>> {
+        self.names.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
+        let mut all = self.names();
+        for name in names {
+            if all.len() < PENDING_MAX {
+                all.insert(name);
+            } else {
+                self.is_incomplete.store(true, Ordering::Release);
+            }
+        }
+        drop(all);
+        self.wake.notify_one();
+    }
+
+    /// Waits until names are added or the set becomes incomplete. Cancel safe.
+    pub(super) async fn changed(&self) {
+        self.wake.notified().await;
+    }
+
+    pub(super) fn mark_incomplete(&self) {
+        self.is_incomplete.store(true, Ordering::Release);
+        self.wake.notify_one();
+    }
+
+    /// The names that were added since the last call; `None` if some may be missing.
+    pub(super) fn take(&self) -> Option<HashSet<K>> {
+        let names = std::mem::take(&mut *self.names());
+        (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)
+    }
+}

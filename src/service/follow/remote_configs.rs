@@ -1,0 +1,185 @@
+//! The configs of the remote registry, as last read by this node.
+
+use std::collections::BTreeMap;
+
+use super::keys::MARKER;
+use domain::model::{ConfigKey, Md5, NamespaceId};
+
+/// All remote configs in the synced namespaces.
+#[derive(Debug, Default)]
+pub(super) struct RemoteConfigs {
+    /// Keyed by namespace ID.
+    lists: BTreeMap<Box<str>, List>,
+}
+
+/// The configs of a namespace.
+#[derive(Debug, Default)]
+struct List {
+    /// MD5s of the remote configs; `None` for those that are not synced.
+    md5s: BTreeMap<ConfigKey, Option<Md5>>,
+    /// Number of configs that the registry counts in addition to these.
+    others: i64,
+    /// Unexplained difference in the number of configs at the last count.
+    unexplained: i64,
+}
+
+/// Result of comparing the remote config count of a namespace with the known configs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CountComparison {
+    /// The count matches.
+    Same,
+    /// There are this many new configs.
+    New(usize),
+    /// The count differs for the first time.
+    Different,
+    /// Like [`CountComparison::Different`], but the previous count differed too. A full listing is needed.
+    StillDifferent,
+}
+
+impl RemoteConfigs {
+    /// An empty list for each of these namespaces.
+    pub(super) fn of(namespaces: &[NamespaceId]) -> RemoteConfigs {
+        let lists = namespaces.iter().map(|id| (id.as_str().into(), List::default()));
+        RemoteConfigs {
+            lists: lists.collect(),
+        }
+    }
+
+    /// The synced namespaces.
+    pub(super) fn namespaces(&self) -> Vec<NamespaceId> {
+        self.lists.keys().map(|id| NamespaceId::new(id)).collect()
+    }
+
+    /// Whether a config belongs to a synced namespace.
+    pub(super) fn covers(&self, key: &ConfigKey) -> bool {
+        self.lists.contains_key(key.namespace())
+    }
+
+    /// The MD5 of a config; `None` if it does not exist in the remote registry.
+    pub(super) fn md5(&self, key: &ConfigKey) -> Option<Md5> {
+        *self.lists.get(key.namespace())?.md5s.get(key)?
+    }
+
+    /// All synced configs.
+    pub(super) fn configs(&self) -> impl Iterator<Item = (&ConfigKey, Md5)> {
+        let all = self.lists.values().flat_map(|list| &list.md5s);
+        all.filter_map(|(key, md5)| Some((key, (*md5)?)))
+    }
+
+    /// Adds a config, or replaces its MD5.
+    pub(super) fn put(&mut self, key: ConfigKey, md5: Option<Md5>) {
+        let md5 = md5.filter(|_| is_synced(&key));
+        if let Some(list) = self.lists.get_mut(key.namespace()) {
+            list.md5s.insert(key, md5);
+        }
+    }
+
+    /// Removes a config.
+    pub(super) fn remove(&mut self, key: &ConfigKey) {
+        if let Some(list) = self.lists.get_mut(key.namespace()) {
+            list.md5s.remove(key);
+        }
+    }
+
+    /// All names that the registry lists in a namespace, sorted.
+    pub(super) fn names(&self, namespace: &NamespaceId) -> Vec<&ConfigKey> {
+        let list = self.lists.get(namespace.as_str());
+        list.into_iter().flat_map(|list| list.md5s.keys()).collect()
+    }
+
+    /// Records the config count that the registry reported before its full listing was read.
+    pub(super) fn set_count(&mut self, namespace: &NamespaceId, count: u64) {
+        if let Some(list) = self.lists.get_mut(namespace.as_str()) {
+            list.others = count.cast_signed() - list.md5s.len() as i64;
+        }
+    }
+
+    /// Compares a new count with the known configs.
+    pub(super) fn count(&mut self, namespace: &NamespaceId, count: u64) -> CountComparison {
+        let Some(list) = self.lists.get_mut(namespace.as_str()) else {
+            return CountComparison::Same;
+        };
+        let more = count.cast_signed() - list.md5s.len() as i64 - list.others;
+        let before = std::mem::replace(&mut list.unexplained, more);
+        match usize::try_from(more) {
+            Ok(0) => CountComparison::Same,
+            _ if before == more => CountComparison::StillDifferent,
+            Ok(new) if list.others == 0 => CountComparison::New(new),
+            _ => CountComparison::Different,
+        }
+    }
+
+    /// Adopts the counts of a newer full listing. Returns the names on which it disagrees.
+    pub(super) fn changed_in(&mut self, newer: &RemoteConfigs) -> Vec<ConfigKey> {
+        let mut found = Vec::new();
+        for (id, list) in &mut self.lists {
+            let Some(newer) = newer.lists.get(id) else {
+                continue;
+            };
+            (list.others, list.unexplained) = (newer.others, 0);
+            let changed = newer
+                .md5s
+                .iter()
+                .filter(|(key, md5)| list.md5s.get(*key) != Some(*md5));
+            found.extend(changed.map(|(key, _)| key.clone()));
+            let gone = list.md5s.keys().filter(|key| !newer.md5s.contains_key(*key));
+            found.extend(gone.cloned());
+        }
+        found
+    }
+}
+
+/// The marker config is not synced, because it differs between the two sides.
+pub(super) fn is_synced(key: &ConfigKey) -> bool {
+    key.is_storable() && !(key.data_id() == MARKER.2 && key.group() == MARKER.1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(data_id: &str) -> ConfigKey {
+        ConfigKey::new(&NamespaceId::default(), "g", data_id)
+    }
+
+    fn listed(names: &[(&str, u8)]) -> RemoteConfigs {
+        let mut theirs = RemoteConfigs::of(&[NamespaceId::default()]);
+        for (name, content) in names {
+            theirs.put(key(name), Some(Md5([*content; 16])));
+        }
+        theirs.set_count(&NamespaceId::default(), names.len() as u64);
+        theirs
+    }
+
+    #[test]
+    fn newer_listing_finds_missed_changes() {
+        let mut theirs = listed(&[("a", 1), ("b", 1), ("c", 1)]);
+        let newer = listed(&[("a", 1), ("b", 2), ("d", 1)]);
+        assert_eq!(theirs.changed_in(&newer), [key("b"), key("d"), key("c")]);
+        assert_eq!(theirs.changed_in(&listed(&[("a", 1), ("b", 1), ("c", 1)])), []);
+    }
+
+    #[test]
+    fn count_detects_new_configs() {
+        let public = NamespaceId::default();
+        let mut theirs = listed(&[("a", 1)]);
+        theirs.put(ConfigKey::new(&public, MARKER.1, MARKER.2), Some(Md5([1; 16])));
+        assert_eq!(theirs.configs().count(), 1, "the marker only counts");
+        assert_eq!(theirs.count(&public, 2), CountComparison::Same);
+        assert_eq!(theirs.count(&public, 4), CountComparison::New(2));
+        assert_eq!(
+            theirs.count(&public, 4),
+            CountComparison::StillDifferent,
+            "they were not found"
+        );
+        assert_eq!(theirs.count(&public, 1), CountComparison::Different);
+        assert_eq!(theirs.count(&public, 1), CountComparison::StillDifferent);
+        theirs.set_count(&public, 1);
+        assert_eq!(theirs.count(&public, 1), CountComparison::Same);
+        assert_eq!(
+            theirs.count(&public, 2),
+            CountComparison::Different,
+            "the list lacks something for another reason"
+        );
+    }
+}

@@ -1,0 +1,151 @@
+//! Checks that run before a sync task is started or changed.
+
+use std::sync::Arc;
+
+use super::preview::{Preview, preview};
+use super::{Follow, FollowerParts, Report, SyncEdit, SyncTask, claim, is_cluster, pool, site};
+use crate::service::caller::Caller;
+use client::Client;
+use domain::follow::{FollowRejection, address_to_store};
+use domain::state::{LEVEL_3, LEVEL_4};
+use engine::error::{Error, Result};
+
+/// Options for starting a sync.
+#[derive(Clone, Copy, Debug)]
+pub struct SyncOptions {
+    /// Whether to take over from another cluster that is syncing with the registry.
+    pub take_over: bool,
+    /// Whether to ignore the sync base of earlier imports, exports and tasks.
+    pub ignores_base: bool,
+}
+
+impl FollowerParts {
+    /// Lists the initial writes that [`FollowerParts::begin`] would make, without making them.
+    ///
+    /// # Errors
+    /// As [`FollowerParts::begin`].
+    pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
+        self.follow.check(&mut task, options, true).await?;
+        Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
+    }
+
+    /// Starts syncing with a remote registry, or changes the options of the running sync.
+    ///
+    /// # Errors
+    /// The remote registry does not respond or is synced by another cluster, or this cluster already syncs with a
+    /// different registry; otherwise as for any write.
+    pub async fn begin(
+        self: Arc<Self>,
+        mut task: SyncTask,
+        options: SyncOptions,
+        caller: &Caller,
+    ) -> Result<()> {
+        self.follow.check(&mut task, options, true).await?;
+        if !task.is_read_only {
+            let planned = Box::pin(preview(&self, &mut task, options.ignores_base)).await?;
+            let (url, writes) = (task.public_url(), planned.there.len());
+            tracing::info!(
+                url,
+                writes,
+                has_base = planned.has_base,
+                "planned the initial writes to the remote registry"
+            );
+            self.follow.check(&mut task, options, false).await?;
+        }
+        self.follow.edit(SyncEdit::Begin(task), caller).await
+    }
+}
+
+impl Follow {
+    /// Validates and completes a task. Unless it is a dry run, this also writes this cluster's marker to the remote
+    /// registry.
+    async fn check(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
+        self.log
+            .require_level(LEVEL_3, "syncing with another registry needs")?;
+        let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+        task.url = url.into();
+        if task.requires_level_4() {
+            let what = "syncing with multiple addresses or with decryption needs";
+            self.log.require_level(LEVEL_4, what)?;
+        }
+        // Nothing may be written to the remote registry if this cluster rejects the task.
+        self.log.catch_up().await?;
+        let before = self.task()?;
+        if let Some((before, _)) = &before {
+            // The state machine compares full URLs, and version 0.3 may have stored this one with credentials.
+            if before.public_url() == *task.url {
+                task.url.clone_from(&before.url);
+            }
+            let replaced = before.check_replacement(task, self.state.feature_level() >= LEVEL_4);
+            replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
+            if is_dry_run {
+                task.bases.clone_from(&before.bases);
+            }
+        }
+        let moved = before.filter(|(before, _)| before.url != task.url);
+        let mut known = moved.map(|(_, report)| self.stored_identity(task, &report));
+        let mut is_moved = known.is_some();
+        for url in task.urls() {
+            let mut client = pool::client(task, url)?;
+            let found = self.query_identity(&mut client, task).await?;
+            match known.as_deref() {
+                Some(known) if known == found || known.is_empty() => {}
+                Some(_) if is_moved => return Err(Error::Invalid(FollowRejection::Busy.to_string())),
+                Some(_) => {
+                    let why = format!("{url} is not a node of the same registry as the first address");
+                    return Err(Error::Invalid(why));
+                }
+                None if task.is_read_only => known = Some(found),
+                None if is_dry_run => known = Some(self.may_claim(found, options.take_over)?),
+                None => known = Some(self.claim(&mut client, found, options.take_over).await?),
+            }
+            is_moved = false;
+        }
+        Ok(())
+    }
+
+    /// The identity of the remote registry: the cluster ID of another site, or else the marker that this cluster has
+    /// written.
+    fn stored_identity(&self, task: &SyncTask, report: &Report) -> String {
+        match task.is_read_only {
+            true => report.kept.site.clone(),
+            false => self.node.cluster_id().to_owned(),
+        }
+    }
+
+    /// The identity of the remote registry, as reported by one of its nodes.
+    async fn query_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
+        let own = self.node.cluster_id();
+        if task.is_read_only {
+            let checked = site::check(client, task, own).await;
+            return checked.map_err(|error| Error::Invalid(error.to_string()));
+        }
+        if is_cluster(client, own).await {
+            return Err(Error::Invalid(format!(
+                "{} is an address of this cluster",
+                task.address()
+            )));
+        }
+        Ok(claim::follower(client).await?.unwrap_or_default())
+    }
+
+    /// Returns the marker `other` if this cluster may replace it.
+    fn may_claim(&self, other: String, take_over: bool) -> Result<String> {
+        if other.is_empty() || other == self.node.cluster_id() || take_over {
+            return Ok(other);
+        }
+        Err(Error::Invalid(format!(
+            "rnacos cluster {other} is already syncing with that registry; use --take-over to sync from this cluster \
+             instead"
+        )))
+    }
+
+    /// Replaces `other` with this cluster's marker, and returns that marker.
+    async fn claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
+        let own = self.node.cluster_id();
+        if self.may_claim(other, take_over)? != own {
+            claim::claim(client, own).await?;
+        }
+        Ok(own.to_owned())
+    }
+}

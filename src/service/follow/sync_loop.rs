@@ -1,0 +1,264 @@
+//! The loop that syncs one kind of resource: configs or services.
+//!
+//! With many resources, a full listing takes seconds. The loop therefore compares full listings at the start, and
+//! afterwards only what has changed. Both sides send change notifications. These do not cover new names, so the loop
+//! also polls the resource count every second. Full listings are repeated in the background to catch anything that was
+//! missed. The loop itself never waits for a notification connection or a background listing.
+
+use std::collections::HashSet;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, sleep_until};
+
+use super::error::Result;
+use super::follower::Follower;
+use super::pending::{LocalChanges, PendingNames};
+use super::pool::Pool;
+use super::progress::SyncLoopKind;
+use super::relisting::{REMOVAL_RELIST_DELAY, RelistDelays, Relisting};
+use super::watch::{Watch, Watched};
+use domain::model::NamespaceId;
+use engine::clock;
+
+/// Interval at which the loop polls for new names and for competing clusters.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay after a comparison, so that bursts of changes are copied in one batch.
+const BATCH_DELAY: Duration = Duration::from_millis(30);
+
+/// What a comparison covers.
+pub(super) enum Scope<K> {
+    /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
+    Listed(u64),
+    /// Everything that is known.
+    All,
+    /// What has changed.
+    Changed(HashSet<K>),
+}
+
+/// Result of polling the remote registry.
+pub(super) struct PollResult<K> {
+    /// Names that must be read and compared.
+    pub(super) changed: Vec<K>,
+    /// Names that must only be compared, because an action is due.
+    pub(super) due: Vec<K>,
+    /// Whether a full listing is needed to find out what has changed.
+    pub(super) wants_list: bool,
+    /// Whether removals are waiting for another listing.
+    pub(super) is_removing: bool,
+}
+
+/// The connections and state that a sync loop uses.
+pub(super) struct SyncContext<K> {
+    pub(super) follower: Arc<Follower>,
+    pub(super) pool: Pool,
+    pub(super) watch: Arc<Watch<K>>,
+    /// The synced namespaces.
+    pub(super) namespaces: Vec<NamespaceId>,
+}
+
+impl<K: Watched> SyncContext<K> {
+    pub(super) fn new(follower: Arc<Follower>) -> SyncContext<K> {
+        SyncContext {
+            follower,
+            pool: Pool::default(),
+            watch: Arc::default(),
+            namespaces: Vec::new(),
+        }
+    }
+
+    /// Reuses the connections and namespaces for the other kind of resource.
+    pub(super) fn for_other_kind<L: Watched>(self) -> SyncContext<L> {
+        SyncContext {
+            pool: self.pool,
+            namespaces: self.namespaces,
+            ..SyncContext::new(self.follower)
+        }
+    }
+}
+
+/// A kind of resource that is synced. A value of this type is the known remote state of those resources.
+pub(super) trait SyncedKind: Sized + Send {
+    /// The name of one resource.
+    type Key: Watched;
+    /// The section of the report for this kind.
+    const PART: SyncLoopKind;
+    /// Intervals between full listings when there are no notifications.
+    const PAUSES: RelistDelays;
+    /// Number of changed names above which a full listing is faster.
+    const CHANGED_MAX: usize;
+
+    /// The pending local changes of this kind.
+    fn local_changes(changes: &LocalChanges) -> &PendingNames<Self::Key>;
+    /// Reads full listings.
+    fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
+    /// Subscribes to notifications for all resources.
+    fn watch_all(&self, watch: &Watch<Self::Key>);
+    /// Resolves notifications to the names that they refer to.
+    fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
+    /// The names on which a newer listing disagrees. They are read again, because the listing may be older than an
+    /// individual read.
+    fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
+    /// Polls for changes that notifications do not cover.
+    fn poll(
+        &mut self,
+        tools: &mut SyncContext<Self::Key>,
+    ) -> impl Future<Output = Result<PollResult<Self::Key>>> + Send;
+    /// Reads some resources again, and subscribes to their notifications.
+    fn read(
+        &mut self,
+        tools: &mut SyncContext<Self::Key>,
+        names: &[Self::Key],
+    ) -> impl Future<Output = Result<()>> + Send;
+    /// Compares both sides once, and copies what has changed.
+    fn compare(
+        &mut self,
+        tools: &mut SyncContext<Self::Key>,
+        scope: Scope<Self::Key>,
+    ) -> impl Future<Output = Result<()>> + Send;
+}
+
+/// Syncs both sides until the future is dropped. `confirmed` is the number of removals that an operator has confirmed.
+pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<Follower>, mut confirmed: u64) {
+    let mut tools = SyncContext::new(follower);
+    let mut watching = JoinSet::new();
+    watching.spawn(Arc::clone(&tools.watch).run(tools.follower.task.clone()));
+    loop {
+        if let Err(error) = round::<S>(&mut tools, &mut confirmed).await {
+            tools.follower.record_failure(S::PART, &error);
+            tools.pool.handle_error(&error);
+            tools.watch.break_contact();
+            sleep(error.backoff()).await;
+        }
+    }
+}
+
+/// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
+async fn round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
+    let follower = Arc::clone(&tools.follower);
+    let client = tools.pool.connect(&follower.task).await?;
+    follower.verify_claim(client).await?;
+    tools.namespaces = follower.namespaces(client).await?;
+    let (began, began_ms) = (clock::now(), clock::wall_ms());
+    let mut subject = S::list(tools).await?;
+    let took = began.elapsed();
+    subject.watch_all(&tools.watch);
+    // A confirmation does not cover later removals.
+    subject
+        .compare(tools, Scope::Listed(std::mem::take(confirmed)))
+        .await?;
+    follower.record_comparison(S::PART, began_ms);
+    let for_lists = SyncContext {
+        follower,
+        pool: tools.pool.clone(),
+        watch: Arc::clone(&tools.watch),
+        namespaces: tools.namespaces.clone(),
+    };
+    let (relisting, (lists, newer)) = (Relisting::default(), mpsc::channel(1));
+    tokio::select! {
+        ended = Box::pin(sync_incrementally(&mut subject, tools, newer, &relisting)) => ended,
+        ended = Box::pin(relist_periodically::<S>(for_lists, lists, took, &relisting)) => ended.map(|never| match never {}),
+    }
+}
+
+/// Periodically reads full listings and sends them to the loop. Takes the duration of the first listing as input.
+async fn relist_periodically<S: SyncedKind>(
+    mut tools: SyncContext<S::Key>,
+    lists: Sender<Result<S>>,
+    mut took: Duration,
+    relisting: &Relisting,
+) -> Result<Infallible> {
+    loop {
+        relisting
+            .wait_until_due(took, S::PAUSES, tools.watch.is_connected())
+            .await;
+        let began = clock::now();
+        let listed = S::list(&mut tools).await;
+        took = began.elapsed();
+        // The receiver lives as long as this future.
+        drop(lists.send(listed).await);
+    }
+}
+
+/// Syncs incremental changes from either side.
+async fn sync_incrementally<S: SyncedKind>(
+    subject: &mut S,
+    tools: &mut SyncContext<S::Key>,
+    mut lists: Receiver<Result<S>>,
+    relisting: &Relisting,
+) -> Result<()> {
+    let (follower, watch) = (Arc::clone(&tools.follower), Arc::clone(&tools.watch));
+    let here = S::local_changes(&follower.parts.follow.changes);
+    let (mut listed, mut next_poll) = (clock::now(), clock::now() + POLL_INTERVAL);
+    loop {
+        let newer = tokio::select! {
+            Some(newer) = lists.recv() => Some(newer?),
+            () = here.changed() => None,
+            () = watch.pending.changed() => None,
+            () = sleep_until(next_poll) => None,
+        };
+        let mut scope = here.take().map_or(Scope::All, Scope::Changed);
+        let mut changed = match watch.pending.take() {
+            Some(noticed) => subject.resolve_notified(noticed, &tools.namespaces),
+            None => {
+                subject.watch_all(&watch);
+                relisting.request();
+                Vec::new()
+            }
+        };
+        if let Some(newer) = newer {
+            changed.extend(subject.differences(newer));
+            (scope, listed) = (Scope::Listed(0), clock::now());
+        }
+        let mut due = Vec::new();
+        if clock::now() >= next_poll {
+            let client = tools.pool.first()?;
+            follower.verify_claim(client).await?;
+            if follower.namespaces(client).await? != tools.namespaces {
+                return Ok(());
+            }
+            let polled = subject.poll(tools).await?;
+            if polled.wants_list || (polled.is_removing && listed.elapsed() > REMOVAL_RELIST_DELAY) {
+                relisting.request();
+            }
+            changed.extend(polled.changed);
+            (due, next_poll) = (polled.due, clock::now() + POLL_INTERVAL);
+        }
+        changed.sort_unstable();
+        changed.dedup();
+        if changed.len() > S::CHANGED_MAX {
+            return Ok(());
+        }
+        subject.read(tools, &changed).await?;
+        if follower.task.is_read_only && !changed.is_empty() {
+            // What was read may come from a site that has just been restored.
+            follower.verify_claim(tools.pool.first()?).await?;
+        }
+        if let Scope::Changed(names) = &mut scope {
+            names.extend(changed.into_iter().chain(due));
+        }
+        let is_up_to_date = matches!(scope, Scope::Listed(_)) || watch.is_connected();
+        if !matches!(&scope, Scope::Changed(none) if none.is_empty()) {
+            subject.compare(tools, scope).await?;
+            sleep(BATCH_DELAY).await;
+        }
+        match is_up_to_date {
+            true => follower.record_comparison(S::PART, clock::wall_ms()),
+            false => follower.record_progress(S::PART),
+        }
+    }
+}
+
+impl Follower {
+    /// Records that a full comparison was made as of `at_ms`, as Unix time in milliseconds.
+    fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
+        self.record_progress(part);
+        match part {
+            SyncLoopKind::Configs => self.report().configs_ms = at_ms,
+            _ => self.report().instances_ms = at_ms,
+        }
+    }
+}

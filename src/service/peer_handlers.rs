@@ -1,0 +1,118 @@
+//! Handles peer queries ([`super::peer_queries`]) by dispatching them by topic.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::clients::LISTED_MAX;
+use super::peer_queries::{NamedService, PeerQuery, encode_json};
+use super::services::Services;
+use super::webhooks::local_alerts;
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use engine::cluster::CALL_REPLY_BYTES_MAX;
+
+impl Services {
+    /// Handles a peer query; `None` if this version does not support the query.
+    pub async fn handle_peer_query(self: Arc<Self>, question: Bytes) -> Option<Bytes> {
+        let question = serde_json::from_slice(&question).ok()?;
+        let answer = match question {
+            PeerQuery::Load {} => encode_json(&self.cluster.load()),
+            PeerQuery::Subscribers {
+                namespace,
+                group,
+                service,
+                first,
+            } => {
+                let service = ServiceKey::new(&NamespaceId::new(&namespace), &group, &service);
+                encode_json(&self.naming.subscribers.local_subscribers(&service, first))
+            }
+            PeerQuery::Listeners {
+                namespace,
+                group,
+                data_id,
+            } => {
+                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
+                encode_json(&self.configs.listeners.handle_listeners_query(&key))
+            }
+            PeerQuery::Arrival {
+                namespace,
+                group,
+                data_id,
+                newest,
+            } => {
+                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
+                let mut arrival = self.configs.listeners.local_delivery_status(&key, &newest);
+                arrival.describe_clients(&self.clients);
+                encode_json(&arrival)
+            }
+            PeerQuery::NotifyLate {
+                namespace,
+                group,
+                data_id,
+            } => {
+                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
+                encode_json(&self.configs.listeners.notify_outdated_locally(&key))
+            }
+            PeerQuery::ServiceNotes(services) => {
+                let services: Vec<_> = services.iter().map(NamedService::key).collect();
+                encode_json(&self.naming.subscribers.local_service_stats(&services))
+            }
+            PeerQuery::Links(wanted) => encode_json(&self.local_client_dependencies(&wanted)),
+            PeerQuery::Reach {
+                namespace,
+                group,
+                data_id,
+                kind,
+                expression,
+            } => {
+                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
+                encode_json(
+                    &self
+                        .configs
+                        .listeners
+                        .local_gray_rule_matches(&key, &kind, &expression)
+                        .ok()?,
+                )
+            }
+            PeerQuery::Listened { ip } => encode_json(&self.configs.listeners.handle_listened_query(&ip)),
+            PeerQuery::ClientMetrics(asked) => encode_json(&self.clients.local_metrics(&asked).await),
+            PeerQuery::Observed {} => encode_json(&self.access.observed.rows()),
+            PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest()),
+            PeerQuery::Logins {} => encode_json(&self.access.logins()),
+            PeerQuery::LastLogins { users } => encode_json(&self.access.last_logins(&users)),
+            PeerQuery::Strangers {} => encode_json(&self.access.unlinked_accounts()),
+            PeerQuery::Member {} => encode_json(&self.cluster.local_member_state()),
+            PeerQuery::ClientAddresses {} => encode_json(&self.cluster.client_addresses()),
+            PeerQuery::Trends { day } => encode_json(&self.cluster.trends.points(day)),
+            PeerQuery::Health { instances } => encode_json(&self.naming.health.handle_query(&instances)),
+            PeerQuery::RegistryClient { id } => encode_json(&self.naming.subscribers.local_client(&id)),
+            PeerQuery::EndLogins { logins } => encode_json(&self.access.record_logouts(&logins)),
+            PeerQuery::EndedLogins {} => encode_json(&self.access.logouts()),
+            PeerQuery::DismissLost(service) => {
+                encode_json(&self.naming.subscribers.lost.dismiss(&service.key()))
+            }
+            PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_kept_locally()),
+            PeerQuery::Departed { at_ms, service, ip } => {
+                let service = service.as_ref().map(NamedService::key);
+                encode_json(&self.clients.departures.near_time(at_ms, service.as_ref(), &ip))
+            }
+            PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.of(&hook)),
+            PeerQuery::Troubles {} => encode_json(&local_alerts(
+                &self.access,
+                &self.operation.backups,
+                &self.naming.proxied,
+                &self.node,
+            )),
+            PeerQuery::Clients { part, most } => {
+                encode_json(&self.clients.matching(&part, most.unwrap_or(LISTED_MAX)))
+            }
+            PeerQuery::KeepClients { keep, to } => {
+                encode_json(&self.clients.move_all_but(keep, to.as_deref()).ok()?)
+            }
+            PeerQuery::ImportJob {} => encode_json(&self.migration.imports.local_status()),
+            PeerQuery::CancelImport {} => encode_json(&self.migration.imports.cancel_local()),
+            PeerQuery::Points { at } => encode_json(&self.cluster.digests_at(&at)),
+        };
+        answer.filter(|answer| answer.len() < CALL_REPLY_BYTES_MAX)
+    }
+}

@@ -1,0 +1,474 @@
+//! Peer queries for operator views: which clients are connected to a node, which of them listen to a config or
+//! subscribe to a service, and the load of the node.
+//!
+//! Most information for operators is the same on every node, but connections and their state are known only to their
+//! own node. The node that receives the request therefore queries all other members concurrently, each over a separate
+//! connection to its peer port ([`Call::Ask`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is omitted, and the
+//! response says so if the API allows it.
+//!
+//! Queries and responses are the types below, encoded as JSON. Unknown fields are ignored and unknown queries are
+//! rejected, so nodes of different versions are compatible.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft::Member;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use engine::cluster::{Call, CallReply, Credentials, ExpectedPeer, PeerClient};
+use engine::consensus::Handle;
+use engine::discovery::Discovery;
+use engine::shutdown::Shutdown;
+
+/// Timeout for connecting to a member, and separately for its response. A query that the member forwards to its clients
+/// has a shorter timeout (`grpc`).
+const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// A query to a peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum PeerQuery {
+    /// The load of the node. Returns a [`Load`](super::cluster::nodes::Load).
+    Load {},
+    /// The subscribers of a service. Returns [`SubscriberList`](super::naming::subscribers::SubscriberList).
+    Subscribers {
+        /// ID of the namespace.
+        namespace: String,
+        /// Group of the service.
+        group: String,
+        /// Name of the service.
+        service: String,
+        /// Maximum number of subscribers to return, sorted by address. The total number is returned as well.
+        first: usize,
+    },
+    /// The listeners of a config. Returns a map from addresses to MD5s.
+    Listeners {
+        /// ID of the namespace.
+        namespace: String,
+        /// Group of the config.
+        group: String,
+        /// Data ID of the config.
+        data_id: String,
+    },
+    /// The listeners of a config, and which of them have the latest version. Returns an `Arrival`.
+    Arrival {
+        /// ID of the namespace.
+        namespace: String,
+        /// Group of the config.
+        group: String,
+        /// Data ID of the config.
+        data_id: String,
+        /// MD5s of the latest versions, by gray name. The stable version has an empty name.
+        newest: BTreeMap<String, String>,
+    },
+    /// Notifies the listeners of a config that do not have the latest version again. Returns their number.
+    NotifyLate {
+        /// ID of the namespace.
+        namespace: String,
+        /// Group of the config.
+        group: String,
+        /// Data ID of the config.
+        data_id: String,
+    },
+    /// Statistics of these services. Returns a list of [`Note`](super::naming::notes::Note)s.
+    ServiceNotes(Vec<NamedService>),
+    /// The services and configs that these clients use. Returns [`Links`](super::neighbours::Links).
+    Links(DependencyQuery),
+    /// The clients that would see a gray version of a config. Returns a `Reach`.
+    Reach {
+        /// ID of the namespace.
+        namespace: String,
+        /// Group of the config.
+        group: String,
+        /// Data ID of the config.
+        data_id: String,
+        /// Kind of the rule.
+        kind: String,
+        /// The rule.
+        expression: String,
+    },
+    /// The configs that the clients at an address listen to. Returns a list.
+    Listened {
+        /// The address.
+        ip: String,
+    },
+    /// The metrics that the clients at an address report. Returns a map.
+    ClientMetrics(ClientMetricsRequest),
+    /// Asks the node to keep this number of clients and to redirect the others to another node. Returns the number of
+    /// redirected clients.
+    KeepClients {
+        /// Number of clients to keep.
+        keep: usize,
+        /// `ip:port` of the node for the others. Without it, each client chooses a node.
+        to: Option<String>,
+    },
+    /// Digests of the state after these log entries. Returns [`Points`](super::cluster::agreement::Points).
+    Points {
+        /// Indices of the entries.
+        at: Vec<u64>,
+    },
+    /// The requests that would be rejected if logins were required. Returns a list.
+    Observed {},
+    /// The clients that have sent the most requests. Returns a list.
+    Busiest {},
+    /// Successful and failed logins. Returns a list.
+    Logins {},
+    /// The last logins of these users. Returns a map from users to Unix times in milliseconds.
+    LastLogins {
+        /// Names of the users.
+        users: Vec<String>,
+    },
+    /// External accounts that could not log in because another user has their name. Returns a list.
+    Strangers {},
+    /// The state of the member. Returns a [`MemberState`](super::cluster::members::MemberState).
+    Member {},
+    /// The client-facing addresses of the members. Returns a list.
+    ClientAddresses {},
+    /// The load history of the node. Returns a list of [`Point`](super::cluster::trends::Point)s.
+    Trends {
+        /// If true, the last day, otherwise the last hour.
+        day: bool,
+    },
+    /// Health details of instances. Returns a list of [`HealthReport`](super::naming::health::HealthReport)s in the
+    /// same order.
+    Health {
+        /// The instances.
+        instances: Vec<InstanceName>,
+    },
+    /// The subscriptions of a naming client. Returns a [`NamingClientReport`](super::naming::clients::NamingClientReport), or null
+    /// if the client is not connected to the node.
+    RegistryClient {
+        /// ID of the client.
+        id: String,
+    },
+    /// Records console logouts, each with its session number and the expiry of its last token as Unix time in seconds.
+    /// Returns null.
+    EndLogins {
+        /// The sessions that were logged out.
+        logins: Vec<(u64, u64)>,
+    },
+    /// The console sessions that were logged out. Returns a list as in [`PeerQuery::EndLogins`].
+    EndedLogins {},
+    /// Dismisses a lost service. Returns null.
+    DismissLost(NamedService),
+    /// Removes the instances that the node keeps because their proxy has failed. Returns their number.
+    DropKept {},
+    /// The connections that closed around a given time. Returns a list.
+    Departed {
+        /// The time, as Unix time in milliseconds.
+        at_ms: i64,
+        /// Selects the connections that had registered an instance of this service.
+        service: Option<NamedService>,
+        /// Without a service, selects the connections from this address that listened to configs.
+        ip: String,
+    },
+    /// The deliveries of the node to the webhook with this ID. Returns a list.
+    Deliveries(String),
+    /// Problems that only the node knows about. Returns a set of alerts, for webhooks.
+    Troubles {},
+    /// The running or latest import job of the node. Returns a [`JobStatus`](super::imports::JobStatus), or null.
+    ImportJob {},
+    /// Cancels the running import of the node. Returns whether there was one.
+    CancelImport {},
+    /// The clients that are connected over gRPC. Returns a list.
+    Clients {
+        /// Substring that the client's address, application, version or ID must contain.
+        part: String,
+        /// Maximum number of clients; older nodes do not send it.
+        #[serde(default)]
+        most: Option<usize>,
+    },
+}
+
+/// Identifies a service in a peer query.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct NamedService {
+    /// ID of the namespace.
+    namespace: String,
+    /// Group of the service.
+    group: String,
+    /// Name of the service.
+    service: String,
+}
+
+impl NamedService {
+    pub(super) fn of(service: &ServiceKey) -> NamedService {
+        NamedService {
+            namespace: service.namespace().to_owned(),
+            group: service.group().to_owned(),
+            service: service.name().to_owned(),
+        }
+    }
+
+    pub(super) fn key(&self) -> ServiceKey {
+        ServiceKey::new(&NamespaceId::new(&self.namespace), &self.group, &self.service)
+    }
+}
+
+/// Identifies an instance in a peer query.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct InstanceName {
+    namespace: String,
+    group: String,
+    service: String,
+    ip: String,
+    port: u16,
+    cluster: String,
+}
+
+impl InstanceName {
+    pub(super) fn of(service: &ServiceKey, endpoint: &Endpoint) -> InstanceName {
+        InstanceName {
+            namespace: service.namespace().to_owned(),
+            group: service.group().to_owned(),
+            service: service.name().to_owned(),
+            ip: endpoint.ip.to_string(),
+            port: endpoint.port,
+            cluster: endpoint.cluster.to_string(),
+        }
+    }
+
+    pub(super) fn key(&self) -> (ServiceKey, Endpoint) {
+        let namespace = NamespaceId::new(&self.namespace);
+        (
+            ServiceKey::new(&namespace, &self.group, &self.service),
+            Endpoint::new(&self.ip, self.port, &self.cluster),
+        )
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let texts = [
+            &self.namespace,
+            &self.group,
+            &self.service,
+            &self.ip,
+            &self.cluster,
+        ];
+        100 + texts.iter().map(|text| text.len()).sum::<usize>()
+    }
+}
+
+/// Selects the clients whose dependencies are queried.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct DependencyQuery {
+    /// Connection IDs.
+    pub(super) connections: HashSet<String>,
+    /// Addresses whose clients are all included.
+    pub(super) addresses: HashSet<String>,
+}
+
+/// A request to clients to report their metrics.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientMetricsRequest {
+    /// Address of the clients: the one that they report, or that of the connection.
+    pub ip: String,
+    /// Keys of the queried config (`dataId+group+namespace`), in each spelling that a client may use. If empty, clients
+    /// report only about themselves.
+    pub keys: Vec<String>,
+}
+
+/// Sends queries to the other members.
+#[derive(Clone, Debug)]
+pub struct PeerQuerier {
+    consensus: Handle,
+    /// Knows which members this node is connected to.
+    discovery: Arc<Discovery>,
+    /// Identity and token for calls to other nodes.
+    pub(super) credentials: Credentials,
+    /// Cancels queries at shutdown.
+    stopping: Shutdown,
+}
+
+impl PeerQuerier {
+    /// Queries the members that `consensus` knows. `stopping` cancels pending queries.
+    pub fn new(
+        consensus: Handle,
+        discovery: Arc<Discovery>,
+        credentials: Credentials,
+        stopping: Shutdown,
+    ) -> PeerQuerier {
+        PeerQuerier {
+            consensus,
+            discovery,
+            credentials,
+            stopping,
+        }
+    }
+
+    /// ID of this node.
+    pub(super) fn own_id(&self) -> u64 {
+        self.consensus.status().identity.id.0
+    }
+
+    /// IDs of this node and of the members that it is connected to.
+    pub(super) fn connected(&self) -> BTreeSet<u64> {
+        self.discovery.reachable_members()
+    }
+
+    /// Queries every other member and returns the responses, sorted by ID; `None` for a member that did not respond.
+    pub(super) async fn query<T>(&self, question: &PeerQuery) -> Vec<(Member, Option<T>)>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
+        self.query_selected(question, |_| true).await
+    }
+
+    pub(super) async fn query_one<T>(&self, node: u64, question: &PeerQuery) -> Option<T>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
+        let mut answers = self.query_selected(question, |member| member.id.0 == node).await;
+        answers.pop().and_then(|(_, answer)| answer)
+    }
+
+    /// As [`PeerQuerier::query_selected`], for a thread that may block.
+    pub(super) fn query_blocking<T>(
+        &self,
+        question: &PeerQuery,
+        are_asked: impl Fn(&Member) -> bool,
+    ) -> Vec<(Member, Option<T>)>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
+        tokio::runtime::Handle::current().block_on(self.query_selected(question, are_asked))
+    }
+
+    pub(super) async fn query_selected<T>(
+        &self,
+        question: &PeerQuery,
+        are_asked: impl Fn(&Member) -> bool,
+    ) -> Vec<(Member, Option<T>)>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
+        let Some(question) = encode_json(question) else {
+            return Vec::new();
+        };
+        let status = self.consensus.status();
+        let members = status.raft.configuration.members.values();
+        let others = members.filter(|member| member.id != status.identity.id && are_asked(member));
+        let asked: Vec<_> = others
+            .map(|member| {
+                let (credentials, question) = (self.credentials.clone(), question.clone());
+                let to = member.clone();
+                let answer = async move { query(credentials, &to, question).await };
+                (member.clone(), self.stopping.spawn(answer))
+            })
+            .collect();
+        let mut answers = Vec::with_capacity(asked.len());
+        for (member, answer) in asked {
+            let answer = answer.await.ok().flatten();
+            let read = answer.and_then(|answer| serde_json::from_slice(&answer).ok());
+            if read.is_none() {
+                tracing::info!(
+                    node = member.id.0,
+                    address = member.address,
+                    "member did not respond to a peer query"
+                );
+            }
+            answers.push((member, read));
+        }
+        answers
+    }
+
+    /// Queries only the members that this node is connected to, because unreachable ones would delay the result.
+    pub(super) async fn query_connected<T>(&self, question: &PeerQuery) -> Vec<T>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
+        let connected = self.connected();
+        let answers = self
+            .query_selected(question, |member| connected.contains(&member.id.0))
+            .await;
+        answers.into_iter().filter_map(|(_, answer)| answer).collect()
+    }
+
+    /// Sends a query to the connected members and ignores their responses.
+    pub(super) async fn broadcast(&self, question: &PeerQuery) {
+        let _answers: Vec<()> = self.query_connected(question).await;
+    }
+}
+
+/// Never `None` in practice, since all these types can be serialized.
+pub(super) fn encode_json(value: &impl Serialize) -> Option<Bytes> {
+    serde_json::to_vec(value).ok().map(Bytes::from)
+}
+
+async fn query(credentials: Credentials, member: &Member, question: Bytes) -> Option<Bytes> {
+    match call_member(&credentials, member, &Call::Ask(question), PEER_QUERY_TIMEOUT).await? {
+        CallReply::Answer(answer) => Some(answer),
+        // The member probably runs an older version.
+        _ => None,
+    }
+}
+
+/// Calls a member over a new connection; `None` if it does not respond.
+pub(super) async fn call_member(
+    credentials: &Credentials,
+    member: &Member,
+    call: &Call,
+    within: Duration,
+) -> Option<CallReply> {
+    let target = ExpectedPeer {
+        cluster_id: credentials.identity.cluster_id,
+        node_id: Some(member.id),
+        incarnation: Some(member.incarnation),
+        ..ExpectedPeer::default()
+    };
+    let connected = PeerClient::connect(&member.address, credentials, target, within).await;
+    connected.ok()?.call(call, within).await.ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::service::cluster::nodes::Load;
+
+    #[test]
+    fn queries_round_trip_and_unknown_ones_are_rejected() {
+        for question in [
+            PeerQuery::Load {},
+            PeerQuery::Subscribers {
+                namespace: String::new(),
+                group: "g".to_owned(),
+                service: "s".to_owned(),
+                first: 7,
+            },
+            PeerQuery::Listeners {
+                namespace: "dev".to_owned(),
+                group: "g".to_owned(),
+                data_id: "d".to_owned(),
+            },
+            PeerQuery::Reach {
+                namespace: "dev".to_owned(),
+                group: "g".to_owned(),
+                data_id: "d".to_owned(),
+                kind: "tag".to_owned(),
+                expression: "canary".to_owned(),
+            },
+            PeerQuery::Listened {
+                ip: "10.0.0.1".to_owned(),
+            },
+            PeerQuery::KeepClients {
+                keep: 1,
+                to: Some("10.0.0.1:8848".to_owned()),
+            },
+            PeerQuery::Points { at: vec![64, 70] },
+        ] {
+            let bytes = encode_json(&question).expect("JSON");
+            assert_eq!(serde_json::from_slice::<PeerQuery>(&bytes).ok(), Some(question));
+        }
+        assert!(serde_json::from_slice::<PeerQuery>(br#"{"future":{}}"#).is_err());
+        let more = br#"{"address":"a:1","clients":2,"newer":true}"#;
+        let load: Load = serde_json::from_slice(more).expect("what is known of it");
+        assert_eq!((load.address.as_str(), load.clients), ("a:1", 2));
+    }
+}

@@ -1,0 +1,129 @@
+//! Rate-limits the messages to each receiver.
+//!
+//! Chat services count messages per bot, and block a bot that gets too many. All hooks of one bot therefore share its
+//! limit.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use http::Uri;
+use tokio::time::Instant;
+
+use super::format::Format;
+use super::hook::Hook;
+
+/// The rate limit window.
+const RATE_WINDOW: Duration = Duration::from_mins(1);
+
+/// Recent messages of this node, by receiver. Idle receivers are evicted.
+#[derive(Default)]
+pub(super) struct WebhookRateLimiter(Mutex<HashMap<String, ReceiverWindow>>);
+
+#[derive(Default)]
+struct ReceiverWindow {
+    /// Times of the latest messages within [`RATE_WINDOW`], at most as many as the limit allows.
+    times: VecDeque<Instant>,
+    /// Earliest time of the next message, as requested by the bot.
+    not_before: Option<Instant>,
+}
+
+impl std::fmt::Debug for WebhookRateLimiter {
+    /// Omits the keys, which contain tokens.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Pace")
+    }
+}
+
+impl WebhookRateLimiter {
+    /// Counts a message if the rate limit allows it. Returns false if it must wait.
+    pub(super) fn admit(&self, hook: &Hook, now: Instant) -> bool {
+        let mut all = self.recent(now);
+        let sent = all.entry(receiver_key(hook)).or_default();
+        let is_free = sent.not_before.is_none() && sent.times.len() < hook.form.per_minute();
+        sent.times.extend(is_free.then_some(now));
+        is_free
+    }
+
+    /// Counts a test message, which is exempt from the limit.
+    pub(super) fn count(&self, hook: &Hook, now: Instant) {
+        let mut all = self.recent(now);
+        let times = &mut all.entry(receiver_key(hook)).or_default().times;
+        if times.len() >= hook.form.per_minute() {
+            times.pop_front();
+        }
+        times.push_back(now);
+    }
+
+    /// Pauses all hooks of a bot. Other receivers have no shared limit.
+    pub(super) fn pause(&self, hook: &Hook, now: Instant, pause: Duration) {
+        if hook.form != Format::Plain {
+            self.recent(now).entry(receiver_key(hook)).or_default().not_before = Some(now + pause);
+        }
+    }
+
+    fn recent(&self, now: Instant) -> MutexGuard<'_, HashMap<String, ReceiverWindow>> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|_, sent| {
+            sent.times.retain(|time| now < *time + RATE_WINDOW);
+            sent.not_before.take_if(|time| *time <= now);
+            !sent.times.is_empty() || sent.not_before.is_some()
+        });
+        all
+    }
+}
+
+/// The rate limit key of a receiver. DingTalk and WeCom identify a bot by a query parameter, Feishu and Slack by the
+/// path.
+fn receiver_key(hook: &Hook) -> String {
+    if hook.form == Format::Plain {
+        return hook.id.clone();
+    }
+    let uri: Uri = hook.url.parse().unwrap_or_default();
+    let query = uri.query().unwrap_or_default();
+    let token = query
+        .split('&')
+        .find(|pair| pair.starts_with("access_token=") || pair.starts_with("key="));
+    let host = uri.host().unwrap_or_default().to_ascii_lowercase();
+    let port = uri.port_u16().filter(|port| !matches!(port, 80 | 443));
+    format!(
+        "{host} {port:?} {} {}",
+        uri.path().trim_end_matches('/'),
+        token.unwrap_or(query)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn robot(id: &str, url: &str) -> Hook {
+        Hook {
+            id: id.to_owned(),
+            url: url.to_owned(),
+            form: Format::DingTalk,
+            ..Hook::default()
+        }
+    }
+
+    #[test]
+    fn hooks_of_one_bot_share_rate_limit_and_pauses() {
+        let one = robot("1", "https://chat.example/send?access_token=a");
+        let same = robot("2", "https://Chat.example:443/send?x=1&access_token=a");
+        let other = robot("3", "https://chat.example/send?access_token=b");
+        let (pace, now) = (WebhookRateLimiter::default(), engine::clock::now());
+        pace.count(&one, now);
+        let admitted = [&one, &same]
+            .repeat(20)
+            .into_iter()
+            .filter(|hook| pace.admit(hook, now));
+        assert_eq!(admitted.count(), 14);
+        assert!(pace.admit(&other, now));
+        assert!(pace.admit(&same, now + RATE_WINDOW));
+
+        pace.pause(&one, now + RATE_WINDOW, 2 * RATE_WINDOW);
+        assert!(!pace.admit(&same, now + 2 * RATE_WINDOW));
+        assert!(pace.admit(&same, now + 3 * RATE_WINDOW));
+        assert_eq!(pace.recent(now + 4 * RATE_WINDOW).len(), 0);
+    }
+}

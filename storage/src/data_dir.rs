@@ -1,0 +1,409 @@
+//! The data directory before it is opened: its owner and its initialization.
+//!
+//! A data directory is initialized in three durable steps: first the mark, which identifies the node, then `wal/` and
+//! `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes or restarts the
+//! initialization. It only quarantines files that contain no data.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use raft::{
+    Boot, Checksum, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogBase, NodeId,
+    Term,
+};
+
+use crate::dir::{self, DataDirLock, FORMAT_VERSION, Format, Paths};
+use crate::error::{OpenError, StorageError};
+use crate::fault::{FailPoint, Faults};
+use crate::hard_state::{BaseRecord, HardStateRecord};
+use crate::journal;
+use crate::log::{Wal, WalChange, base_of};
+use crate::mark::{Mark, MarkFile, Slots};
+use crate::open::{self, OpenMode};
+use crate::space::{DiskBudget, statvfs};
+use crate::table::{Tables, TablesContext};
+use crate::{ClusterId, OpenedStorage, Options, codec, membership};
+
+/// Initial contents of a data directory.
+#[derive(Default)]
+pub(crate) struct InitialContents {
+    /// First entry of a new cluster.
+    pub(crate) first: Option<Entry>,
+    /// The entry before the beginning of the log.
+    pub(crate) base: BaseRecord,
+}
+
+impl InitialContents {
+    /// Last entry that is initially synced and committed.
+    fn last(&self) -> LogBase {
+        self.first.as_ref().map_or(self.base.base, base_of)
+    }
+}
+
+/// A locked data directory.
+#[derive(Debug)]
+pub struct DataDir {
+    pub(crate) paths: Paths,
+    pub(crate) lock: Arc<DataDirLock>,
+    pub(crate) faults: Faults,
+    /// `None` if the file is missing, or if it is corrupt and the mark can replace it.
+    pub(crate) format: Option<Format>,
+    pub(crate) slots: Slots,
+}
+
+/// Initialization stage of a data directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InitStage {
+    /// The directory is empty. The node must decide whether to bootstrap a cluster or to join one.
+    Empty,
+    /// The identity of the node is recorded. [`DataDir::finish`] completes the initialization.
+    Begun {
+        /// ID of the node.
+        node_id: NodeId,
+        /// The random incarnation of the node.
+        incarnation: Incarnation,
+        /// ID of the cluster; `None` if a joining node does not know it yet.
+        cluster_id: Option<ClusterId>,
+    },
+    /// The directory is initialized and can be opened with [`DataDir::start`].
+    Formed,
+}
+
+impl DataDir {
+    /// Locks the directory, creates it if it does not exist, and determines its stage. Changes nothing else.
+    ///
+    /// # Errors
+    /// The directory is in use or unreadable, belongs to r-nacos or to a newer version, or contains unknown data. Each
+    /// message says what to do.
+    pub fn open(dir: impl AsRef<Path>) -> Result<DataDir, OpenError> {
+        DataDir::open_with(dir, Faults::default())
+    }
+
+    /// Like [`DataDir::open`], with failures injected by a test.
+    ///
+    /// # Errors
+    /// As [`DataDir::open`].
+    pub fn open_with(dir: impl AsRef<Path>, faults: Faults) -> Result<DataDir, OpenError> {
+        let paths = Paths {
+            root: dir.as_ref().to_owned(),
+        };
+        dir::create_directory_durably(&paths.root).map_err(|error| match error {
+            StorageError::File { what, path, source } => OpenError::io(what, path, source),
+            other => other.into(),
+        })?;
+        dir::reject_foreign_files(&paths)?;
+        let lock = DataDirLock::take(&paths)?;
+        DataDir::locked(paths, lock, faults)
+    }
+
+    /// Like [`DataDir::open`], for read-only access. Works on volumes that are mounted read-only.
+    ///
+    /// # Errors
+    /// As [`DataDir::open`]. A missing directory is not created.
+    pub(crate) fn open_read_only(dir: impl AsRef<Path>) -> Result<DataDir, OpenError> {
+        let paths = Paths {
+            root: dir.as_ref().to_owned(),
+        };
+        dir::reject_foreign_files(&paths)?;
+        let lock = DataDirLock::take_read_only(&paths)?;
+        DataDir::locked(paths, lock, Faults::default())
+    }
+
+    fn locked(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
+        if dir::exists(&paths.restoring())? {
+            return Err(OpenError::RestoreUnfinished { folder: paths.root });
+        }
+        DataDir::read(paths, lock, faults)
+    }
+
+    /// Determines the owner of the directory from its files.
+    pub(crate) fn read(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
+        let slots = Slots::read(&paths.mark())?;
+        let has_started = matches!(slots, Slots::Read { mark, .. } if mark.boot.0 > 0);
+        let format = match Format::load(&paths) {
+            Err(OpenError::FormatDamaged { .. }) if has_started => None,
+            loaded => loaded?,
+        };
+        Ok(DataDir {
+            paths,
+            lock: Arc::new(lock),
+            faults,
+            format,
+            slots,
+        })
+    }
+
+    /// Returns the initialization stage of the directory.
+    ///
+    /// # Errors
+    /// [`OpenError::UnknownData`] if there is data, but neither a FORMAT file nor a mark.
+    pub fn stage(&self) -> Result<InitStage, OpenError> {
+        if self.format.is_some() {
+            return Ok(InitStage::Formed);
+        }
+        match self.slots {
+            Slots::Read { mark, .. } if mark.boot.0 > 0 => Ok(InitStage::Formed),
+            Slots::Read { mark, .. } => Ok(InitStage::Begun {
+                node_id: mark.node_id,
+                incarnation: mark.incarnation,
+                cluster_id: mark.cluster_id,
+            }),
+            Slots::Missing | Slots::Lost => {
+                self.reject_existing_data()?;
+                Ok(InitStage::Empty)
+            }
+        }
+    }
+
+    /// Durably records the identity of this node. The directory must be empty. Remains of an interrupted initialization
+    /// are quarantined.
+    ///
+    /// # Errors
+    /// The directory is in another stage, or the disk failed.
+    pub fn begin(
+        &mut self,
+        node_id: NodeId,
+        incarnation: Incarnation,
+        cluster_id: Option<ClusterId>,
+    ) -> Result<(), OpenError> {
+        if self.stage()? != InitStage::Empty {
+            return Err(self.wrong_stage("empty"));
+        }
+        for leftover in [self.paths.wal(), self.paths.state(), self.paths.mark()] {
+            dir::move_to_quarantine(&self.paths, &leftover)?;
+        }
+        let mark = Mark {
+            cluster_id,
+            node_id,
+            incarnation,
+            ..Mark::default()
+        };
+        MarkFile::create(&self.paths.mark(), mark, &self.faults)?;
+        self.slots = Slots::read(&self.paths.mark())?;
+        self.fault(FailPoint::FormationMark)
+    }
+
+    /// Creates `wal/`, `state/` and finally the FORMAT file. A bootstrap node provides the first membership, which
+    /// becomes entry 1 of term 1. A joining node provides none and starts with an empty log.
+    ///
+    /// # Errors
+    /// The directory is in another stage or contains unexpected data, or the disk failed.
+    pub fn finish(
+        &mut self,
+        cluster_id: ClusterId,
+        founding: Option<&Configuration>,
+    ) -> Result<(), OpenError> {
+        let beginning = InitialContents {
+            first: founding.map(bootstrap_entry),
+            ..InitialContents::default()
+        };
+        let memberships = founding.map(|configuration| (Index(1), configuration.clone()));
+        self.complete(cluster_id, &beginning, memberships.as_slice(), |_| Ok(()))
+    }
+
+    /// Like [`DataDir::finish`], for any initial contents. `fill` writes the initial rows of the state tables.
+    pub(crate) fn complete(
+        &mut self,
+        cluster_id: ClusterId,
+        beginning: &InitialContents,
+        memberships: &[(Index, Configuration)],
+        fill: impl FnOnce(&Tables) -> Result<(), StorageError>,
+    ) -> Result<(), OpenError> {
+        let InitStage::Begun {
+            node_id, incarnation, ..
+        } = self.stage()?
+        else {
+            return Err(self.wrong_stage("begun"));
+        };
+        self.reject_existing_data()?;
+        for leftover in [self.paths.wal(), self.paths.state()] {
+            dir::move_to_quarantine(&self.paths, &leftover)?;
+        }
+        self.create_wal(beginning)?;
+        self.fault(FailPoint::FormationWal)?;
+        let room = Arc::new(DiskBudget::new(statvfs(&self.paths.root), None));
+        let tables = Tables::open(&self.context(room))?;
+        if let Some(tables) = tables {
+            fill(&tables)?;
+        }
+        dir::create_directory_durably(&self.paths.snapshots())?;
+        dir::sync_directory(&self.paths.root)?;
+        self.fault(FailPoint::FormationState)?;
+        membership::store(&self.paths.members(), memberships, &self.faults)?;
+        let Slots::Read { mark, sequence, .. } = self.slots else {
+            return Err(self.wrong_stage("begun"));
+        };
+        let mut file = MarkFile::open(&self.paths.mark(), mark, sequence, &self.faults)?;
+        let synced = beginning.last();
+        let cluster_id_known = Some(cluster_id);
+        file.write_both(Mark {
+            cluster_id: cluster_id_known,
+            term: synced.id.term,
+            synced,
+            ..mark
+        })?;
+        let format = Format {
+            version: FORMAT_VERSION,
+            cluster_id,
+            node_id,
+            incarnation,
+        };
+        format.store(&self.paths, &self.faults)?;
+        self.format = Some(format);
+        self.slots = Slots::read(&self.paths.mark())?;
+        Ok(())
+    }
+
+    /// Opens an initialized directory: runs all checks, performs crash recovery, and starts a new boot.
+    ///
+    /// # Errors
+    /// See [`OpenError`]; each message says what to do.
+    pub fn start(self, options: Options) -> Result<OpenedStorage, OpenError> {
+        open::open(self, options, OpenMode::Normal)
+    }
+
+    /// Called when other nodes have seen a later boot of this node, with the number `seen`. The directory is then an
+    /// older copy, and is missing everything that was acknowledged after the copy was taken. Durably marks the node as
+    /// suspect, and ensures that the next startup gets an unused boot number.
+    ///
+    /// # Errors
+    /// The directory has no readable mark, or the disk failed.
+    pub fn mark_old_copy(self, seen: Boot) -> Result<(), OpenError> {
+        let Slots::Read { mark, sequence, .. } = self.slots else {
+            return Err(OpenError::MarkLost {
+                folder: self.paths.root,
+            });
+        };
+        let boot = mark.boot.max(seen);
+        let mut file = MarkFile::open(&self.paths.mark(), mark, sequence, &self.faults)?;
+        file.write_both(Mark {
+            boot,
+            suspicion: Some(Boot(boot.0 + 1)),
+            is_old_copy: true,
+            ..mark
+        })?;
+        Ok(())
+    }
+
+    /// The identity in the mark, or in the FORMAT file if there is no readable mark.
+    pub fn identity(&self) -> Option<(NodeId, Incarnation, Option<ClusterId>)> {
+        match (self.slots, self.format) {
+            (Slots::Read { mark, .. }, _) => Some((mark.node_id, mark.incarnation, mark.cluster_id)),
+            (_, Some(format)) => Some((format.node_id, format.incarnation, Some(format.cluster_id))),
+            _ => None,
+        }
+    }
+
+    /// Creates the context for the state tables of this directory.
+    pub(crate) fn context(&self, room: Arc<DiskBudget>) -> TablesContext {
+        TablesContext {
+            paths: self.paths.clone(),
+            room,
+            faults: self.faults.clone(),
+            lock: Arc::clone(&self.lock),
+        }
+    }
+
+    /// Creates the log. It always contains a hard state and a base, so if either is missing later, the log is corrupt.
+    fn create_wal(&self, beginning: &InitialContents) -> Result<(), StorageError> {
+        let wal = Wal::open(&self.paths.wal(), &self.lock, false)?;
+        let EntryId { term, index: commit } = beginning.last().id;
+        let hard_state = HardState {
+            term,
+            vote: None,
+            commit,
+        };
+        wal.commit(&WalChange {
+            entries: beginning.first.clone().into_iter().collect(),
+            removed: Vec::new(),
+            hard: Some(HardStateRecord {
+                hard_state,
+                ..HardStateRecord::default()
+            }),
+            base: Some(beginning.base.clone()),
+        })
+    }
+
+    /// Rejects `wal/` and `state/` if they contain more than an interrupted initialization can leave behind.
+    fn reject_existing_data(&self) -> Result<(), OpenError> {
+        match describe_existing_data(&self.paths)? {
+            Some(what) => Err(OpenError::UnknownData {
+                folder: self.paths.root.clone(),
+                what,
+            }),
+            None => Ok(()),
+        }
+    }
+
+    fn wrong_stage(&self, needed: &'static str) -> OpenError {
+        let found = match self.stage() {
+            Ok(InitStage::Empty) => "empty",
+            Ok(InitStage::Begun { .. }) => "begun",
+            Ok(InitStage::Formed) | Err(_) => "formed",
+        };
+        OpenError::WrongStage {
+            folder: self.paths.root.clone(),
+            found,
+            needed,
+        }
+    }
+
+    fn fault(&self, point: FailPoint) -> Result<(), OpenError> {
+        self.faults
+            .at(point)
+            .map_err(|source| OpenError::io("cannot initialize", &self.paths.root, source))
+    }
+}
+
+/// The first entry of a new cluster.
+fn bootstrap_entry(configuration: &Configuration) -> Entry {
+    let id = EntryId {
+        term: Term(1),
+        index: Index(1),
+    };
+    Entry::seal(id, EntryKind::Configuration, configuration.encode(), Checksum(0))
+}
+
+/// Describes any data in the directory that cannot come from an interrupted initialization.
+pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, StorageError> {
+    for (folder, name) in [(paths.wal(), "wal"), (paths.state(), "state")] {
+        if has_tables(&folder)? {
+            return Ok(Some(format!("{name}/ has table files")));
+        }
+        for (_, journal) in journal::journals(&folder)? {
+            let content = journal::read_content(&journal)?;
+            let mut more = false;
+            let scan = journal::scan_items(&content, &mut |item| {
+                more |= name == "state" || !is_initial_log_item(&item);
+            });
+            // A crash during initialization can leave one corrupt batch, but nothing after it.
+            if more || scan.bad.is_some_and(|bad| bad.batches_after > 0) {
+                return Ok(Some(format!("{name}/ has entries")));
+            }
+        }
+    }
+    let snapshots = !dir::list(&paths.snapshots())?.is_empty();
+    Ok(snapshots.then(|| "snapshots/ has files".to_owned()))
+}
+
+/// Returns whether [`DataDir::finish`] writes this item into a new log.
+fn is_initial_log_item(item: &journal::Item<'_>) -> bool {
+    match <[u8; 8]>::try_from(item.key).map(u64::from_be_bytes) {
+        Ok(index) => {
+            let entry = codec::decode_slice(item.value);
+            index == 1 && entry.is_ok_and(|(entry, _)| entry.kind == EntryKind::Configuration)
+        }
+        Err(_) => true,
+    }
+}
+
+/// Returns whether any keyspace except fjall's internal one (number 0) has a table file.
+pub(crate) fn has_tables(database: &Path) -> Result<bool, StorageError> {
+    for keyspace in dir::list(&database.join("keyspaces"))? {
+        let is_ours = dir::file_number(&keyspace).is_some_and(|number| number > 0);
+        if is_ours && dir::is_directory(&keyspace)? && !dir::list(&keyspace.join("tables"))?.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

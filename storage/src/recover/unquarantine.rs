@@ -1,0 +1,183 @@
+//! `rnacos recover put-back`: restores a quarantined log and state from `aside/`.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use raft::Boot;
+
+use super::{RecoveryReport, report};
+use crate::data_dir::DataDir;
+use crate::database::DatabaseScan;
+use crate::dir::{self, Paths};
+use crate::error::{OpenError, StorageError};
+use crate::journal::Database;
+use crate::mark::{Mark, MarkFile, Slots};
+use crate::open::{self, OpenMode};
+use crate::{StateLayout, membership};
+
+/// The directories that can be restored, by their names in the data directory.
+const RESTORABLE_DIRS: [&str; 2] = ["wal", "state"];
+
+/// Result of [`unquarantine`].
+#[derive(Clone, Debug)]
+pub struct UnquarantineReport {
+    /// Previous and new path of each directory that was moved.
+    pub moves: Vec<(PathBuf, PathBuf)>,
+    /// State of the data directory after the operation.
+    pub recovery: RecoveryReport,
+    /// Whether a leader must confirm that this node has caught up before it counts towards a quorum again.
+    pub is_suspect: bool,
+    /// Whether the log predates this node's re-initialization, so that the node is not a voter in it.
+    pub is_stranger: bool,
+}
+
+/// Restores the newest log and the newest state among the `wanted` names in `aside/`, or among all names if `wanted` is
+/// empty. The current log and state are quarantined in exchange. A cluster member is suspect afterwards, because it may
+/// have acknowledged later entries.
+///
+/// # Errors
+/// The directory is in use or has no readable mark, or the log or state in `aside/` is missing or corrupt. Nothing is
+/// changed in that case.
+pub fn unquarantine(
+    dir: impl AsRef<Path>,
+    wanted: &[String],
+    layout: StateLayout,
+) -> Result<UnquarantineReport, OpenError> {
+    let folder = DataDir::open(dir)?;
+    let paths = folder.paths.clone();
+    let chosen = select_quarantined(&paths, wanted)?;
+    for (source, place) in &chosen {
+        let database = if *place == paths.wal() {
+            Database::Wal
+        } else {
+            Database::State
+        };
+        reject_if_corrupt(source, database, !wanted.is_empty())?;
+    }
+    let Slots::Read { mark, sequence, .. } = folder.slots else {
+        return Err(OpenError::MarkLost { folder: paths.root });
+    };
+    MarkFile::open(&paths.mark(), mark, sequence, &folder.faults)?.write_both(Mark {
+        suspicion: Some(Boot(mark.boot.0 + 1)),
+        is_old_copy: false,
+        ..mark
+    })?;
+    // Snapshots belong to the current log.
+    let mut present = dir::list(&paths.snapshots())?;
+    present.extend(chosen.iter().map(|(_, place)| place.clone()));
+    let mut moves = Vec::new();
+    for path in present {
+        moves.extend(dir::move_to_quarantine(&paths, &path)?.map(|moved| (path, moved)));
+    }
+    for (source, place) in chosen {
+        let note = source.join(super::quarantine::LAST_ENTRY_FILE);
+        if dir::exists(&note)? {
+            dir::remove(&note)?;
+        }
+        dir::rename(&source, &place)?;
+        moves.push((source, place));
+    }
+    dir::sync_directory(&paths.quarantine_dir())?;
+    dir::sync_directory(&paths.root)?;
+    drop(folder);
+    let memberships = membership::load(&paths.members())?.unwrap_or_default();
+    let is_lone = membership::is_only_voter(&memberships, mark.node_id);
+    let mode = if is_lone {
+        OpenMode::AcceptLoss
+    } else {
+        OpenMode::Normal
+    };
+    let opened = open::open(DataDir::open(&paths.root)?, super::options(layout), mode)?;
+    let (node, newest) = (opened.identity, opened.recovered.configurations.last());
+    let listed = newest.and_then(|(_, configuration)| configuration.members.get(&node.id));
+    Ok(UnquarantineReport {
+        is_stranger: listed.is_some_and(|member| member.incarnation != node.incarnation),
+        moves,
+        recovery: report(&opened, Some(mark.synced.id.index)),
+        is_suspect: opened.recovered.suspicion.is_some(),
+    })
+}
+
+/// Most quarantined data is in fact corrupt. A database that can at least be opened is accepted if the operator named
+/// it explicitly.
+fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
+    let survey = DatabaseScan::with_quick_checks(source, database)?;
+    let (damage, hint) = match survey.damage.is_empty() {
+        false => (survey.damage, "the database cannot be opened"),
+        true if is_named => return Ok(()),
+        true => (survey.verify()?, "specify it by name to restore it anyway"),
+    };
+    match damage.is_empty() {
+        true => Ok(()),
+        false => Err(OpenError::AsideDamaged {
+            reason: damage.join("; "),
+            hint,
+        }),
+    }
+}
+
+/// Selects the directories in `aside/` to restore, each with its destination.
+fn select_quarantined(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, OpenError> {
+    let lacks = |what: String| OpenError::NotAside {
+        folder: paths.quarantine_dir(),
+        what,
+    };
+    let kind_of = |name: &str| {
+        RESTORABLE_DIRS
+            .into_iter()
+            .find(|kind| name.split_once('-').is_some_and(|it| it.1 == *kind))
+    };
+    let names = quarantined_names(paths)?;
+    if let Some(unknown) = wanted
+        .iter()
+        .find(|name| !names.contains(name) || kind_of(name).is_none())
+    {
+        return Err(lacks(format!("log or state named {unknown}")));
+    }
+    let candidates = if wanted.is_empty() { &names } else { wanted };
+    let newest = |kind| {
+        let name = candidates
+            .iter()
+            .filter(|name| kind_of(name) == Some(kind))
+            .max()?;
+        Some((paths.quarantine_dir().join(name), paths.root.join(kind)))
+    };
+    let chosen: Vec<_> = RESTORABLE_DIRS.into_iter().filter_map(newest).collect();
+    if chosen.is_empty() {
+        return Err(lacks("log or state".to_owned()));
+    }
+    Ok(chosen)
+}
+
+/// The names in `aside/`, oldest first.
+pub(super) fn quarantined_names(paths: &Paths) -> Result<Vec<String>, StorageError> {
+    let listed = dir::list(&paths.quarantine_dir())?;
+    let names = listed.iter().filter_map(|path| path.file_name());
+    let mut names: Vec<String> = names.map(|name| name.to_string_lossy().into_owned()).collect();
+    names.sort_unstable();
+    Ok(names)
+}
+
+impl fmt::Display for UnquarantineReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (from, to) in &self.moves {
+            writeln!(f, "moved {} to {}", from.display(), to.display())?;
+        }
+        write!(f, "{}", self.recovery)?;
+        if self.is_stranger {
+            write!(
+                f,
+                "\nthis log belongs to an earlier incarnation of the node, so the node is not a voter in it; run \
+                 `rnacos recover force-single` before you start the node"
+            )?;
+        } else if self.is_suspect {
+            write!(
+                f,
+                "\nthis node counts toward a quorum again once it has caught up with a leader; if too few other \
+                 members can vote to elect one, restore their quarantined data too, and run `rnacos recover \
+                 accept-loss` on each of them"
+            )?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,410 @@
+//! The write buffer: applied rows that are not stored in fjall yet.
+//!
+//! A single owner writes commits to a write buffer until the buffer is sealed. After that it is read-only, and it is
+//! dropped once its rows are stored. Rows are only appended, and their values stay in the allocation of their commit.
+//! So a view is just the number of rows that existed when it was opened. Of several rows with the same key, only the
+//! newest is stored.
+
+#![expect(
+    clippy::indexing_slicing,
+    reason = "numbers and places are made here, never read from a disk, and nothing is removed"
+)]
+
+use std::collections::{BTreeSet, HashMap};
+use std::hash::BuildHasher;
+use std::ops::Bound;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use bytes::Bytes;
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
+
+use crate::changes::{Changes, RowRanges};
+use crate::secret_hash::SecretHash;
+
+/// Approximate memory for a row besides its key and value.
+const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
+
+/// Size counted for each commit, so that commits without rows are eventually stored too. The log is retained until
+/// then.
+const COMMIT_OVERHEAD_BYTES: usize = 64;
+
+/// Overwritten rows are not stored, but stay in memory. Including them, a write buffer may use this multiple of its
+/// nominal size.
+const MEMORY_FACTOR: usize = 2;
+
+/// Sentinel row count that means all rows.
+const ALL: usize = usize::MAX;
+
+/// A key and its new value; `None` for a removed row.
+pub(crate) type RowChange = (Bytes, Option<Bytes>);
+
+/// A range of complete keys from `start` (inclusive) to `end` (exclusive). If there is an end, all keys are in the
+/// table of `start`.
+#[derive(Clone, Debug)]
+pub(crate) struct KeyRange {
+    pub(crate) start: Bytes,
+    pub(crate) end: Option<Bytes>,
+}
+
+/// A write buffer with the rows of consecutive commits.
+#[derive(Debug, Default)]
+pub(crate) struct WriteBuffer {
+    rows: RwLock<Rows>,
+}
+
+#[derive(Debug, Default)]
+struct Rows {
+    /// Rows in write order. The position of a row is its *number*.
+    rows: Vec<Row>,
+    /// The bytes of all distinct keys, concatenated.
+    keys: Vec<u8>,
+    /// The values of each commit.
+    values: Vec<Bytes>,
+    /// Number of the newest row of each key. A hash table, because nearly all rows are only written and looked up.
+    newest: HashTable<usize>,
+    hasher: SecretHash,
+    /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
+    ordered: HashMap<u8, BTreeSet<Bytes>>,
+    /// Size of the newest rows.
+    bytes: usize,
+    /// Size of the overwritten rows.
+    replaced_bytes: usize,
+}
+
+#[derive(Clone, Debug)]
+struct Row {
+    places: RowRanges,
+    /// Index of the commit whose buffer contains the value.
+    commit: usize,
+    /// Number of the row that this one has replaced; [`ALL`] for none.
+    older: usize,
+    /// Number of the row that has replaced this one; [`ALL`] for none.
+    newer: usize,
+}
+
+impl Row {
+    fn key<'a>(&self, keys: &'a [u8]) -> &'a [u8] {
+        &keys[self.places.key.clone()]
+    }
+
+    fn value(&self, values: &[Bytes]) -> Option<Bytes> {
+        let place = self.places.value.clone()?;
+        Some(values[self.commit].slice(place))
+    }
+}
+
+impl Rows {
+    /// Appends a row whose value is in the newest buffer.
+    fn push(&mut self, key: &[u8], mut places: RowRanges) {
+        let Rows {
+            rows, keys, hasher, ..
+        } = self;
+        let number = rows.len();
+        let entry = self.newest.entry(
+            hasher.hash_one(key),
+            |known| rows[*known].key(keys) == key,
+            |known| hasher.hash_one(rows[*known].key(keys)),
+        );
+        self.bytes += places.value_bytes();
+        let older = match entry {
+            Entry::Occupied(mut slot) => {
+                let older = std::mem::replace(slot.get_mut(), number);
+                let replaced = &mut rows[older];
+                replaced.newer = number;
+                places.key = replaced.places.key.clone();
+                self.bytes -= replaced.places.value_bytes();
+                self.replaced_bytes += replaced.places.value_bytes() + ROW_OVERHEAD_BYTES;
+                older
+            }
+            Entry::Vacant(slot) => {
+                slot.insert(number);
+                places.key = keys.len()..keys.len() + key.len();
+                keys.extend_from_slice(key);
+                self.bytes += key.len() + ROW_OVERHEAD_BYTES;
+                if let Some(ordered) = key.first().and_then(|table| self.ordered.get_mut(table)) {
+                    ordered.insert(Bytes::copy_from_slice(key));
+                }
+                ALL
+            }
+        };
+        rows.push(Row {
+            places,
+            commit: self.values.len() - 1,
+            older,
+            newer: ALL,
+        });
+    }
+
+    /// The change of a key among the first `count` rows.
+    fn get(&self, key: &[u8], count: usize) -> Option<Option<Bytes>> {
+        let has_key = |known: &usize| self.rows[*known].key(&self.keys) == key;
+        let mut number = *self.newest.find(self.hasher.hash_one(key), has_key)?;
+        while number >= count {
+            number = self.rows.get(number)?.older;
+        }
+        Some(self.rows[number].value(&self.values))
+    }
+
+    /// The changes within a key range of a scanned table, among the first `count` rows.
+    fn in_range(&self, keys: &BTreeSet<Bytes>, start: &[u8], end: &[u8], count: usize) -> Vec<RowChange> {
+        keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded))
+            .take_while(|key| key.as_ref() < end)
+            .filter_map(|key| Some((key.clone(), self.get(key, count)?)))
+            .collect()
+    }
+}
+
+impl WriteBuffer {
+    /// Creates an empty write buffer with capacity for as many rows as this one has, because the next one usually gets
+    /// about as many.
+    pub(crate) fn next(&self) -> WriteBuffer {
+        let full = self.read();
+        let with_spare = |len: usize| len + len / 8;
+        WriteBuffer {
+            rows: RwLock::new(Rows {
+                rows: Vec::with_capacity(with_spare(full.rows.len())),
+                keys: Vec::with_capacity(with_spare(full.keys.len())),
+                newest: HashTable::with_capacity(with_spare(full.newest.len())),
+                ..Rows::default()
+            }),
+        }
+    }
+
+    /// Writes the rows of a commit. If several have the same key, the last one wins.
+    ///
+    /// Returns the fill level of the write buffer: its size, or a fraction of its memory use if that is larger.
+    pub(crate) fn put(&self, mut changes: Changes) -> usize {
+        changes.values.shrink_to_fit();
+        let mut rows = self.write();
+        rows.values.push(changes.values.into());
+        for places in changes.rows {
+            rows.push(&changes.keys[places.key.clone()], places);
+        }
+        rows.bytes += COMMIT_OVERHEAD_BYTES;
+        rows.bytes.max((rows.bytes + rows.replaced_bytes) / MEMORY_FACTOR)
+    }
+
+    /// Total size of the rows that would be stored, including their overhead in memory.
+    pub(crate) fn bytes(&self) -> usize {
+        self.read().bytes
+    }
+
+    /// The change of a key: `None` for no change, `Some(None)` for a removed row.
+    pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
+        self.read().get(key, ALL)
+    }
+
+    /// The changes of the keys in a range, ascending.
+    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+        self.in_range_among(range, ALL)
+    }
+
+    /// Returns up to `most` random keys, and the total number of keys.
+    pub(crate) fn sample(&self, most: usize) -> (Vec<Bytes>, usize) {
+        let rows = self.read();
+        let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
+        // The hash function is randomly seeded, so the iteration order is independent of the keys.
+        (
+            rows.newest.iter().take(most).map(key).collect(),
+            rows.newest.len(),
+        )
+    }
+
+    /// All changes, ascending.
+    pub(crate) fn all(&self) -> impl Iterator<Item = RowChange> + use<> {
+        self.all_among(ALL)
+    }
+
+    fn in_range_among(&self, KeyRange { start, end }: &KeyRange, count: usize) -> Vec<RowChange> {
+        let (Some(&table), Some(end)) = (start.first(), end) else {
+            return self.all_among(count).filter(|(key, _)| key >= start).collect();
+        };
+        let rows = self.read();
+        if let Some(keys) = rows.ordered.get(&table) {
+            return rows.in_range(keys, start, end, count);
+        }
+        drop(rows);
+        let mut rows = self.write();
+        let newest = rows.rows.iter().filter(|row| row.newer == ALL);
+        let of_table = newest
+            .map(|row| row.key(&rows.keys))
+            .filter(|key| key[0] == table);
+        let keys: BTreeSet<Bytes> = of_table.map(Bytes::copy_from_slice).collect();
+        let found = rows.in_range(&keys, start, end, count);
+        rows.ordered.insert(table, keys);
+        found
+    }
+
+    fn all_among(&self, count: usize) -> impl Iterator<Item = RowChange> + use<> {
+        let rows = self.read();
+        let (keys, values) = (Bytes::copy_from_slice(&rows.keys), rows.values.clone());
+        let mut tables = vec![Vec::new(); usize::from(u8::MAX) + 1];
+        for row in rows.rows.iter().take(count).filter(|row| row.newer >= count) {
+            tables[usize::from(row.key(&keys)[0])].push(row.clone());
+        }
+        drop(rows);
+        // Sort each table separately, because that is very fast for tables that are written in key order.
+        for table in &mut tables {
+            table.sort_unstable_by(|a, b| a.key(&keys).cmp(b.key(&keys)));
+        }
+        let change = move |row: Row| (keys.slice(row.places.key.clone()), row.value(&values));
+        tables.into_iter().flatten().map(change)
+    }
+
+    /// A view of the rows that exist now.
+    pub(crate) fn view(self: &Arc<Self>) -> WriteBufferView {
+        let rows = self.read();
+        WriteBufferView {
+            gather: Arc::clone(self),
+            count: rows.rows.len(),
+            bytes: rows.bytes,
+        }
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Rows> {
+        self.rows.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Rows> {
+        self.rows.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A view of a write buffer as of one commit.
+#[derive(Debug)]
+pub(crate) struct WriteBufferView {
+    gather: Arc<WriteBuffer>,
+    /// Number of rows that are visible in the view.
+    count: usize,
+    bytes: usize,
+}
+
+impl WriteBufferView {
+    /// As [`WriteBuffer::get`].
+    pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
+        self.gather.read().get(key, self.count)
+    }
+
+    /// As [`WriteBuffer::bytes`].
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// As [`WriteBuffer::in_range`].
+    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+        self.gather.in_range_among(range, self.count)
+    }
+}
+
+/// Merges two ascending lists of changes. For a key in both, `newer` wins.
+pub(crate) fn merged(newer: Vec<RowChange>, older: Vec<RowChange>) -> Vec<RowChange> {
+    if older.is_empty() {
+        return newer;
+    }
+    let mut changes = newer;
+    changes.extend(older);
+    // The sort is stable, so for equal keys the newer change comes first and is kept.
+    changes.sort_by(|a, b| a.0.cmp(&b.0));
+    changes.dedup_by(|later, kept| later.0 == kept.0);
+    changes
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    fn key(table: u8, number: u8) -> Bytes {
+        Bytes::copy_from_slice(&[table, number])
+    }
+
+    fn range(start: u8, end: Option<u8>) -> KeyRange {
+        KeyRange {
+            start: vec![start].into(),
+            end: end.map(|end| vec![end].into()),
+        }
+    }
+
+    /// After random changes, views, scans and lookups match a reference map at each point in time.
+    #[test]
+    fn random_histories_match_map_model() {
+        for seed in 0..200u64 {
+            let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+            let mut next = |below: u64| {
+                random ^= random << 13;
+                random ^= random >> 7;
+                random ^= random << 17;
+                random % below
+            };
+            let gather = Arc::new(WriteBuffer::default());
+            let mut model: BTreeMap<Bytes, Option<Bytes>> = BTreeMap::new();
+            let mut views: Vec<(WriteBufferView, BTreeMap<Bytes, Option<Bytes>>)> = Vec::new();
+            for commit in 1..60u64 {
+                let mut changes = Changes::default();
+                for _ in 0..next(6) {
+                    let key = key(1 + next(2) as u8, next(12) as u8);
+                    let value = (next(4) > 0).then(|| Bytes::from(vec![next(256) as u8; next(9) as usize]));
+                    match &value {
+                        Some(value) => changes.put(key[0], &key[1..], |out| out.extend_from_slice(value)),
+                        None => changes.delete(key[0], &key[1..]),
+                    }
+                    model.insert(key, value);
+                }
+                gather.put(changes);
+                match next(6) {
+                    0 => views.push((gather.view(), model.clone())),
+                    1 if !views.is_empty() => drop(views.remove(next(views.len() as u64) as usize)),
+                    _ => {}
+                }
+                for (view, was) in &views {
+                    let all: Vec<_> = was.clone().into_iter().collect();
+                    assert_eq!(
+                        view.in_range(&range(1, None)),
+                        all,
+                        "seed {seed}, commit {commit}"
+                    );
+                    let table: Vec<_> = all.into_iter().filter(|(key, _)| key[0] == 2).collect();
+                    assert_eq!(
+                        view.in_range(&range(2, Some(3))),
+                        table,
+                        "seed {seed}, commit {commit}"
+                    );
+                    let probe = key(1, next(12) as u8);
+                    assert_eq!(view.get(&probe), was.get(&probe).cloned(), "seed {seed}");
+                }
+            }
+            assert!(gather.all().eq(model), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn overwritten_rows_are_stored_once_but_count_towards_memory() {
+        let gather = WriteBuffer::default();
+        let mut filled = 0;
+        for _ in 0..1_000 {
+            let mut changes = Changes::default();
+            changes.put(1, b"k", |out| out.extend([7; 1_000]));
+            filled = gather.put(changes);
+        }
+        assert!(gather.bytes() < 2_000 + 1_000 * COMMIT_OVERHEAD_BYTES);
+        assert_eq!(gather.all().count(), 1);
+        assert!(filled >= 1_000 * 1_000 / MEMORY_FACTOR, "{filled}");
+    }
+
+    #[test]
+    fn newer_write_buffer_wins() {
+        let newer = vec![(key(1, 1), None), (key(1, 3), Some(Bytes::from("n")))];
+        let older = vec![
+            (key(1, 1), Some(Bytes::from("o"))),
+            (key(1, 2), Some(Bytes::from("o"))),
+        ];
+        let expected = vec![
+            (key(1, 1), None),
+            (key(1, 2), Some(Bytes::from("o"))),
+            (key(1, 3), Some(Bytes::from("n"))),
+        ];
+        assert_eq!(merged(newer, older), expected);
+    }
+}

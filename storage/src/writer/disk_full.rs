@@ -1,0 +1,167 @@
+//! How the log writer handles a full or nearly full volume.
+//!
+//! The core accepts no entries once it has been notified that space is low. But another program can fill the volume
+//! between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer waits until
+//! the same batch fits. Meanwhile the node serves reads.
+
+use std::path::Path;
+use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::time::{Duration, Instant};
+
+use raft::Space;
+
+use super::{Completion, Writer};
+use crate::error::StorageError;
+use crate::log::WalChange;
+use crate::membership::{self, Memberships};
+use crate::space::SpaceMonitor;
+
+/// Interval at which a write that is waiting for free space checks the volume.
+const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Upper estimate of the journal overhead per row, excluding the entry itself.
+const JOURNAL_ROW_OVERHEAD_BYTES: u64 = 64;
+
+impl Writer<'_> {
+    /// Commits a batch with `bytes` of entries. Waits for free space if the volume is full.
+    pub(super) fn commit_when_space_available(
+        &mut self,
+        change: &WalChange,
+        bytes: u64,
+    ) -> Result<(), StorageError> {
+        let bytes =
+            bytes + JOURNAL_ROW_OVERHEAD_BYTES * (change.entries.len() + change.removed.len() + 2) as u64;
+        if self.state.space.level() != Space::Ample {
+            self.state
+                .ballast
+                .release_for_write(self.state.room.free_bytes(), bytes);
+        }
+        while let Err(error) = self.state.wal.commit(change) {
+            self.reopen_after(error, bytes)?;
+            self.wait_for_disk_space(bytes)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn store_members_when_space_available(
+        &mut self,
+        memberships: &Memberships,
+    ) -> Result<(), StorageError> {
+        loop {
+            match membership::store(&self.state.members_path, memberships, &self.state.faults) {
+                Err(error) if error.is_full() && self.state.room.explains_failure(0) => {
+                    self.wait_for_disk_space(0)?
+                }
+                stored => return stored,
+            }
+        }
+    }
+
+    /// Reopens the log if a flush has filled the volume, and restores its worker when there is free space.
+    pub(super) fn keep_log_open(&mut self) -> Result<(), StorageError> {
+        if let Err(error) = self.state.wal.check() {
+            return self.reopen_after(error, 0);
+        }
+        if !self.state.wal.has_worker() && self.has_space_to_flush() {
+            self.state.wal.reopen(true, &self.state.faults)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_space_to_flush(&self) -> bool {
+        let is_critical = self.state.space.level() == Space::Critical;
+        !is_critical && self.state.room.check_run(self.state.wal.pending_bytes()).is_ok()
+    }
+
+    /// Reopens the log without a worker if a full volume explains the error. Otherwise returns the error.
+    fn reopen_after(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
+        if !error.may_be_full()
+            || !self
+                .state
+                .room
+                .explains_failure(bytes + self.state.wal.pending_bytes())
+        {
+            return Err(error);
+        }
+        tracing::warn!(
+            folder = %self.folder().display(),
+            "the data volume filled up during a log write; will retry when space is available"
+        );
+        self.report_space();
+        self.state.wal.reopen(false, &self.state.faults)?;
+        self.raise_mark()
+    }
+
+    fn wait_for_disk_space(&mut self, bytes: u64) -> Result<(), StorageError> {
+        loop {
+            if self.is_closing.load(Relaxed) {
+                return Err(crate::InsufficientSpace::disk_full(bytes).into());
+            }
+            std::thread::sleep(DISK_FULL_POLL_INTERVAL);
+            self.report_space();
+            if self
+                .state
+                .ballast
+                .release_for_write(self.state.space.free_bytes(), bytes)
+            {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Measures the free disk space, and reports its level if that has changed. Returns whether it sent a report.
+    pub(super) fn report_space(&mut self) -> bool {
+        (self.measured_at, self.must_measure) = (Instant::now(), false);
+        let store = self.state.tables.store();
+        // Rows are written twice: first as a run, then again when runs are merged.
+        let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
+        if store.is_waiting_for_space() {
+            // While rows cannot be flushed, for whatever reason, no additional ones may be accepted.
+            pending_bytes = pending_bytes.max(self.state.room.free_bytes());
+        }
+        let changed = self.state.space.measure(pending_bytes);
+        let (space, metrics) = (&self.state.space, &self.state.metrics);
+        metrics.free_bytes.store(space.free_bytes(), Relaxed);
+        let live = store.live();
+        let excess = live.map(|live| space.excess_bytes(self.state.tables.size_bytes(), live.bytes));
+        metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);
+        metrics
+            .excess_index
+            .store(live.map_or(0, |live| live.index.0), Release);
+        if space.level() == Space::Ample {
+            self.state.ballast.fill();
+        }
+        if let Some(level) = changed {
+            log_space(self.folder(), space);
+            (self.complete)(Completion::Space(level));
+        }
+        changed.is_some()
+    }
+}
+
+/// Logs which requests are rejected for lack of disk space, and what to do.
+fn log_space(folder: &Path, space: &SpaceMonitor) {
+    let (folder, free_bytes, needed_bytes) =
+        (folder.display(), space.free_bytes(), space.required_free_bytes());
+    match space.level() {
+        Space::Ample => tracing::info!(
+            %folder,
+            free_bytes,
+            "the data volume has enough free space again: accepting writes"
+        ),
+        Space::Low => tracing::warn!(
+            %folder,
+            free_bytes,
+            needed_bytes,
+            "the data volume is nearly full: writes are rejected, reads and deletes still work; delete unused \
+             configs, remove other files from the volume, or expand it"
+        ),
+        Space::Critical => tracing::error!(
+            %folder,
+            free_bytes,
+            needed_bytes,
+            "the data volume is full or has no free inodes: writes and deletes are rejected, reads still work; \
+             remove other files from the volume, or expand it"
+        ),
+    }
+}

@@ -1,0 +1,168 @@
+//! Cluster bootstrap. Nodes whose settings list all other nodes form one cluster, and a node that has lost its disk
+//! rejoins it. The same applies to nodes that are all configured with the address of the first one.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use support::ports;
+use support::process::{Node, output};
+use support::wait::until_blocking;
+
+/// Writes the settings of three nodes, each in its own directory. Returns their HTTP ports.
+fn write_node_settings(folder: &Path, more: &str) -> [u16; 3] {
+    let http = [(); 3].map(|()| ports::free());
+    let grpc = [(); 3].map(|()| ports::free());
+    let members = grpc.map(|port| format!("127.0.0.1:{port}"));
+    for (place, (http, address)) in http.iter().zip(&members).enumerate() {
+        let folder = folder.join(format!("node-{place}"));
+        fs::create_dir(&folder).expect("a folder");
+        let settings = [
+            "RNACOS_SDK_HOST=127.0.0.1".to_owned(),
+            "RNACOS_HTTP_CONSOLE_PORT=0".to_owned(),
+            "RNACOS_DATA_DIR=db".to_owned(),
+            format!("RNACOS_HTTP_PORT={http}"),
+            format!("RNACOS_GRPC_PORT={}", grpc[place]),
+            format!("RNACOS_RAFT_NODE_ID=node-{place}"),
+            format!("RNACOS_RAFT_NODE_ADDR={address}"),
+            format!("RNACOS_RAFT_MEMBERS={}", members.join(",")),
+            more.to_owned(),
+        ];
+        fs::write(folder.join("env"), settings.join("\n")).expect("a file");
+    }
+    http
+}
+
+#[test]
+fn listed_nodes_bootstrap_cluster_with_tls() {
+    let folder = TempDir::new().expect("a folder");
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/tls");
+    let more = format!(
+        "RNACOS_PEER_TLS=require\nRNACOS_CLUSTER_TOKEN=correct-horse-battery\n\
+         RNACOS_GRPC_TLS_CERT_FILE={fixtures}/first.cert.pem\nRNACOS_GRPC_TLS_KEY_FILE={fixtures}/first.key.pem"
+    );
+    let http = write_node_settings(folder.path(), &more);
+    let start =
+        |number: usize| Node::start(&folder.path().join(format!("node-{number}")), "env", http[number]);
+    let nodes = [start(0), start(1), start(2)];
+    for node in &nodes {
+        node.wait_until_ready();
+    }
+    for node in nodes {
+        node.stop();
+    }
+}
+
+#[test]
+fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
+    let folder = TempDir::new().expect("a folder");
+    let http = write_node_settings(folder.path(), "");
+    let place = |number: usize| folder.path().join(format!("node-{number}"));
+    let start = |number: usize| Node::start(&place(number), "env", http[number]);
+    // The node that bootstraps the cluster is missing, so the others wait.
+    let others = [1, 2].map(|number| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        program.env_clear().args(["-e", "env"]).current_dir(place(number));
+        let log = place(number).join("log");
+        let node = Node::run(program, http[number], &log);
+        until_blocking("the node says that it waits", || {
+            fs::read_to_string(&log)
+                .expect("a log")
+                .contains("no cluster was found")
+        });
+        node
+    });
+    for (path, status, part) in [
+        ("/nacos/v1/console/health/liveness", 200, "OK"),
+        ("/nacos/v2/console/health/liveness", 200, "ok"),
+        ("/nacos/actuator/health/liveness", 200, "UP"),
+        ("/nacos/actuator/health/readiness", 503, "DOWN"),
+        (
+            "/nacos/v3/admin/core/state/readiness",
+            500,
+            "is waiting for these nodes",
+        ),
+        (
+            "/health",
+            503,
+            "is waiting for these nodes in RNACOS_RAFT_MEMBERS: 127.0.0.1:",
+        ),
+    ] {
+        let answer = others[0].ask("GET", path);
+        assert!(
+            answer.status == status && answer.body.contains(part),
+            "{path}: {}",
+            answer.body
+        );
+    }
+    let is_formed = |number: usize| place(number).join("db/FORMAT").exists();
+    assert!(!is_formed(1) && !is_formed(2), "a cluster without its founder");
+    let first = start(0);
+    for node in others.iter().chain([&first]) {
+        node.wait_until_ready();
+    }
+    assert_eq!(
+        first
+            .ask("POST", "/nacos/v1/cs/configs?dataId=a&group=g&content=1")
+            .body,
+        "true"
+    );
+
+    first.stop();
+    fs::remove_dir_all(place(0).join("db")).expect("its disk is lost");
+    let again = start(0);
+    again.wait_until_ready();
+    assert_eq!(
+        again.ask("GET", "/nacos/v1/cs/configs?dataId=a&group=g").body,
+        "1"
+    );
+    for node in others.into_iter().chain([again]) {
+        node.stop();
+    }
+}
+
+/// The Helm chart of r-nacos gives every pod the address of the first one. Here the nodes listen on IPv6 only, and the
+/// address is spelled in two ways.
+#[test]
+fn nodes_joining_first_node_form_cluster_on_ipv6() {
+    let folder = TempDir::new().expect("a folder");
+    let ports = [(); 3].map(|()| (ports::free(), ports::free()));
+    let program = |id: usize, (http, grpc): (u16, u16), join: u16| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let settings = format!(
+            "--sdk-host ::1 --http-console-port 0 --http-port {http} --grpc-port {grpc} --data-dir db{id} --raft-node-id {id} \
+             --raft-node-addr [::1]:{grpc} --raft-join-addr [0:0:0:0:0:0:0:1]:{join}"
+        );
+        program
+            .env_clear()
+            .current_dir(folder.path())
+            .args(settings.split(' '));
+        program
+    };
+    let of = |id: usize| program(id, ports[id - 1], ports[0].1);
+    let refused = output(&mut program(2, ports[1], ports[1].1));
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(
+        said.contains("own address") && said.contains("RNACOS_RAFT_MEMBERS"),
+        "{said}"
+    );
+
+    let nodes =
+        [3, 2, 1].map(|id| Node::run(of(id), ports[id - 1].0, &folder.path().join(format!("log{id}"))));
+    let run = |id: usize, line: &str| {
+        until_blocking(line, || {
+            let done = output(of(id).args(line.split(' ')));
+            let printed = String::from_utf8_lossy(&done.stdout).into_owned();
+            done.status.success().then_some(printed).ok_or(done)
+        })
+    };
+    fs::write(folder.path().join("text"), "shared").expect("a file");
+    run(2, "config put a text");
+    assert_eq!(run(3, "config get a"), "shared");
+    assert_eq!(run(1, "cluster status").matches("[::1]:").count(), 3);
+    for node in nodes {
+        node.stop();
+    }
+}

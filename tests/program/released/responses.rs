@@ -1,0 +1,160 @@
+//! The requests recorded against the released versions, and the comparison of their responses.
+
+mod levels;
+mod permissions;
+
+use serde_json::{Map, Value, json};
+
+use support::process::{Answer, Node};
+
+/// Extracts the part of a body that is compared.
+type BodyExtractor = fn(&str) -> Value;
+
+/// A request whose response was recorded.
+struct RecordedRequest {
+    name: String,
+    target: String,
+    keep: BodyExtractor,
+}
+
+/// Returns the names of the requests whose responses differ, with both responses. Additional object fields are
+/// accepted.
+pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> Vec<String> {
+    let mut answers = Map::new();
+    let mut token = String::new();
+    if let Some(administrator) = stored.get("administrator") {
+        token = permissions::login(node, &administrator[0]);
+        answers = permissions::answers(node, &token, &administrator[1]);
+        answers.insert("administrator".into(), administrator.clone());
+    }
+    answers.extend(levels::answers(node, &token, stored));
+    for RecordedRequest { name, target, keep } in recorded_requests() {
+        let answer = node.ask_as(&token, "GET", &target);
+        answers.insert(name, recorded_form(&answer, keep, "content-md5"));
+    }
+    assert!(
+        answers.keys().all(|name| stored.contains_key(name)),
+        "requests and recorded answers belong together"
+    );
+    let mut different = Vec::new();
+    for (name, old) in stored {
+        let new = answers.get(name).unwrap_or(&Value::Null);
+        if !is_json_subset(old, new) {
+            let short = |answer: &Value| answer.to_string().chars().take(300).collect::<String>();
+            different.push(format!("{name}: {}, was {}", short(new), short(old)));
+        }
+    }
+    different
+}
+
+/// Status, body and one header of a response, in the recorded format.
+fn recorded_form(answer: &Answer, keep: BodyExtractor, header: &str) -> Value {
+    let body = match answer.status {
+        200 => keep(&answer.body),
+        _ => answer.body.chars().take(100).collect::<String>().into(),
+    };
+    json!([answer.status, body, answer.header(header)])
+}
+
+fn is_json_subset(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => old
+            .iter()
+            .all(|(name, old)| new.get(name).is_some_and(|new| field_within(name, old, new))),
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_json_subset(old, new))
+        }
+        (Value::Number(old), Value::Number(new)) => old == new || old.as_f64() == new.as_f64(),
+        _ => old == new,
+    }
+}
+
+/// Warnings are sentences for people, which may change. Only their number is compared.
+fn field_within(name: &str, old: &Value, new: &Value) -> bool {
+    match (name, old, new) {
+        ("warnings", Value::Array(old), Value::Array(new)) => old.len() == new.len(),
+        _ => is_json_subset(old, new),
+    }
+}
+
+fn recorded_requests() -> Vec<RecordedRequest> {
+    let mut questions = Vec::new();
+    let mut ask = |name: String, target: String, keep: BodyExtractor| {
+        let target = format!("/nacos{target}");
+        questions.push(RecordedRequest { name, target, keep });
+    };
+    for namespace in ["", "team-a", "team-b"] {
+        for number in 0..60 {
+            let group = if number % 3 == 0 { "OTHER" } else { "DEFAULT_GROUP" };
+            ask(
+                format!("config {namespace}/{number}"),
+                format!("/v1/cs/configs?tenant={namespace}&dataId=app-{number}.properties&group={group}"),
+                text,
+            );
+        }
+        ask(
+            format!("count {namespace}"),
+            format!("/v1/cs/configs?tenant={namespace}&search=blur&dataId=&group=&pageNo=1&pageSize=5"),
+            |body| parsed(body)["totalCount"].clone(),
+        );
+    }
+    for data_id in ["changed.yaml", "gone.json", "big.txt"] {
+        ask(
+            format!("config {data_id}"),
+            format!("/v1/cs/configs?dataId={data_id}&group=G"),
+            text,
+        );
+    }
+    for data_id in ["changed.yaml", "gone.json"] {
+        ask(
+            format!("history {data_id}"),
+            format!("/v1/cs/history?search=accurate&dataId={data_id}&group=G&pageNo=1&pageSize=100"),
+            |body| {
+                let row = |row: &Value| json!([row["opType"].as_str().map(str::trim), row["createdTime"]]);
+                each(&parsed(body)["pageItems"], row)
+            },
+        );
+    }
+    let changed = "/v1/cs/configs?dataId=changed.yaml&group=G";
+    ask("tag".into(), format!("{changed}&tag=blue"), text);
+    ask("beta".into(), format!("{changed}&beta=true"), parsed);
+    let detail = "/v1/cs/configs?dataId=app-1.properties&group=DEFAULT_GROUP&show=all";
+    ask("detail".into(), detail.into(), parsed);
+    ask("namespaces".into(), "/v1/console/namespaces".into(), |body| {
+        let row = |row: &Value| json!([row["namespace"], row["namespaceShowName"], row["configCount"]]);
+        sorted(each(&parsed(body)["data"], row))
+    });
+    let service = "serviceName=db&groupName=infra";
+    ask("service".into(), format!("/v1/ns/service?{service}"), parsed);
+    ask(
+        "instances".into(),
+        format!("/v1/ns/instance/list?{service}"),
+        |body| {
+            let fields = ["ip", "port", "weight", "clusterName", "metadata", "ephemeral"];
+            let host = |host: &Value| fields.iter().map(|field| host[*field].clone()).collect();
+            sorted(each(&parsed(body)["hosts"], host))
+        },
+    );
+    questions
+}
+
+fn text(body: &str) -> Value {
+    body.into()
+}
+
+fn parsed(body: &str) -> Value {
+    serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body}"))
+}
+
+fn each(list: &Value, keep: impl Fn(&Value) -> Value) -> Value {
+    let list = list.as_array().unwrap_or_else(|| panic!("no list: {list}"));
+    list.iter().map(keep).collect()
+}
+
+/// Sorts rows by their first field, which is a unique name.
+fn sorted(mut rows: Value) -> Value {
+    if let Value::Array(rows) = &mut rows {
+        rows.sort_by_key(|row| row[0].as_str().map(str::to_owned));
+    }
+    rows
+}

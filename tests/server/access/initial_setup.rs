@@ -1,0 +1,46 @@
+//! Routes that require authentication before the first administrator exists.
+
+use rnacos::http::routes::{Access, Route};
+use rnacos::http::table::ROUTES;
+
+use support::accounts::PASSWORD;
+use support::test_server::TestServer;
+
+fn is_administration(route: &Route) -> bool {
+    let by_class = matches!(
+        route.access,
+        Access::NamespaceRead | Access::NamespaceWrite | Access::Operator | Access::OperatorWrite
+    );
+    by_class || route.access != Access::Open && route.path.starts_with("/v3/admin/")
+}
+
+/// Feature level 1 does not support users, so the server stays in a state that normally lasts only for the first
+/// second.
+#[tokio::test(flavor = "multi_thread")]
+async fn configured_password_protects_admin_routes_from_first_request() {
+    let settings = [
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_FEATURE_LEVEL_MAX", "1"),
+    ];
+    let door = TestServer::open(&settings).await;
+    let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
+    let mut open = Vec::new();
+    for route in ROUTES.iter().filter(|route| is_administration(route)) {
+        let (verb, path) = (
+            route.verb.as_str(),
+            route.path.replace("{key}", "dev%23%23g%40%40s"),
+        );
+        let request = format!("{verb} /nacos{path}?{about} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+        let answer = door.raw(request).await;
+        if answer.status != 503 || !answer.body.contains("users are not loaded yet") {
+            open.push(format!("{verb} {path}: {} {}", answer.status, answer.body));
+        }
+    }
+    assert!(open.is_empty(), "{open:#?}");
+    // Applications continue to work without credentials.
+    let config = door
+        .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
+        .await;
+    assert_eq!(config.body, "true");
+    door.close().await;
+}

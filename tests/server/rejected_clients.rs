@@ -1,0 +1,40 @@
+//! The list of rejected clients shows which clients are rejected, and why.
+
+use serde_json::Value;
+use support::accounts::{server_with_auth, token, user};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn locked_user_is_listed_by_name() {
+    let door = server_with_auth().await;
+    let admin = token(&door, "nacos").await;
+    let job = user(&door, &admin, "job", "dev:*:*", "r").await;
+    let read = format!("/nacos/v1/cs/configs?dataId=a&group=g&accessToken={job}");
+    assert!(door.get(&read).await.body.contains("authorization failed"));
+    let lock =
+        format!("/nacos/v3/console/rnacos/access/users/lock?username=job&locked=true&accessToken={admin}");
+    let locked = door
+        .raw(format!(
+            "PUT {lock} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+        ))
+        .await;
+    assert_eq!(locked.status, 200, "{}", locked.body);
+    // SDKs recognize this message and log in again.
+    assert!(door.get(&read).await.body.contains("token expired!"));
+
+    let listed = door
+        .get(&format!(
+            "/nacos/v3/console/rnacos/access/observed?accessToken={admin}"
+        ))
+        .await;
+    let listed: Value = serde_json::from_str(&listed.body).expect("JSON");
+    let listed = listed["data"].to_string();
+    assert!(
+        listed.contains(r#""user":"job""#) && listed.contains("the user is locked"),
+        "{listed}"
+    );
+    assert!(
+        !listed.contains(r#""user":"""#) && !listed.contains("token expired"),
+        "{listed}"
+    );
+    door.close().await;
+}
