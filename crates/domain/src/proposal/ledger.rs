@@ -1,6 +1,6 @@
 //! The in-memory index of all proposals, and their limits.
 //!
-//! The limits are part of the log format, as are those in `state/mod.rs`. The per-author limits apply from feature
+//! The limits are part of the log format, as are those in `state.rs`. The per-author limits apply from feature
 //! level 4.
 
 use std::collections::BTreeMap;

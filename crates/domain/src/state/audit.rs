@@ -20,7 +20,7 @@ use crate::model::{Md5, date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
 
-/// Maximum number of rows kept. Part of the log format, as are the limits in `state/mod.rs`.
+/// Maximum number of rows kept. Part of the log format, as are the limits in `state.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
 
 /// Prefix of the reason for an emergency change.

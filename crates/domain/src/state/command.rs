@@ -56,7 +56,7 @@ pub const LEVEL_4: u32 = 4;
 /// Feature level of all commands, fields, rows and decisions that version 0.4 does not know.
 pub const LEVEL_5: u32 = 5;
 
-// The limits below are part of the log format, see the note in `state/mod.rs`.
+// The limits below are part of the log format, see the note in `state.rs`.
 
 /// Maximum number of configs that one command removes.
 pub const REMOVE_BATCH_MAX: usize = 4_096;

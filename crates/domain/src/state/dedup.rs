@@ -28,7 +28,7 @@ use crate::model::OperationId;
 use crate::seeded::{self, Bug};
 
 /// Maximum number of operations per session whose outcomes are retained. Part of the log format, as are the limits in
-/// `state/mod.rs`.
+/// `state.rs`.
 pub const DEDUP_WINDOW: u64 = 65_536;
 
 /// Number of operations whose outcomes share a row. Part of the log format.

@@ -11,7 +11,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-// These limits are part of the log format, as are those in `state/mod.rs`.
+// These limits are part of the log format, as are those in `state.rs`.
 
 /// Maximum number of locks that are held or waited for.
 pub const LOCKS_MAX: usize = 100_000;

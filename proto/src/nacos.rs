@@ -38,7 +38,7 @@ mod value;
 
 /// The generated envelope: `nacos_grpc_service.proto`.
 pub mod wire {
-    include!("../generated/nacos_grpc_service.rs");
+    include!("generated/nacos_grpc_service.rs");
 }
 
 pub use message::{Message, Response, Text, TextMap};
