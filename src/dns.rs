@@ -16,7 +16,7 @@ use tokio::net::{TcpListener, UdpSocket};
 use tokio::time::sleep;
 
 use crate::service::Services;
-use crate::service::failure_log::FailureLog;
+use crate::service::base::failure_log::FailureLog;
 use domain::model::address;
 use domain::naming::Host;
 use engine::metrics::{self, DnsOutcome};

@@ -1,39 +1,11 @@
 //! Starts and stops the server. Each component starts after its dependencies, and they stop in reverse order. Only this
 //! module knows all the others.
 
-mod access;
-mod backups;
-mod boots;
-mod bootstrap;
-mod capacity;
-mod certificates;
-mod clock_watch;
-mod cluster_mismatch;
-mod cluster_tasks;
-mod data_dir;
-mod discovery;
-mod external_auth;
-mod feature_level;
-mod formation;
-mod health_checks;
-mod local_commands;
-mod lock_expiry;
-mod log_compaction;
-mod naming_sweep;
-mod observers;
-mod peer_connections;
-mod peers;
-mod ports;
-mod quarantine;
-mod readdress;
-mod reclaim_space;
-mod reenable;
-mod removal;
-mod repair;
-mod retention;
-mod service_manager;
-mod tuning;
-mod wiring;
+mod start;
+
+mod membership;
+
+mod tasks;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -44,12 +16,12 @@ use raft::Boot;
 use storage::{OpenedStorage, Verifier};
 use tokio::sync::watch;
 
-use self::observers::Observers;
-use self::peer_connections::PeerConnections;
-use self::ports::Ports;
-use self::removal::Removal;
-pub use self::tuning::Tuning;
-use self::wiring::ServiceBuildContext;
+use self::membership::peer_connections::PeerConnections;
+use self::membership::removal::Removal;
+use self::start::observers::Observers;
+use self::start::ports::Ports;
+pub use self::start::tuning::Tuning;
+use self::start::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
 use domain::state::{Reader, State};
 use engine::clock;
@@ -111,14 +83,15 @@ impl Server {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
-        let company = external_auth::open(&settings.access.company, settings.operation.proxy()).await?;
+        let company =
+            start::external_auth::open(&settings.access.company, settings.operation.proxy()).await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
         let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
-        let forming = data_dir::form(&settings, &token, listener, level, &ports.startup);
+        let forming = start::data_dir::form(&settings, &token, listener, level, &ports.startup);
         let (folder, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
         let (opened, state, reader) = ports
-            .serve_probes_during(data_dir::load(folder, &settings, level))
+            .serve_probes_during(start::data_dir::load(folder, &settings, level))
             .await?;
         let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
 
@@ -134,7 +107,7 @@ impl Server {
         let (writer, peers) = (core.log_metrics(), &connections.peers);
         peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
         drop(node.spawn(engine::urgent::urgent(Box::pin(core.run()))));
-        let removed = cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
+        let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
         let foundation = ServiceBuildContext {
@@ -148,7 +121,7 @@ impl Server {
             writer,
             stopping: &clients,
         };
-        let services = wiring::services(&foundation, company);
+        let services = start::wiring::services(&foundation, company);
         peers.attach_services(&services);
         let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
@@ -156,13 +129,13 @@ impl Server {
         ports.certificates.watch_for_changes(&clients);
         listener.serve(Some(door), gateway.clone(), counters, &clients, &network);
         let is_repair_due = ports
-            .serve_probes_during(wiring::start(&services, &foundation, committed))
+            .serve_probes_during(start::wiring::start(&services, &foundation, committed))
             .await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
-        local_commands::store_address(&settings, &ports).await;
+        tasks::local_commands::store_address(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
-        service_manager::notify_ready();
+        start::service_manager::notify_ready();
         Ok(Server {
             http_address,
             grpc_address,
@@ -263,7 +236,7 @@ impl Server {
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
         self.end().await;
-        let folder = data_dir::relock(&settings).await?;
+        let folder = start::data_dir::relock(&settings).await?;
         Ok(blocking(move || folder.mark_old_copy(seen)).await??)
     }
 
@@ -305,7 +278,7 @@ impl Server {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
         self.end().await;
-        data_dir::open(data_dir::relock(&settings).await?, &settings, true)
+        start::data_dir::open(start::data_dir::relock(&settings).await?, &settings, true)
             .await
             .map(drop)
     }
@@ -315,7 +288,7 @@ impl Server {
     ///
     /// The service manager is notified, and kills the process if it does not exit by itself.
     pub async fn stop(self) -> bool {
-        service_manager::notify_stopping();
+        start::service_manager::notify_stopping();
         self.end().await
     }
 

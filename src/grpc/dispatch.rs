@@ -21,7 +21,7 @@ use super::gateway::Gateway;
 use super::permissions::ClientPermissions;
 use crate::api_code;
 use crate::service::access::{Area, Identity};
-use crate::service::caller::{Authorization, RequestInfo};
+use crate::service::base::caller::{Authorization, RequestInfo};
 use crate::service::clients::Clients;
 use crate::service::clients::admission::{COST_BYTES, ConnectionSlot};
 use crate::service::clients::busiest::CountedRequest;

@@ -3,7 +3,7 @@
 
 use super::routes::Call;
 use crate::service::Caller;
-use crate::service::routing::{ProposalOptions, ReleaseSeries};
+use crate::service::base::routing::{ProposalOptions, ReleaseSeries};
 use engine::error::{Error, Result};
 
 impl Call<'_> {

@@ -11,7 +11,7 @@ use super::handler_output::{HandlerOutput, List};
 use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
-use crate::service::caller::Authorization;
+use crate::service::base::caller::Authorization;
 use crate::service::clients::expensive::LIST_BYTES;
 use engine::error::Result;
 

@@ -30,11 +30,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::service::caller::{Area, Identity};
-use crate::service::caller::{Authorization, LoginRequirement};
-use crate::service::freshness::Freshness;
-use crate::service::log::ReplicatedLog;
-use crate::service::shared::Shared;
+pub use crate::service::base::caller::{Area, Identity};
+use crate::service::base::caller::{Authorization, LoginRequirement};
+use crate::service::base::freshness::Freshness;
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::shared::Shared;
 use accounts::Accounts;
 pub use domain::access::Denied;
 use domain::access::{

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::access::CallerPermissions;
 use super::access::audit::{AuditFilter, AuditLogRow, SCANNED_ROWS_MAX, row};
-use super::outcome::unreadable;
+use super::base::outcome::unreadable;
 use super::search::SearchText;
 use super::services::Services;
 use domain::access::{Kind, Resource, VisibilityFilter};

@@ -31,8 +31,8 @@ pub use self::mcp::{Audience, McpServers, ServerJson};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::resources::{AppliedResources, Resources};
 pub use self::store::{Store, namespace};
-use super::readiness::Readiness;
-use super::shared::Shared;
+use super::base::readiness::Readiness;
+use super::base::shared::Shared;
 use domain::ai::Object;
 use engine::error::{Error, Result};
 

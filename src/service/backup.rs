@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::access::tokens::constant_time_eq;
-use super::log::ReplicatedLog;
-use super::node::ThisNode;
-use super::shared::Shared;
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use super::base::shared::Shared;
 use domain::state::{LEVEL_3, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;

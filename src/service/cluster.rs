@@ -20,13 +20,13 @@ use self::notices::Notices;
 use self::outages::MemberOutages;
 use self::server_list::ServerList;
 use self::trends::Trends;
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use super::base::readiness::Readiness;
+use super::base::shared::Shared;
 use super::clients::Clients;
-use super::log::ReplicatedLog;
 use super::metrics::Metrics;
-use super::node::ThisNode;
 use super::peer_queries::PeerQuerier;
-use super::readiness::Readiness;
-use super::shared::Shared;
 use domain::state::Reader;
 
 /// The cluster as this node sees it.

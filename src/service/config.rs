@@ -23,15 +23,15 @@ pub use self::history::Histories;
 pub use self::listeners::Listeners;
 use self::request::invalid;
 pub use self::request::{Name, NewConfig, NewGray};
-use super::caller::Caller;
-use super::freshness::Freshness;
-use super::log::ReplicatedLog;
+use super::base::caller::Caller;
+use super::base::freshness::Freshness;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::unreadable;
+use super::base::shared::Shared;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
-use super::outcome::unreadable;
-use super::quota::Quotas;
+use super::namespace::quota::Quotas;
 use super::release::{Publication, Release, Releases};
-use super::shared::Shared;
 use domain::access::VisibilityFilter;
 use domain::config::{
     Authorship, Client, ConfigId, Entry, EntryWithAuthor, Expectation, Gray, GrayVersions, Publish, Query,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::access::{Access, Area};
+use super::base::readiness::Readiness;
+use super::base::shared::Shared;
 use super::naming::ServiceRegistry;
-use super::readiness::Readiness;
-use super::shared::Shared;
 use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::{DnsEntry, DnsNameError, Registry};

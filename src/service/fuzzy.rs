@@ -20,8 +20,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::base::freshness::Moment;
 use super::config::listen::ConfigStateSource as _;
-use super::freshness::Moment;
 use super::services::Services;
 use domain::access::VisibilityFilter;
 use domain::model::Named;

@@ -21,7 +21,7 @@ pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
 use super::access::{Access, Area};
 use super::ai::resources::Resources;
-use super::caller::Caller;
+use super::base::caller::Caller;
 use super::config::Configs;
 use super::follow::Follow;
 use super::namespace::Namespaces;

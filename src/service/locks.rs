@@ -12,10 +12,10 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::log::ReplicatedLog;
-use super::outcome::unexpected;
-use super::shared::Shared;
-use crate::service::caller::Caller;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::unexpected;
+use super::base::shared::Shared;
+use crate::service::base::caller::Caller;
 use domain::lock::{Edit, Lock, LockKey, LockOutcome, Waiter};
 use domain::state::{ACCESS_LEVEL, Command, Event, Outcome, Reader};
 use engine::clock;

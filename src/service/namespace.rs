@@ -1,12 +1,15 @@
 //! Operations on namespaces.
 
+pub mod quota;
+pub mod settings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::log::ReplicatedLog;
-use super::outcome::{unexpected, unreadable};
-use super::shared::Shared;
-use crate::service::caller::Caller;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::{unexpected, unreadable};
+use super::base::shared::Shared;
+use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
 use domain::namespace::{NamespaceData, NamespaceError, Summary};

@@ -23,11 +23,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::switches::SwitchStore;
-use super::bugs;
-use super::log::ReplicatedLog;
-use super::readiness::Readiness as LogReadiness;
-use super::shared::Shared;
-use crate::service::caller::Caller;
+use super::base::bugs;
+use super::base::log::ReplicatedLog;
+use super::base::readiness::Readiness as LogReadiness;
+use super::base::shared::Shared;
+use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, Kind, Metadata, Registry};
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};

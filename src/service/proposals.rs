@@ -10,10 +10,10 @@ use tokio::sync::Semaphore;
 
 pub use self::scheduled::{Schedules, clear_old, publish_due};
 use super::access::{Access, AccessRequirement, Area, Identity};
-use super::caller::Caller;
-use super::log::ReplicatedLog;
-use super::outcome::{unexpected, unreadable};
-use super::shared::Shared;
+use super::base::caller::Caller;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::{unexpected, unreadable};
+use super::base::shared::Shared;
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, Expected, StepChange};

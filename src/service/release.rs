@@ -6,7 +6,7 @@
 //! | plan | a topic turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
 //! | check | validates the size, the owner of the namespace, and the syntax of the contents |
-//! | route | immediate, emergency, proposal, or scheduled; see [`Routing`](super::routing::Routing) |
+//! | route | immediate, emergency, proposal, or scheduled; see [`Routing`](super::base::routing::Routing) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
@@ -21,12 +21,12 @@ use serde::Serialize;
 use self::value::Form;
 pub use self::value::{Publication, Release};
 use super::access::{Access, AccessRequirement};
-use super::caller::Caller;
-use super::log::ReplicatedLog;
-use super::outcome::{unexpected, unreadable};
+use super::base::caller::Caller;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::{unexpected, unreadable};
+use super::base::routing::ProposalOptions;
+use super::base::shared::Shared;
 use super::proposals::Proposals;
-use super::routing::ProposalOptions;
-use super::shared::Shared;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;

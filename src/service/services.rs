@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use super::base::node::ThisNode;
 use super::metrics::Metrics;
-use super::node::ThisNode;
 use super::{
     access, ai, backup, clients, cluster, config, dns, follow, imports, locks, namespace, naming, proposals,
     webhooks,

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-use super::caller::Caller;
-use super::documents::Documents;
-use super::log::ReplicatedLog;
+use super::base::caller::Caller;
+use super::base::documents::Documents;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::unreadable;
+use super::base::shared::Shared;
 use super::namespace::Namespaces;
-use super::outcome::unreadable;
-use super::shared::Shared;
 use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};
 use domain::state::{LEVEL_3, Reader};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::caller::Caller;
+use super::base::caller::Caller;
 use super::config::undo::UndoItem;
 use super::release::{Release, ReleaseResult};
 use super::services::Services;

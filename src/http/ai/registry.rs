@@ -18,7 +18,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::ai::skills::key;
 use crate::service::ai::{self, Audience};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
 use domain::access::VisibilityFilter;
 use domain::ai::resource::{Kind, Resource, StoredVersion};

@@ -8,7 +8,7 @@ use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply;
 use crate::http::routes::Call;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::release::ReleaseResult;
 use crate::service::{Services, ai};
 use domain::access::VisibilityFilter;

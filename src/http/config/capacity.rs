@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, coded};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::quota::{Quota, QuotaChange, Scope};
+use crate::service::namespace::quota::{Quota, QuotaChange, Scope};
 use domain::model::NamespaceId;
 use engine::error::Result;
 

@@ -10,7 +10,7 @@ use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::routing::{ProposalOptions, Revision};
+use crate::service::base::routing::{ProposalOptions, Revision};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};

@@ -7,7 +7,7 @@ use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::namespace_settings::SettingsChange;
+use crate::service::namespace::settings::SettingsChange;
 use domain::model::NamespaceId;
 use domain::namespace::Colour;
 use engine::error::{Error, Result};

@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::Identity;
-use crate::service::caller::Caller;
-use crate::service::log::ReplicatedLog;
-use crate::service::outcome::unexpected;
-use crate::service::shared::Shared;
+use crate::service::base::caller::Caller;
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::outcome::unexpected;
+use crate::service::base::shared::Shared;
 use domain::access::{
     ADMINISTRATOR, Account, Actions, Directory, DirectoryError, Edit, NAME_BYTES_MAX, PasswordHash,
 };

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::accounts::{Accounts, check_name};
 use super::{Access, Denied, Identity};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::{ApiToken, Edit, TokenError, TokenHash, new_token};
 use domain::model::date_time;
 use engine::clock::{self, Validity};

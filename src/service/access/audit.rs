@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 
 use super::Access;
-use crate::service::outcome::unreadable;
+use crate::service::base::outcome::unreadable;
 use crate::service::search::SearchText;
 use domain::model::date_time;
 use domain::state::Record;

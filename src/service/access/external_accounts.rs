@@ -18,7 +18,7 @@ use super::accounts::check_name;
 use super::logins::LoginResult;
 use super::users::password_of;
 use super::{Access, Denied, Identity};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::{Account, DirectoryError, Edit, ExternalLogin, LDAP};
 use domain::state::Outcome;
 use engine::clock;

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::accounts::{AccessFilter, RolePermission};
 use super::{Access, Identity};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
 use domain::model::{PageRequest, UnknownNamespace};
 use engine::error::{Error, Result};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::observed::UnauthorizedRequest;
 use super::{Access, AccessRequirement, Denied};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::error::Result;

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::logins::LoginResult;
 use super::users::LoginGrant;
 use super::{Access, Denied, Identity};
-use crate::service::caller::Program;
+use crate::service::base::caller::Program;
 use domain::access::{ADMINISTRATOR, Account, TokenError};
 
 /// Login methods that the login page offers.

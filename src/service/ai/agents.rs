@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::store::{Document, Store, check_version, rejection, retry_on_conflict};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::naming::ServiceName;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};

@@ -8,7 +8,7 @@
 use super::client_endpoints::{CLIENT, ClientEndpoint, SERVER};
 use super::mcp::McpServers;
 use super::store::rejection;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::naming::{Deregistration, NewInstance};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::INSTANCE_VERSION;

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use super::client_endpoints::ClientEndpointCache;
 use super::index::{IndexedMcpServer, McpIndex};
 use super::store::{Store, key_of, rejection};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp::{self, ServiceRef, Summary};
 use domain::ai::{Object, text};

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use super::index::IndexedMcpServer;
 use super::mcp::{McpServers, server_not_found, version_not_found};
 use super::store::{Document, check_version, key_of, rejection, retry_on_conflict};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, Summary, VersionTransition};

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use super::store::{Store, retry_on_conflict};
-use crate::service::caller::Caller;
-use crate::service::outcome::unreadable;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unreadable;
 use crate::service::release::{Release, ReleaseResult};
 use domain::ai::resource::{
     AiResourceError, Contents, Key, Kind, Put, Resource, StoredVersion, TEXT_MAX, check_tags,

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::resources::{Resources, check_text, rejection_error, run_blocking};
 use super::store::retry_on_conflict;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::release::ReleaseResult;
 use domain::ai::copy::VersionCopy;
 use domain::ai::prompt::Prompt;

@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
+use crate::service::base::log::ReplicatedLog;
 use crate::service::config::{Configs, Name, NewConfig};
-use crate::service::log::ReplicatedLog;
 use crate::service::naming::{ServiceName, ServiceRegistry};
 use crate::service::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use super::resources::Resources;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unreadable;
 use crate::service::config::undo::{ReasonUses, UndoEffect, UndoItem};
-use crate::service::outcome::unreadable;
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::resource::{Key, Kind, Put, Resource, State};

@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::admission::Admission;
-use crate::service::caller::Caller;
-use crate::service::documents::{self, ATTEMPTS_MAX, Documents};
-use crate::service::log::ReplicatedLog;
-use crate::service::shared::Shared;
+use crate::service::base::caller::Caller;
+use crate::service::base::documents::{self, ATTEMPTS_MAX, Documents};
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::shared::Shared;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;

@@ -3,7 +3,7 @@
 use raft::{Index, NodeId, Space};
 
 use super::Cluster;
-use crate::service::readiness::staleness::{Detector, Observation};
+use crate::service::base::readiness::staleness::{Detector, Observation};
 use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::cluster::ReplicaState;

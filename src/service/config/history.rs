@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::service::outcome::unreadable;
+use crate::service::base::outcome::unreadable;
 use domain::config::{ConfigId, History, HistoryId};
 use domain::model::{ConfigKey, Page, PageRequest};
 use domain::state::Reader;

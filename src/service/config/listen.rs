@@ -30,7 +30,7 @@ use tokio::time::Instant;
 
 use super::Configs;
 use super::Name;
-use crate::service::freshness::Moment;
+use crate::service::base::freshness::Moment;
 use domain::access::Denied;
 use domain::config::{Client, ClientConfigVersion, SelectedVersion};
 use domain::model::{ConfigKey, Md5};

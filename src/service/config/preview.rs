@@ -92,7 +92,7 @@ impl Configs {
         let mut gone = self
             .state
             .deleted_configs(wanted)
-            .map_err(crate::service::outcome::unreadable)?;
+            .map_err(crate::service::base::outcome::unreadable)?;
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
     }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::service::bugs;
+use crate::service::base::bugs;
 use domain::config::{GrayRule, RULE_VERSION, RuleKind, VersionSelector};
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, NamespaceId};

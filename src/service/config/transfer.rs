@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::Configs;
 use super::{Name, NewConfig};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::release::{Publication, Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp;

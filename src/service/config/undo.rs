@@ -7,8 +7,8 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::{Configs, Name, NewConfig};
-use crate::service::caller::Caller;
-use crate::service::outcome::unreadable;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unreadable;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::ai::owner::owner;

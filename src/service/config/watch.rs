@@ -39,7 +39,7 @@ use self::withheld::WithheldConfig;
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
-use crate::service::freshness::Moment;
+use crate::service::base::freshness::Moment;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5};
 use engine::clock;

@@ -6,7 +6,7 @@ use super::follower::Follower;
 use super::keys::MARKER;
 use super::report::RestoredSite;
 use super::{SyncPhase, site};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
 /// The cluster that syncs with the registry, if any.

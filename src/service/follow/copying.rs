@@ -9,7 +9,7 @@ use super::follower::Follower;
 use super::keys::name;
 use super::progress::SyncLoopKind;
 use super::sync_state::Md5Pair;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use crate::service::config::{Name, NewConfig, NewGray};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::VersionSelector;

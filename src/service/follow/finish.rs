@@ -19,7 +19,7 @@ use super::services::{endpoint_of, has_mark};
 use super::sync_loop::{SyncContext, SyncedKind as _};
 use super::watch::SYNC_MARKER_SERVICE;
 use super::{Follow, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::{Client, FullInstance};
 use domain::follow::{BaseMd5s, Comparison, FollowRejection, WriteTarget, instance_md5};
 use domain::model::address;

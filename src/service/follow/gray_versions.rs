@@ -6,7 +6,7 @@ use super::error::Result;
 use super::follower::Follower;
 use super::keys::{name, path};
 use super::sync_state::FailureCategory;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::Client;
 use domain::config::VersionSelector;
 use domain::model::{ConfigKey, Md5};

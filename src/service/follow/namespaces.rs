@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::error::{FollowError, Result, isolate_failure};
 use super::follower::Follower;
 use super::sync_state::FailureCategory;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 use engine::error::Error;

@@ -12,7 +12,7 @@ use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
 use super::services::{COPY_MARKER_KEY, to_full_instance, unmark};
 use super::{Side, SyncEdit, SyncKey, SyncRecord};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::{Client, Product};
 use domain::follow::{
     HEARTBEAT_METADATA_KEYS, Registered, RemoteWrite, SyncPlan, WriteOperation, WriteTarget,

@@ -9,8 +9,8 @@ use super::error::{FollowError, Result};
 use super::follower::Follower;
 use super::report::NAMES_MAX;
 use super::{Report, SyncEdit};
-use crate::service::caller::Caller;
-use crate::service::failure_log::FailureLog;
+use crate::service::base::caller::Caller;
+use crate::service::base::failure_log::FailureLog;
 use engine::clock;
 
 /// Time without progress after which a loop counts as stalled.

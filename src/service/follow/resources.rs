@@ -7,7 +7,7 @@ use super::error::{FollowError, Result, isolate_failure};
 use super::follower::Follower;
 use super::report::NAMES_MAX;
 use super::sync_state::FailureCategory;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::{Client, Product};
 use domain::ai::copy::VersionCopy;
 use domain::ai::resource::{Kind, State};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::preview::{Preview, preview};
 use super::{Follow, FollowerParts, Report, SyncEdit, SyncTask, claim, is_cluster, pool, site};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use client::Client;
 use domain::follow::{FollowRejection, address_to_store};
 use domain::state::{LEVEL_3, LEVEL_4};

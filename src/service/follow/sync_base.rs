@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Follow, SyncKey, SyncRecord};
-use crate::service::outcome::unreadable;
+use crate::service::base::outcome::unreadable;
 use domain::follow::{BaseEntry, BaseMd5s, RegistryId};
 use domain::state::{LEVEL_5, ReadError};
 use engine::error::{Error, Result};

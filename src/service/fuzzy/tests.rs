@@ -1,7 +1,7 @@
 //! Pushes to a client that watches patterns, step by step.
 
 use super::*;
-use crate::service::freshness::Freshness;
+use crate::service::base::freshness::Freshness;
 use domain::model::{ConfigKey, NamespaceId};
 
 const ALL: &str = "public>>g>>*";

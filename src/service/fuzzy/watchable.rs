@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use super::super::services::Services;
 use super::READ_INDEX_BACKOFF;
+use crate::service::base::freshness::Moment;
 use crate::service::config::listen::ConfigStateSource;
-use crate::service::freshness::Moment;
 use domain::access::Resource;
 use domain::model::{ConfigKey, Named, ServiceKey};
 use domain::naming::Registry;

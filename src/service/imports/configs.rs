@@ -7,8 +7,8 @@ use client::Attributes;
 use migration::item::{Config, Operation, PastChange, Variant, is_message_of_import};
 
 use super::{ImportOptions, ItemImportResult, Outcome, Step};
+use crate::service::base::outcome::unreadable;
 use crate::service::config::{Configs, Name, NewConfig, NewGray};
-use crate::service::outcome::unreadable;
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{IMPORTED_HISTORY_MAX, LEVEL_3};

@@ -16,9 +16,9 @@ use tokio::time::sleep;
 
 use super::source::Source;
 use super::{ImportOptions, Importer, ItemImportResult};
-use crate::service::node::ThisNode;
+use crate::service::base::node::ThisNode;
+use crate::service::base::shared::Shared;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
-use crate::service::shared::Shared;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;

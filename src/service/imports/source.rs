@@ -5,8 +5,8 @@ use std::io::{BufReader, Read, Seek as _};
 
 use tokio::sync::mpsc::Sender;
 
+use crate::service::base::node::ThisNode;
 use crate::service::follow::is_cluster;
-use crate::service::node::ThisNode;
 use client::http::Route;
 use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;

@@ -10,9 +10,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{ServiceRegistry, wrong_kind};
-use crate::service::bugs;
-use crate::service::caller::Caller;
-use crate::service::outcome::unexpected;
+use crate::service::base::bugs;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unexpected;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::proxied::ProxiedClients;
 use super::subscribers::Subscribers;
 use super::wrong_kind;
-use crate::service::bugs;
+use crate::service::base::bugs;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Stamp};
 use engine::capacity::OWN_RECORDS_MIN;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
+use crate::service::base::shared::Shared;
 use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
-use crate::service::shared::Shared;
 use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, Probes};
 

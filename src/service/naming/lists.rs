@@ -11,7 +11,7 @@ use std::sync::Arc;
 use regex::{Regex, RegexBuilder};
 
 use super::ServiceRegistry;
-use crate::service::bugs;
+use crate::service::base::bugs;
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, Page, PageRequest, ServiceKey};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::ServiceRegistry;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::OverridePatch;
 use domain::state::{ACCESS_LEVEL, NAMING_BATCH_MAX};

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::ServiceRegistry;
+use crate::service::base::shared::Shared;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
-use crate::service::shared::Shared;
 use domain::model::Subnet;
 use domain::overload::ProxyFailureDetector;
 use engine::clock;

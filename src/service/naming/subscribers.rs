@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
 use super::lost::LostServices;
+use crate::service::base::shared::Shared;
 use crate::service::metrics::Metrics;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
-use crate::service::shared::Shared;
 use domain::model::ServiceKey;
 use engine::clock;
 use engine::error::{Error, Result};

@@ -22,8 +22,8 @@ use arc_swap::ArcSwap;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::caller::Caller;
-use crate::service::outcome::unexpected;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unexpected;
 use domain::kinds::StoredKind;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;

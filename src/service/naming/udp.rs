@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::subscribers::Subscribers;
 use super::switches::{Sdk, Switches, version_parts};
-use crate::service::failure_log::FailureLog;
+use crate::service::base::failure_log::FailureLog;
 use crate::service::naming;
 use domain::model::ServiceKey;
 use domain::naming::Filter;

@@ -10,9 +10,9 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Proposals;
-use crate::service::caller::Caller;
-use crate::service::failure_log::FailureLog;
-use crate::service::wall_clock::WallClock;
+use crate::service::base::caller::Caller;
+use crate::service::base::failure_log::FailureLog;
+use crate::service::base::wall_clock::WallClock;
 use domain::proposal::{Edit, Proposal};
 use domain::state::{Event, LEVEL_4};
 use domain::syntax::without_content_excerpt;

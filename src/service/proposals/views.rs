@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::{Proposals, permit};
 use crate::service::access::{AccessRequirement, Identity};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::review::{ProposalView, ProposedContent};

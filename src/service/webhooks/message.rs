@@ -5,7 +5,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::alerts::AlertNotice;
 use super::sentences::Language;
-use crate::service::node::ThisNode;
+use crate::service::base::node::ThisNode;
 use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
 use domain::syntax::without_content_excerpt;

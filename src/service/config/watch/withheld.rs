@@ -6,9 +6,9 @@
 
 use super::{ConfigWatch, Inner, WATCHED_MAX};
 use crate::service::access::review::PermissionReview;
+use crate::service::base::freshness::Moment;
 use crate::service::config::Configs;
 use crate::service::config::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
-use crate::service::freshness::Moment;
 use domain::config::ClientConfigVersion;
 use domain::model::ConfigKey;
 use engine::clock;

@@ -1,0 +1,89 @@
+//! Stores the latest known boot of each member in the file `starts` in the data directory. Without it, members that
+//! restart at the same time could not detect one that returns with a stale copy of its data directory.
+//!
+//! The file has one line per member: node, incarnation, boot number, process number. If it is missing or corrupt, only
+//! this protection is lost.
+
+use std::path::{Path, PathBuf};
+
+use raft::{Boot, Incarnation, NodeId};
+
+use crate::server::blocking;
+use engine::cluster::{BootRecord, KnownBoots};
+
+/// Loads the boots stored by the previous run.
+pub(crate) fn load(folder: &Path) -> Result<KnownBoots, storage::StorageError> {
+    let bytes = storage::read_whole_file(&path(folder))?.unwrap_or_default();
+    Ok(KnownBoots::new(
+        String::from_utf8_lossy(&bytes)
+            .lines()
+            .filter_map(parse)
+            .collect(),
+    ))
+}
+
+/// Writes the file after each change. Runs until its task is stopped.
+pub(crate) async fn persist_on_change(starts: KnownBoots, folder: PathBuf) {
+    let mut changes = starts.changes();
+    while changes.changed().await.is_ok() {
+        let text: String = starts.list().iter().map(line).collect();
+        let path = path(&folder);
+        let written = blocking(move || storage::write_file_atomically(&path, text.as_bytes())).await;
+        if let Err(error) = written.and_then(|written| Ok(written?)) {
+            tracing::warn!(
+                %error,
+                "failed to save the boot numbers of other members; after a restart, this node may not detect a \
+                 member that returns with an outdated copy of its data directory"
+            );
+        }
+    }
+}
+
+fn path(folder: &Path) -> PathBuf {
+    folder.join("starts")
+}
+
+fn line(start: &BootRecord) -> String {
+    let BootRecord {
+        node,
+        incarnation,
+        boot,
+        process,
+    } = start;
+    format!("{} {:016x} {} {process:016x}\n", node.0, incarnation.0, boot.0)
+}
+
+fn parse(line: &str) -> Option<BootRecord> {
+    let mut fields = line.split(' ');
+    let start = BootRecord {
+        node: NodeId(fields.next()?.parse().ok()?),
+        incarnation: Incarnation(u64::from_str_radix(fields.next()?, 16).ok()?),
+        boot: Boot(fields.next()?.parse().ok()?),
+        process: u64::from_str_radix(fields.next()?, 16).ok()?,
+    };
+    fields.next().is_none().then_some(start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_round_trip_and_invalid_ones_are_skipped() {
+        let start = BootRecord {
+            node: NodeId(3),
+            incarnation: Incarnation(u64::MAX),
+            boot: Boot(12),
+            process: 0xab,
+        };
+        assert_eq!(line(&start), "3 ffffffffffffffff 12 00000000000000ab\n");
+        assert_eq!(parse(line(&start).trim_end()), Some(start));
+        for bad in ["", "3", "3 ff 12", "3 ff 12 ab more", "x ff 12 ab"] {
+            assert_eq!(parse(bad), None, "{bad}");
+        }
+        let folder = tempfile::tempdir().expect("a folder");
+        assert!(load(folder.path()).expect("read").list().is_empty());
+        std::fs::write(path(folder.path()), format!("{}torn", line(&start))).expect("a file");
+        assert_eq!(load(folder.path()).expect("read").list(), [start]);
+    }
+}

@@ -1,0 +1,281 @@
+//! Decides whether a node with an empty data directory bootstraps a cluster or joins an existing one, if it has a list
+//! of all nodes (`RNACOS_RAFT_MEMBERS`). See docs/raft.md, "Forming a cluster".
+//!
+//! A node that has lost its disk cannot know that it was part of a cluster. A new cluster is therefore only
+//! bootstrapped when all listed nodes respond and none of them has one. The first node of the list bootstraps it. If a
+//! node does not respond, the others wait for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::{Boot, Change, Incarnation, Member, NodeId};
+use tokio::time::Instant;
+
+use super::formation::{BOOTSTRAP_LISTEN_PERIOD, is_final};
+use super::peers::Peers;
+use crate::http::Startup;
+use domain::model::address;
+use engine::clock;
+use engine::cluster::{
+    Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
+    HandshakeError, HandshakeRejection, Identity, LocalIdentity, PeerClient, PeerServer,
+};
+use engine::error::with_causes;
+use engine::listener::{Listener, ListenerSettings, Unimplemented};
+use engine::settings;
+use engine::shutdown::Shutdown;
+
+/// Timeout for the connection and handshake with one node.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Timeout for a response. A membership change takes up to 10 s.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// Delay between rounds.
+const ROUND_DELAY: Duration = Duration::from_millis(300);
+
+/// Interval of log lines about missing nodes.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The decision whether this node bootstraps or joins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum BootstrapDecision {
+    /// Bootstrap the cluster.
+    Founder,
+    /// Join the cluster of the member at this address.
+    Member(String),
+}
+
+/// State of one node of the list.
+enum NodeState {
+    Cluster,
+    Nothing,
+    Silence(String),
+}
+
+/// Listens on the peer port while this node is not part of a cluster. It responds that there is no cluster, and detects
+/// existing clusters that list this node.
+pub(crate) struct BootstrapListener {
+    pub(crate) peers: Arc<Peers>,
+    shutdown: Shutdown,
+    port: ListenerSettings,
+}
+
+impl BootstrapListener {
+    pub(crate) fn open(
+        settings: &settings::Cluster,
+        token: &ClusterToken,
+        grpc: Listener,
+        feature_level: u32,
+    ) -> BootstrapListener {
+        let port = grpc.settings();
+        let shutdown = Shutdown::new();
+        let local = LocalIdentity::new(Identity {
+            cluster_id: None,
+            node_id: NodeId(settings.node_id),
+            incarnation: Incarnation(0),
+            boot: Boot(0),
+            feature_level,
+            address: settings.node_address.clone(),
+            ..Identity::operator()
+        });
+        let peers = Peers::new(local.clone());
+        let door = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
+        grpc.serve_until(Some(Arc::new(door)), Arc::new(Unimplemented), &shutdown);
+        BootstrapListener {
+            peers,
+            shutdown,
+            port,
+        }
+    }
+
+    /// Stops listening and returns the port.
+    pub(crate) async fn close(self) -> anyhow::Result<Listener> {
+        self.shutdown.begin();
+        self.shutdown.drained(Duration::from_secs(1)).await;
+        Ok(Listener::reopen(self.port)?)
+    }
+}
+
+/// Waits until it is clear whether this node should bootstrap or join.
+///
+/// # Errors
+/// A node rejects this one permanently, because of a token mismatch or TLS.
+pub(crate) async fn decide_bootstrap(
+    settings: &settings::Cluster,
+    token: &ClusterToken,
+    peers: &Peers,
+    may_found: bool,
+    startup: &Startup,
+) -> anyhow::Result<BootstrapDecision> {
+    let others = settings
+        .members
+        .iter()
+        .filter(|one| **one != settings.node_address);
+    let others: Vec<&String> = others.collect();
+    let is_first = settings.members.first() == Some(&settings.node_address);
+    let conflicts = peers.conflicts();
+    let begun = clock::now();
+    let mut next_log = begun;
+    startup.set("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
+         cluster");
+    loop {
+        let mut waits_for = Vec::new();
+        for address in &others {
+            match probe_node(address, settings, token).await? {
+                NodeState::Cluster => return Ok(BootstrapDecision::Member((*address).clone())),
+                NodeState::Nothing => {}
+                NodeState::Silence(why) => waits_for.push(format!("{address} ({why})")),
+            }
+        }
+        let conflict = conflicts.borrow().clone();
+        if let Some(conflict) = conflict {
+            return Ok(BootstrapDecision::Member(conflict.address));
+        }
+        // Members of an existing cluster with a token try to connect to a missing member at least once a second, so
+        // this node would have noticed them.
+        let has_listened = !token.is_set() || begun.elapsed() >= BOOTSTRAP_LISTEN_PERIOD;
+        if waits_for.is_empty() && is_first && may_found && has_listened {
+            return Ok(BootstrapDecision::Founder);
+        }
+        startup.set(&match waits_for.is_empty() {
+            true => "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
+                .to_owned(),
+            false => format!(
+                "this node is waiting for these nodes in RNACOS_RAFT_MEMBERS: {}",
+                waits_for.join(", ")
+            ),
+        });
+        log_state(&mut next_log, &waits_for, is_first);
+        tokio::time::sleep(ROUND_DELAY).await;
+    }
+}
+
+fn log_state(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
+    if clock::now() < *next_log {
+        return;
+    }
+    *next_log = clock::now() + LOG_INTERVAL;
+    if waits_for.is_empty() {
+        tracing::info!(
+            is_first,
+            "all nodes in RNACOS_RAFT_MEMBERS are reachable; the first one will bootstrap the cluster"
+        );
+    } else {
+        tracing::warn!(
+            "the data directory is empty and no cluster was found; a new cluster will be bootstrapped once all nodes \
+             in RNACOS_RAFT_MEMBERS respond; waiting for: {}",
+            waits_for.join(", ")
+        );
+    }
+}
+
+async fn probe_node(
+    address: &str,
+    settings: &settings::Cluster,
+    token: &ClusterToken,
+) -> anyhow::Result<NodeState> {
+    let credentials = Credentials::new(token.clone(), CallerKind::Joiner, joiner(settings));
+    match PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await {
+        Ok(_) => Ok(NodeState::Cluster),
+        Err(DialError::Handshake {
+            source: HandshakeError::Refused(HandshakeRejection::NotFormed { .. }),
+            ..
+        }) => Ok(NodeState::Nothing),
+        Err(error) if is_final(&error) => Err(error.into()),
+        Err(error) => Ok(NodeState::Silence(with_causes(&error))),
+    }
+}
+
+fn joiner(settings: &settings::Cluster) -> Identity {
+    Identity {
+        cluster_id: None,
+        node_id: NodeId(settings.node_id),
+        address: settings.node_address.clone(),
+        ..Identity::operator()
+    }
+}
+
+/// Removes the previous incarnation of this node from the cluster, if it is a member with the same address as this
+/// node: it can no longer run, and its data is lost. The leader rejects this if no majority would remain.
+///
+/// # Errors
+/// No member applied the change within the join timeout. The next start retries.
+pub(crate) async fn replace_previous_incarnation(
+    member: &Member,
+    through: &str,
+    settings: &settings::Cluster,
+    token: &ClusterToken,
+) -> anyhow::Result<()> {
+    let deadline = clock::now() + super::formation::JOIN_TIMEOUT;
+    const LOG_INTERVAL: std::time::Duration = std::time::Duration::from_secs(30);
+    let (mut address, mut logged) = (through.to_owned(), None);
+    loop {
+        let obstacle = match remove_previous_incarnation(member, &address, settings, token).await {
+            Ok(Step::Done) => return Ok(()),
+            // The other members may briefly still consider the previous incarnation of this node the leader.
+            Ok(Step::Ask(leader)) if leader != address && leader != member.address => {
+                address = leader;
+                continue;
+            }
+            Ok(Step::Ask(_)) => "the leader is changing".to_owned(),
+            Err(why) => why,
+        };
+        let problem = format!(
+            "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow \"A majority is lost for good\" in docs/operations.md",
+            member.id
+        );
+        anyhow::ensure!(clock::now() < deadline, problem);
+        if logged.is_none_or(|at: tokio::time::Instant| at.elapsed() >= LOG_INTERVAL) {
+            logged = Some(clock::now());
+            tracing::warn!("{problem}");
+        }
+        through.clone_into(&mut address);
+        tokio::time::sleep(ROUND_DELAY).await;
+    }
+}
+
+enum Step {
+    Done,
+    Ask(String),
+}
+
+async fn remove_previous_incarnation(
+    member: &Member,
+    address: &str,
+    settings: &settings::Cluster,
+    token: &ClusterToken,
+) -> Result<Step, String> {
+    let call = async |kind, identity, call: &Call| {
+        let credentials = Credentials::new(token.clone(), kind, identity);
+        let client = PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await;
+        let mut client = client.map_err(|error| with_causes(&error))?;
+        let answer = client.call(call, RESPONSE_TIMEOUT).await;
+        answer.map_err(|error| with_causes(&error))
+    };
+    let known = match call(CallerKind::Joiner, joiner(settings), &Call::WhoAreYou).await? {
+        CallReply::Presence(presence) => presence.configuration.members.get(&member.id).cloned(),
+        other => return Err(format!("unexpected response: {other:?}")),
+    };
+    let is_former = known.is_some_and(|known| {
+        known.incarnation != member.incarnation && address::same(&known.address, &member.address)
+    });
+    if !is_former {
+        return Ok(Step::Done);
+    }
+    let remove = Call::Change(Change::Remove(member.id));
+    match call(CallerKind::Operator, Identity::operator(), &remove).await? {
+        CallReply::Done(_) => {
+            tracing::warn!(
+                node = member.id.0,
+                "this node is a member but has lost its data; removed its previous incarnation, rejoining the cluster"
+            );
+            Ok(Step::Done)
+        }
+        CallReply::Refused(refused) => match refused.why {
+            CallRejectionReason::NotLeader(Some(leader)) => Ok(Step::Ask(leader.address)),
+            _ => Err(refused.sentence),
+        },
+        other => Err(format!("unexpected response: {other:?}")),
+    }
+}

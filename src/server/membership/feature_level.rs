@@ -1,0 +1,207 @@
+//! Raises the feature level of the cluster when the binaries of all members support the next one.
+//!
+//! A node must stop at a command that it does not know, so new kinds of commands may only appear in the log when all
+//! members support them. During a rolling upgrade the cluster stays at the old level. When the last member runs the new
+//! version, the leader raises the level with a logged command. After that, an older version fails to start with this
+//! data, reports why, and cannot join the cluster. The level can never be lowered.
+//!
+//! An operator can limit the level (`RNACOS_FEATURE_LEVEL_MAX`). The node then announces this limit in its handshakes,
+//! so that no leader raises the level further while the node is a member.
+//!
+//! The level supported by a member is the one in the handshake of its newest connection. This is also safe when a
+//! member is restarted with an older binary: it is unreachable at first, which prevents a raise, and then announces its
+//! level before any other message.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::peers::Peers;
+use crate::service::base::failure_log::FailureLog;
+use domain::state::{Command, Outcome, Reader};
+use engine::clock;
+use engine::consensus::{Handle, NodeStatus};
+use engine::settings::Cluster;
+
+/// Interval between checks. A longer one would only delay the first use of new features.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Check interval right after startup. Tools that set up a new server use new features as soon as it is ready.
+const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Duration of the startup phase, after which the node checks less often.
+const STARTUP_PHASE: Duration = Duration::from_secs(10);
+
+/// Timeout for applying the command. When it expires, the next check retries.
+const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The highest level to which this node allows the cluster to go: the level supported by its binary, or the operator's
+/// limit.
+pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
+    let held = settings.feature_level_max.unwrap_or(known).min(known);
+    if held < known {
+        tracing::info!(
+            held,
+            known,
+            "RNACOS_FEATURE_LEVEL_MAX limits the feature level of the cluster: unset it once you no longer need to \
+             downgrade any node"
+        );
+    }
+    held
+}
+
+/// Raises the level when possible. Runs until its task is stopped. `supported` is the highest level that this node
+/// allows.
+pub(crate) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>, supported: u32) {
+    let started = clock::now();
+    let failures = FailureLog::new("raising the feature level");
+    loop {
+        let is_new = clock::now().saturating_duration_since(started) < STARTUP_PHASE;
+        tokio::time::sleep(if is_new {
+            STARTUP_CHECK_INTERVAL
+        } else {
+            CHECK_INTERVAL
+        })
+        .await;
+        let level = reader.feature_level();
+        let Some(next) = common_level(&handle.status(), &peers, supported).filter(|next| *next > level)
+        else {
+            continue;
+        };
+        let command = Command::RaiseFeatureLevel(next);
+        match failures.check(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
+            Some(Outcome::FeatureLevel(reached)) => {
+                tracing::info!(
+                    from = level,
+                    to = reached,
+                    "raised the feature level because all members support it; older versions can no longer be members"
+                );
+            }
+            Some(other) => tracing::warn!(outcome = ?other, "failed to raise the feature level"),
+            None => {}
+        }
+    }
+}
+
+/// The level supported by all members. `None` if this node is not the leader, if a member is unresponsive or has not
+/// connected yet, or if a membership change is in progress.
+fn common_level(status: &NodeStatus, peers: &Peers, supported: u32) -> Option<u32> {
+    let configuration = &status.raft.configuration;
+    if !status.leads() || configuration.is_joint() {
+        return None;
+    }
+    let others = configuration
+        .members
+        .values()
+        .filter(|member| member.id != status.identity.id);
+    let mut level = supported;
+    for member in others {
+        let mut heard = status.raft.peers.iter().filter(|peer| peer.active);
+        if !heard.any(|peer| peer.id == member.id) {
+            return None;
+        }
+        level = level.min(peers.feature_level(member)?);
+    }
+    Some(level)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use raft::{Boot, Configuration, Incarnation, Member, NodeId, PeerStatus, RoleKind, Space, Status};
+
+    use super::*;
+    use engine::cluster::{CallerKind, Identity, LocalIdentity, PeerIdentity, PeerService as _};
+
+    fn identity(id: u64, incarnation: u64, feature_level: u32) -> Identity {
+        Identity {
+            cluster_id: None,
+            node_id: NodeId(id),
+            incarnation: Incarnation(incarnation),
+            boot: Boot(1),
+            feature_level,
+            address: String::new(),
+            ..Identity::operator()
+        }
+    }
+
+    fn meet(peers: &Peers, id: u64, incarnation: u64, feature_level: u32) {
+        peers.on_peer_authenticated(&PeerIdentity {
+            kind: CallerKind::Member,
+            version: 1,
+            identity: identity(id, incarnation, feature_level),
+            remote: SocketAddr::from(([127, 0, 0, 1], 1)),
+        });
+    }
+
+    /// Status of a cluster of nodes 1 to 3 led by node 1. Node `silent` does not respond.
+    fn leading(silent: Option<u64>) -> NodeStatus {
+        let members = (1..=3).map(|id| {
+            let member = Member {
+                id: NodeId(id),
+                incarnation: Incarnation(id),
+                address: String::new(),
+            };
+            (member.id, member)
+        });
+        let configuration = Configuration {
+            members: members.collect(),
+            voters: (1..=2).map(NodeId).collect(),
+            ..Configuration::default()
+        };
+        let peers = (2..=3).map(|id| PeerStatus {
+            id: NodeId(id),
+            matched: raft::Index(0),
+            next: raft::Index(1),
+            inflight: 0,
+            in_snapshot: false,
+            active: silent != Some(id),
+            suspect: false,
+            space: Space::Ample,
+        });
+        NodeStatus {
+            raft: Status {
+                role: RoleKind::Leader,
+                configuration,
+                peers: peers.collect(),
+                ..Status::default()
+            },
+            ..NodeStatus::of(raft::Identity {
+                id: NodeId(1),
+                incarnation: Incarnation(1),
+                boot: Boot(1),
+            })
+        }
+    }
+
+    #[test]
+    fn lowest_member_level_applies_including_learners() {
+        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 3)));
+        let level = |status: &NodeStatus| common_level(status, &peers, 3);
+        meet(&peers, 2, 2, 3);
+        assert_eq!(level(&leading(None)), None, "the learner was never met");
+        meet(&peers, 3, 30, 3);
+        assert_eq!(level(&leading(None)), None, "another life of it was");
+        meet(&peers, 3, 3, 2);
+        assert_eq!(level(&leading(None)), Some(2));
+        meet(&peers, 3, 3, 4);
+        assert_eq!(level(&leading(None)), Some(3), "no more than this node knows");
+        meet(&peers, 2, 2, 1);
+        assert_eq!(level(&leading(None)), Some(1), "it went back");
+    }
+
+    #[test]
+    fn raise_requires_leader_and_all_members() {
+        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 2)));
+        meet(&peers, 2, 2, 2);
+        meet(&peers, 3, 3, 2);
+        assert_eq!(common_level(&leading(None), &peers, 2), Some(2));
+        assert_eq!(common_level(&leading(Some(3)), &peers, 2), None, "a silent one");
+        let mut following = leading(None);
+        following.raft.role = RoleKind::Follower;
+        assert_eq!(common_level(&following, &peers, 2), None);
+        let mut joint = leading(None);
+        joint.raft.configuration.outgoing = [NodeId(1)].into();
+        assert_eq!(common_level(&joint, &peers, 2), None);
+    }
+}

@@ -1,0 +1,421 @@
+//! Prepares the data directory at startup. This node bootstraps a cluster, joins one, completes an interrupted
+//! preparation, or reports why it can do none of these (docs/raft.md, "Forming a cluster").
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::bail;
+use raft::{Boot, Configuration, Incarnation, Member, NodeId};
+use storage::{ClusterId, DataDir, InitStage};
+
+use super::bootstrap;
+use super::peers::Conflict;
+use crate::http::Startup;
+use engine::clock;
+use engine::cluster::{
+    Call, CallRejectionReason, CallReply, CallerKind, ClusterToken, Credentials, DialError, ExpectedPeer,
+    HandshakeError, HandshakeRejection, Identity, PeerClient,
+};
+use engine::error::with_causes;
+use engine::{platform, settings};
+
+/// How long a bootstrapping node with a cluster token listens for members of an existing cluster that list it. Members
+/// try to connect to an unreachable member at least once a second.
+pub(crate) const BOOTSTRAP_LISTEN_PERIOD: Duration = Duration::from_secs(5);
+
+/// Timeout for joining. The other nodes may also be starting.
+pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Timeout for one join attempt: connection, handshake, and the leader's commit of the change.
+const JOIN_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Interval of log lines about why a node has not joined yet.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Maximum number of leader redirects that a joining node follows without a delay. Otherwise two nodes that each
+/// consider the other the leader would keep it in a busy loop.
+const LEADER_REDIRECTS_MAX: u32 = 3;
+
+/// Timeout for a name lookup that is only needed for a hint to the operator.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Delay between join attempts.
+const JOIN_RETRY_DELAY: Duration = Duration::from_millis(300);
+
+/// The action required before the data directory can be opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FormationPlan {
+    /// Nothing: the directory is already part of a cluster.
+    Open,
+    /// Bootstrap a cluster. The cluster ID is set if an interrupted attempt has already chosen it.
+    Found {
+        incarnation: Incarnation,
+        cluster_id: ClusterId,
+        begun: bool,
+    },
+    /// Join a cluster.
+    Join { incarnation: Incarnation, begun: bool },
+    /// Query the other nodes to decide whether to bootstrap or to join.
+    Gather { incarnation: Incarnation, begun: bool },
+}
+
+/// Decides what to do, based on the directory and the settings. Changes nothing.
+///
+/// # Errors
+/// The directory belongs to another node, or the settings do not say what to do with an empty directory.
+pub(crate) fn plan(folder: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
+    let node_id = NodeId(settings.node_id);
+    match folder.stage()? {
+        InitStage::Formed => Ok(FormationPlan::Open),
+        InitStage::Begun { node_id: found, .. } if found != node_id => bail!(
+            "the data directory belongs to node {found}, but this is node {node_id}: set \
+             RNACOS_RAFT_NODE_ID={found}, or set RNACOS_DATA_DIR to another directory"
+        ),
+        InitStage::Begun {
+            incarnation,
+            cluster_id: Some(cluster_id),
+            ..
+        } => Ok(FormationPlan::Found {
+            incarnation,
+            cluster_id,
+            begun: true,
+        }),
+        InitStage::Begun {
+            incarnation,
+            cluster_id: None,
+            ..
+        } if settings.members.is_empty() => Ok(FormationPlan::Join {
+            incarnation,
+            begun: true,
+        }),
+        InitStage::Begun { incarnation, .. } => Ok(FormationPlan::Gather {
+            incarnation,
+            begun: true,
+        }),
+        InitStage::Empty if !settings.members.is_empty() => Ok(FormationPlan::Gather {
+            incarnation: Incarnation(random_id()),
+            begun: false,
+        }),
+        InitStage::Empty if settings.auto_init => {
+            check_may_bootstrap(settings).map(|()| FormationPlan::Found {
+                incarnation: Incarnation(random_id()),
+                cluster_id: new_cluster(),
+                begun: false,
+            })
+        }
+        InitStage::Empty if settings.join_address.is_some() => Ok(FormationPlan::Join {
+            incarnation: Incarnation(random_id()),
+            begun: false,
+        }),
+        InitStage::Empty => bail!(
+            "the data directory is empty and node {node_id} is not configured to bootstrap or join a cluster: set \
+             RNACOS_RAFT_JOIN_ADDR to the gRPC address of a member, or RNACOS_RAFT_AUTO_INIT=true on the one node \
+             that bootstraps the cluster, or RNACOS_RAFT_MEMBERS to the addresses of all nodes"
+        ),
+    }
+}
+
+/// Why a node on Windows or macOS neither joins a cluster nor lets others join.
+pub(crate) const ONLY_ON_LINUX: &str = "on Windows and macOS, rnacos runs as a single node for development: run the nodes \
+     of a cluster on Linux or in containers";
+
+/// On a development-only platform, logs a notice and rejects a plan that involves other nodes.
+pub(crate) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
+    if platform::IS_PRODUCTION_PLATFORM {
+        return Ok(());
+    }
+    if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Gather { .. }) {
+        bail!("{ONLY_ON_LINUX}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS");
+    }
+    tracing::warn!(
+        "recovery from power loss is untested on this platform: use it for development only, and Linux for production"
+    );
+    Ok(())
+}
+
+/// Fails if the settings request authentication in a way that has no effect, because the new cluster would be
+/// unprotected.
+fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
+    match &settings.founding_refusal {
+        Some(refusal) => bail!("{refusal}"),
+        None => Ok(()),
+    }
+}
+
+/// Bootstraps a cluster with this node as its only member.
+///
+/// # Errors
+/// The settings forbid it, or the disk fails. After a disk failure, the next start can complete the attempt or start
+/// over.
+pub(crate) fn bootstrap_cluster(
+    folder: &mut DataDir,
+    settings: &settings::Cluster,
+    incarnation: Incarnation,
+    cluster_id: ClusterId,
+    begun: bool,
+) -> anyhow::Result<()> {
+    check_may_bootstrap(settings)?;
+    let id = NodeId(settings.node_id);
+    if !begun {
+        folder.begin(id, incarnation, Some(cluster_id))?;
+    }
+    let member = Member {
+        id,
+        incarnation,
+        address: settings.node_address.clone(),
+    };
+    let configuration = Configuration {
+        members: [(id, member)].into(),
+        voters: [id].into(),
+        ..Configuration::default()
+    };
+    folder.finish(cluster_id, Some(&configuration))?;
+    tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
+    let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);
+    // With a list of members, the node queries the others before it bootstraps a cluster.
+    if has_peers && settings.members.is_empty() {
+        tracing::info!(
+            "once a second node has joined, set RNACOS_RAFT_AUTO_INIT=false (or a join address) on this node, so \
+             that it cannot bootstrap a second cluster if it loses its disk"
+        );
+    }
+    Ok(())
+}
+
+/// The error message for a bootstrapping node that another cluster lists as a member.
+pub(crate) fn conflict_message(conflict: &Conflict, node: u64) -> String {
+    let Conflict {
+        cluster_id,
+        reported_by,
+        ..
+    } = conflict;
+    format!(
+        "node {node} is a member of cluster {cluster_id} (reported by node {reported_by}) but has lost its data: \
+         remove it from that cluster with `rnacos cluster remove {node}`, then start it with an empty data \
+         directory, RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
+    )
+}
+
+/// A node that is joining a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct Joining {
+    /// Random incarnation for this data directory.
+    pub(crate) incarnation: Incarnation,
+    /// Whether the directory already contains the incarnation, from an earlier attempt.
+    pub(crate) begun: bool,
+    /// Address of a member found by querying the other nodes; `None` to use the configured one.
+    pub(crate) through: Option<String>,
+    /// Highest feature level supported by this server.
+    pub(crate) feature_level: u32,
+}
+
+/// Joins a cluster as a learner. The leader promotes it to a voter after it has caught up.
+///
+/// # Errors
+/// A node rejects the join permanently (the error contains its message), or no node responds within a minute.
+pub(crate) async fn join(
+    folder: &mut DataDir,
+    settings: &settings::Cluster,
+    token: &ClusterToken,
+    joining: Joining,
+    startup: &Startup,
+) -> anyhow::Result<()> {
+    let Joining {
+        incarnation,
+        begun,
+        through,
+        feature_level,
+    } = joining;
+    let id = NodeId(settings.node_id);
+    let member = Member {
+        id,
+        incarnation,
+        address: settings.node_address.clone(),
+    };
+    let join_address = match (&through, &settings.join_address) {
+        (Some(address), _) | (None, Some(address)) => address,
+        (None, None) => bail!(
+            "the data directory belongs to a node that was about to join a cluster: set RNACOS_RAFT_JOIN_ADDR to the \
+             gRPC address of a member, or RNACOS_DATA_DIR to an empty directory"
+        ),
+    };
+    startup.set(&format!(
+        "this node is joining the cluster through {join_address}"
+    ));
+    if through.is_none() && is_own_address(join_address, &settings.node_address).await {
+        bail!(
+            "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: set it to the address of a cluster \
+             member, or set the same RNACOS_RAFT_MEMBERS on all nodes instead"
+        );
+    }
+    if !begun {
+        // The incarnation is written and synced before it is sent to any node, so a join that is retried after a crash
+        // adds the same member and not another one with the same ID.
+        folder.begin(id, incarnation, None)?;
+    }
+    if through.is_some() {
+        bootstrap::replace_previous_incarnation(&member, join_address, settings, token).await?;
+    }
+    let cluster_id = request_join(join_address, token, member, feature_level, startup).await?;
+    folder.finish(cluster_id, None)?;
+    tracing::info!(cluster = %cluster_id, node = id.0, "joined the cluster as a learner");
+    Ok(())
+}
+
+/// The addresses of `host:port`; empty if the name does not resolve yet, as for a pod that is not ready.
+async fn resolved(address: &str) -> Vec<SocketAddr> {
+    let found = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host(address)).await;
+    found.into_iter().flatten().flatten().collect()
+}
+
+/// Whether an address resolves only to this node.
+async fn is_own_address(address: &str, own: &str) -> bool {
+    let (found, own_found) = tokio::join!(resolved(address), resolved(own));
+    domain::model::address::same(address, own)
+        || (!found.is_empty() && found.iter().all(|one| own_found.contains(one)))
+}
+
+/// Warns if other nodes would connect to this one over IPv6, on which it does not listen. A proxy between them can make
+/// that work.
+pub(crate) async fn warn_of_ipv6(settings: &settings::Settings) {
+    let (own, host) = (&settings.cluster.node_address, settings.network.host);
+    let found = resolved(own).await;
+    if host.is_ipv4() && !found.is_empty() && found.iter().all(SocketAddr::is_ipv6) {
+        tracing::warn!(
+            "RNACOS_RAFT_NODE_ADDR={own} is an IPv6 address, but this node listens only on {host}: other nodes cannot \
+             connect to it until you set RNACOS_SDK_HOST=::"
+        );
+    }
+}
+
+/// Retries the request until the leader has added `member`. Returns the cluster ID.
+async fn request_join(
+    join_address: &str,
+    token: &ClusterToken,
+    member: Member,
+    feature_level: u32,
+    startup: &Startup,
+) -> anyhow::Result<ClusterId> {
+    let identity = Identity {
+        cluster_id: None,
+        node_id: member.id,
+        incarnation: member.incarnation,
+        boot: Boot(0),
+        feature_level,
+        address: member.address.clone(),
+        ..Identity::operator()
+    };
+    let credentials = Credentials::new(token.clone(), CallerKind::Joiner, identity);
+    let deadline = clock::now() + JOIN_TIMEOUT;
+    let mut address = join_address.to_owned();
+    let mut next_log = clock::now();
+    let mut hints = 0;
+    loop {
+        let obstacle = match attempt(&address, &credentials, &member).await {
+            Attempt::Joined(cluster_id) => return Ok(cluster_id),
+            Attempt::AskInstead(leader)
+                if leader != address && leader != member.address && hints < LEADER_REDIRECTS_MAX =>
+            {
+                hints += 1;
+                address = leader;
+                continue;
+            }
+            Attempt::AskInstead(_) => "the leader is changing".to_owned(),
+            Attempt::Refused(sentence) => {
+                bail!(
+                    "{address} rejected the join request of node {}: {sentence}",
+                    member.id
+                )
+            }
+            Attempt::NotNow(obstacle) => obstacle,
+        };
+        startup.set(&format!(
+            "this node has not joined the cluster through {join_address} yet: {obstacle}"
+        ));
+        if clock::now() >= deadline {
+            bail!(
+                "node {} failed to join through {join_address} within {} s: {obstacle}. Check that a member is \
+                 running at that address, that RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000) and that \
+                 no firewall blocks the connection; then restart this node",
+                member.id,
+                JOIN_TIMEOUT.as_secs()
+            );
+        }
+        if clock::now() >= next_log {
+            next_log = clock::now() + LOG_INTERVAL;
+            tracing::warn!(
+                obstacle,
+                "not joined yet, retrying for up to {} s: check that a member is running at {address} and that \
+                 RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000)",
+                JOIN_TIMEOUT.as_secs()
+            );
+        }
+        hints = 0;
+        join_address.clone_into(&mut address);
+        tokio::time::sleep(JOIN_RETRY_DELAY).await;
+    }
+}
+
+enum Attempt {
+    Joined(ClusterId),
+    AskInstead(String),
+    Refused(String),
+    NotNow(String),
+}
+
+async fn attempt(address: &str, credentials: &Credentials, member: &Member) -> Attempt {
+    let mut client = match PeerClient::connect(
+        address,
+        credentials,
+        ExpectedPeer::default(),
+        JOIN_ATTEMPT_TIMEOUT,
+    )
+    .await
+    {
+        Ok(client) => client,
+        Err(error) if is_final(&error) => return Attempt::Refused(error.to_string()),
+        Err(error) => return Attempt::NotNow(with_causes(&error)),
+    };
+    match client
+        .call(&Call::Join(member.clone()), JOIN_ATTEMPT_TIMEOUT)
+        .await
+    {
+        Ok(CallReply::Done(done)) => match done.cluster_id {
+            Some(cluster_id) => Attempt::Joined(cluster_id),
+            None => Attempt::NotNow("the response contains no cluster ID".to_owned()),
+        },
+        Ok(CallReply::Refused(refused)) => match refused.why {
+            CallRejectionReason::NotLeader(Some(leader)) => Attempt::AskInstead(leader.address),
+            CallRejectionReason::NotLeader(None) | CallRejectionReason::Unavailable => {
+                Attempt::NotNow(refused.sentence)
+            }
+            CallRejectionReason::Core(_)
+            | CallRejectionReason::NotAllowed
+            | CallRejectionReason::UnknownCall => Attempt::Refused(refused.sentence),
+        },
+        Ok(other) => Attempt::Refused(format!("unexpected response: {other:?}")),
+        Err(error) => Attempt::NotNow(with_causes(&error)),
+    }
+}
+
+/// Returns whether an error is permanent, so that retrying is useless.
+pub(crate) fn is_final(error: &DialError) -> bool {
+    match error {
+        DialError::TokenNeeded { .. } | DialError::Tls { .. } => true,
+        DialError::Handshake { source, .. } => match source {
+            HandshakeError::Refused(HandshakeRejection::NotFormed { .. }) | HandshakeError::NoDoor => false,
+            HandshakeError::Refused(_) | HandshakeError::Unproved => true,
+        },
+        _ => false,
+    }
+}
+
+pub(crate) fn new_cluster() -> ClusterId {
+    ClusterId((u128::from(random_id()) << 64) | u128::from(random_id()))
+}
+
+fn random_id() -> u64 {
+    use rand::RngExt as _;
+    // 0 stands for "none" in some places.
+    rand::rng().random_range(1..=u64::MAX)
+}

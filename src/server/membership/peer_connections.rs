@@ -1,0 +1,125 @@
+//! Connections between this node and the others: raft messages, calls, and copies of ephemeral instances.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use raft::NodeId;
+use storage::OpenedStorage;
+
+use super::peers::Peers;
+use super::{boots, feature_level};
+use crate::server::{Tuning, random_seed};
+use engine::cluster::{
+    CallerKind, ClusterToken, Credentials, Identity, KnownBoots, Links, LocalIdentity, PeerServer, Transport,
+};
+use engine::consensus;
+use engine::discovery::{Discovery, DiscoveryLinkService};
+use engine::settings::Settings;
+use engine::shutdown::Shutdown;
+
+/// Connections with the other nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct PeerConnections {
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) transport: Transport,
+    pub(crate) credentials: Credentials,
+    local: LocalIdentity,
+    /// The latest known boot of each member.
+    starts: KnownBoots,
+    folder: PathBuf,
+    network: Shutdown,
+}
+
+impl PeerConnections {
+    /// Prepares the connections of a node with this data directory. They close with `network`.
+    pub(crate) fn new(
+        settings: &Settings,
+        token: ClusterToken,
+        opened: &OpenedStorage,
+        tuning: &Tuning,
+        network: &Shutdown,
+    ) -> Result<PeerConnections, storage::StorageError> {
+        let identity = &opened.identity;
+        let local = LocalIdentity::new(Identity {
+            cluster_id: Some(opened.cluster_id),
+            node_id: identity.id,
+            incarnation: identity.incarnation,
+            boot: identity.boot,
+            feature_level: feature_level::allowed_level(tuning.feature_level, &settings.cluster),
+            address: settings.cluster.node_address.clone(),
+            former_cluster_id: opened.former_cluster_id,
+            process: random_seed(),
+        });
+        let peers = Peers::new(local.clone());
+        let folder = settings.storage.dir.clone();
+        let starts = boots::load(&folder)?;
+        let credentials = Credentials::new(token, CallerKind::Member, (*local.get()).clone());
+        let credentials = credentials.with_starts(starts.clone());
+        let transport = Transport::new(credentials.clone(), peers.clone(), network.clone());
+        Ok(PeerConnections {
+            peers,
+            transport,
+            credentials,
+            local,
+            starts,
+            folder,
+            network: network.clone(),
+        })
+    }
+
+    /// Reads the extent of the quarantined logs in `aside/`, for `rnacos cluster status`.
+    pub(crate) async fn load_quarantined_logs(&self) {
+        let dir = self.folder.clone();
+        let logs = crate::server::blocking(move || storage::recover::quarantined_logs(dir)).await;
+        match logs.and_then(|logs| Ok(logs?)) {
+            Ok(logs) => self.peers.set_quarantined_logs(logs),
+            Err(error) => tracing::warn!(%error, "failed to list the quarantined logs in aside/"),
+        }
+    }
+
+    /// Connects the registry with those of other nodes. Returns the server that handles peers on the gRPC port.
+    pub(crate) fn connect(&self, registry: &Arc<Discovery>) -> Arc<PeerServer> {
+        let links = Links::new(
+            &self.transport,
+            DiscoveryLinkService::new(registry),
+            self.network.clone(),
+        );
+        registry.attach(links.clone());
+        let door = PeerServer::new(
+            self.local.clone(),
+            self.credentials.token.clone(),
+            self.peers.clone(),
+            Some(self.transport.clone()),
+            self.network.clone(),
+        );
+        Arc::new(door.with_links(links).with_starts(self.starts.clone()))
+    }
+
+    /// Whether other nodes must know the cluster token.
+    pub(crate) fn has_token(&self) -> bool {
+        self.credentials.token.is_set()
+    }
+
+    /// Persists the latest known boot of each member after each change. Runs until its task is stopped.
+    pub(crate) fn persist_boots(&self) -> impl Future<Output = ()> + Send + 'static {
+        boots::persist_on_change(self.starts.clone(), self.folder.clone())
+    }
+
+    /// The transport in the form needed by the core's loop.
+    pub(crate) fn for_core(&self) -> Arc<dyn consensus::Transport> {
+        Arc::new(TransportAdapter(self.transport.clone()))
+    }
+}
+
+/// Adapter between `cluster` and `consensus`, which must not depend on each other.
+struct TransportAdapter(Transport);
+
+impl consensus::Transport for TransportAdapter {
+    fn send(&self, to: NodeId, message: raft::Message) {
+        self.0.send(to, message);
+    }
+
+    fn set_members(&self, configuration: &raft::Configuration) {
+        self.0.set_members(configuration);
+    }
+}

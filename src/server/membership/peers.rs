@@ -1,0 +1,326 @@
+//! Handles traffic from other nodes: raft messages go to the core's loop, calls to the leader. If an existing cluster
+//! lists this node, it must not bootstrap another one; once it is part of a cluster, such observations have no effect.
+
+mod membership;
+mod warnings;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+
+use bytes::Bytes;
+use raft::{Boot, Incarnation, Member, Message, NodeId};
+use storage::ClusterId;
+use storage::recover::QuarantinedLog;
+use tokio::sync::watch;
+
+pub(crate) use self::membership::is_loopback;
+use self::membership::too_old;
+use self::warnings::Warnings;
+use crate::service::Services;
+use crate::service::cluster::notices::Notice;
+use domain::state::Reader;
+use engine::cluster::{
+    BoxFuture, Call, CallRejectionReason, CallReply, CallerKind, ExpectedPeer, HandshakeRejection, Identity,
+    LocalIdentity, NodePresence, PeerIdentity, PeerService, ReplicaState, StatusReport, warning,
+};
+use engine::consensus::{Handle, Inbox};
+
+/// Maximum number of nodes whose feature level is remembered before they become members. A cluster has at most 64
+/// members.
+const LEVELS_MAX: usize = 1_024;
+
+/// Larger boot numbers are ignored, because it must always be possible to increment them.
+const BOOT_MAX: u64 = u64::MAX / 2;
+
+/// An existing cluster lists this node as a member although its data directory is empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Conflict {
+    /// The existing cluster.
+    pub(crate) cluster_id: ClusterId,
+    /// The node that reported the conflict.
+    pub(crate) reported_by: NodeId,
+    /// Address of that node.
+    pub(crate) address: String,
+}
+
+/// Receives the messages and calls of other nodes.
+#[derive(Debug)]
+pub(crate) struct Peers {
+    local: LocalIdentity,
+    running: OnceLock<Running>,
+    /// Weak, because the peer protocol owns this and ends after the services.
+    services: OnceLock<Weak<Services>>,
+    /// The feature level that each node announced when it last connected. Limited by the number of nodes that were ever
+    /// members.
+    levels: Mutex<HashMap<NodeId, (Incarnation, u32)>>,
+    conflict: watch::Sender<Option<Conflict>>,
+    /// The latest boot of this data directory seen by members, if it is later than the current one.
+    old_copy: watch::Sender<Option<Boot>>,
+    /// Report of a node that has left this cluster and now has a cluster of its own.
+    left_behind: OnceLock<String>,
+    /// The quarantined logs in `aside/`. They only change at startup.
+    quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
+    /// Warnings about other nodes for the operator.
+    pub(crate) warnings: Warnings,
+}
+
+#[derive(Debug)]
+struct Running {
+    handle: Handle,
+    inbox: Inbox,
+    reader: Arc<Reader>,
+    /// Whether callers must know the cluster token.
+    has_token: bool,
+}
+
+impl Peers {
+    pub(crate) fn new(local: LocalIdentity) -> Arc<Peers> {
+        let (conflict, _) = watch::channel(None);
+        Arc::new(Peers {
+            local,
+            running: OnceLock::new(),
+            services: OnceLock::new(),
+            levels: Mutex::default(),
+            conflict,
+            old_copy: watch::channel(None).0,
+            left_behind: OnceLock::new(),
+            quarantined_logs: OnceLock::new(),
+            warnings: Warnings::default(),
+        })
+    }
+
+    /// Connects this with the raft core. Before this call, messages are dropped.
+    pub(crate) fn attach(&self, handle: Handle, inbox: Inbox, reader: Arc<Reader>, has_token: bool) {
+        let running = Running {
+            handle,
+            inbox,
+            reader,
+            has_token,
+        };
+        assert!(self.running.set(running).is_ok(), "a node is started only once");
+    }
+
+    /// Starts serving queries from other nodes.
+    pub(crate) fn attach_services(&self, services: &Arc<Services>) {
+        assert!(
+            self.services.set(Arc::downgrade(services)).is_ok(),
+            "a node is started only once"
+        );
+    }
+
+    /// The feature level that this member announced when it last connected. `None` if this incarnation has never
+    /// connected.
+    pub(crate) fn feature_level(&self, member: &Member) -> Option<u32> {
+        let levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        let (incarnation, level) = levels.get(&member.id)?;
+        (*incarnation == member.incarnation).then_some(*level)
+    }
+
+    /// Notifies of a [`Conflict`].
+    pub(crate) fn conflicts(&self) -> watch::Receiver<Option<Conflict>> {
+        self.conflict.subscribe()
+    }
+
+    /// Notifies when members have seen a later boot of this data directory.
+    pub(crate) fn old_copy(&self) -> watch::Receiver<Option<Boot>> {
+        self.old_copy.subscribe()
+    }
+
+    /// This node's cluster.
+    pub(crate) fn cluster_id(&self) -> Option<ClusterId> {
+        self.local.get().cluster_id
+    }
+
+    /// Records that `member`, a member of some cluster, has connected to this node's address, so that cluster lists
+    /// this address or node ID. Bootstrapping another cluster would split it. A node that is already part of a cluster
+    /// ignores this: the address may have belonged to another node before, or the caller may have been left behind by a
+    /// recovery.
+    fn record_conflict(&self, member: &PeerIdentity) {
+        let is_forming = self.local.get().cluster_id.is_none();
+        if let (CallerKind::Member, Some(cluster_id), true) =
+            (member.kind, member.identity.cluster_id, is_forming)
+        {
+            self.conflict.send_replace(Some(Conflict {
+                cluster_id,
+                reported_by: member.identity.node_id,
+                address: member.identity.address.clone(),
+            }));
+        }
+    }
+
+    async fn answer(&self, from: &PeerIdentity, call: Call) -> CallReply {
+        let Some(running) = self.running.get() else {
+            return CallReply::rejected(
+                CallRejectionReason::Unavailable,
+                "the node is starting: try again",
+            );
+        };
+        let Running { handle, reader, .. } = running;
+        match call {
+            Call::Status => self.status(handle),
+            Call::WhoAreYou => CallReply::Presence(NodePresence {
+                identity: (*self.local.get()).clone(),
+                configuration: handle.status().raft.configuration.clone(),
+            }),
+            Call::Join(_) if !engine::platform::IS_PRODUCTION_PLATFORM => {
+                CallReply::rejected(CallRejectionReason::NotAllowed, super::formation::ONLY_ON_LINUX)
+            }
+            Call::Join(member) => {
+                match too_old(reader.feature_level(), from).or(running.secrets_rejection(&member)) {
+                    Some(sentence) if handle.status().leads() => {
+                        CallReply::rejected(CallRejectionReason::NotAllowed, sentence)
+                    }
+                    _ => self.join(handle, from, member).await,
+                }
+            }
+            Call::Change(change) => self.change(handle, change).await,
+            Call::Transfer(to) => self.transfer(handle, to).await,
+            Call::Ask(question) => self.ask(question).await,
+        }
+    }
+
+    async fn ask(&self, question: Bytes) -> CallReply {
+        let Some(services) = self.services.get().and_then(Weak::upgrade) else {
+            return CallReply::rejected(
+                CallRejectionReason::Unavailable,
+                "the node is starting or stopping: try again",
+            );
+        };
+        match services.handle_peer_query(question).await {
+            Some(answer) => CallReply::Answer(answer),
+            None => CallReply::rejected(
+                CallRejectionReason::UnknownCall,
+                "this node's version does not support the request: upgrade the node",
+            ),
+        }
+    }
+
+    /// Sets the logs in `aside/`, for `rnacos cluster status`.
+    pub(crate) fn set_quarantined_logs(&self, logs: Vec<storage::recover::QuarantinedLog>) {
+        self.quarantined_logs.get_or_init(|| logs);
+    }
+
+    fn status(&self, handle: &Handle) -> CallReply {
+        let services = self.services.get().and_then(Weak::upgrade);
+        let status = handle.status();
+        let mut core = status.raft.clone();
+        // The loop's status can be up to one tick old. An applied entry is known to be committed and in the log.
+        core.applied = core.applied.max(handle.applied());
+        core.committed = core.committed.max(core.applied);
+        core.last = core.last.max(core.applied);
+        let node = status.identity.id.0;
+        let notices = services
+            .as_ref()
+            .map_or_else(Vec::new, |services| services.cluster.notices.all());
+        let (problems, notices): (Vec<Notice>, Vec<Notice>) =
+            notices.into_iter().partition(|notice| notice.is_problem);
+        let sentences =
+            |notices: &[Notice]| -> Vec<String> { notices.iter().map(|notice| notice.of(node)).collect() };
+        CallReply::Status(Box::new(StatusReport {
+            identity: (*self.local.get()).clone(),
+            status: core,
+            space: status.space,
+            failure: status.failure.clone(),
+            warnings: [
+                self.warnings.all(),
+                services
+                    .as_ref()
+                    .map_or_else(Vec::new, |services| services.cluster.member_warnings()),
+                sentences(&problems),
+            ]
+            .concat(),
+            left_behind: self.left_behind.get().cloned(),
+            notices: sentences(&notices),
+            shares: services
+                .as_ref()
+                .map_or_else(Vec::new, |services| services.cluster.notices.gauges.usage()),
+            dns: services
+                .as_ref()
+                .and_then(|services| Some(services.naming.dns.as_ref()?.summary())),
+            replica_state: Some(services.as_ref().map_or(ReplicaState::Starting, |services| {
+                services.cluster.readiness.state()
+            })),
+            quarantined_logs: match status.raft.suspicion {
+                Some(_) => self.quarantined_logs.get().cloned().unwrap_or_default(),
+                None => Vec::new(),
+            },
+            divergences: services.map_or_else(Vec::new, |services| services.cluster.divergences()),
+        }))
+    }
+}
+
+impl PeerService for Peers {
+    fn raft(&self, from: &PeerIdentity, messages: Vec<Message>) {
+        let Some(Running { inbox, .. }) = self.running.get() else {
+            return;
+        };
+        let count = messages.len();
+        if !inbox.deliver(messages) {
+            tracing::debug!(
+                peer = from.identity.node_id.0,
+                count,
+                "dropped Raft messages because the consensus loop is overloaded"
+            );
+        }
+    }
+
+    fn call<'a>(&'a self, from: &'a PeerIdentity, call: Call) -> BoxFuture<'a, CallReply> {
+        Box::pin(self.answer(from, call))
+    }
+
+    fn unreachable(&self, peer: NodeId) {
+        if let Some(running) = self.running.get() {
+            running.inbox.unreachable(peer);
+        }
+    }
+
+    fn on_peer_authenticated(&self, peer: &PeerIdentity) {
+        let Identity {
+            node_id,
+            incarnation,
+            feature_level,
+            ..
+        } = peer.identity;
+        let is_member = self.running.get().is_some_and(|running| {
+            let status = running.handle.status();
+            status.raft.configuration.incarnation_of(node_id) == Some(incarnation)
+        });
+        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_member || levels.len() < LEVELS_MAX {
+            levels.insert(node_id, (incarnation, feature_level));
+        }
+        drop(levels);
+        self.warnings.record_boot(node_id, peer.identity.boot);
+    }
+
+    fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, why: &HandshakeRejection) {
+        self.record_conflict(caller);
+        if let Some(sentence) = warning(caller, why) {
+            self.warnings.add(caller.identity.node_id, sentence, why);
+        }
+    }
+
+    fn has_current_membership(&self) -> bool {
+        let services = self.services.get().and_then(Weak::upgrade);
+        services.is_some_and(|services| services.cluster.readiness.check_log_readable().is_ok())
+    }
+
+    fn on_rejected_by(&self, _peer: NodeId, why: &HandshakeRejection) {
+        if let HandshakeRejection::LeftBehind { .. } = why {
+            self.left_behind.get_or_init(|| why.to_string());
+        }
+    }
+
+    fn on_stale_data_directory(&self, reported_by: NodeId, seen: Boot) {
+        if seen.0 > BOOT_MAX || self.old_copy.borrow().is_some() {
+            return;
+        }
+        let boot = self.local.get().boot;
+        tracing::error!(
+            "this data directory is an outdated copy: its boot number is {boot}, but node {reported_by} has \
+             already seen boot number {seen}. Acknowledged writes may be missing, so this node restarts as suspect \
+             and catches up from the other members"
+        );
+        self.old_copy.send_replace(Some(seen));
+    }
+}

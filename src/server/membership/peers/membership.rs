@@ -1,0 +1,290 @@
+//! Handles membership changes requested by other nodes and by commands: joins, removals and leadership transfers.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use raft::{Change, EntryId, Member, NodeId, Refusal};
+
+use super::{Peers, Running};
+use engine::clock;
+use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
+use engine::consensus::{Handle, NodeStatus};
+
+/// Timeout for applying a membership change. When it expires, the result is unknown.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longer than the time for which the core treats an unresponsive member as active (an election timeout, 0.5 s).
+const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
+
+/// Timeout for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be
+/// requested again.
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Peers {
+    pub(super) async fn transfer(&self, handle: &Handle, to: Option<NodeId>) -> CallReply {
+        let status = handle.status();
+        if status.leads() && to == Some(status.identity.id) {
+            return self.done(handle, None);
+        }
+        match handle.transfer(to, clock::now() + LEADER_TRANSFER_TIMEOUT).await {
+            Ok(()) => self.done(handle, None),
+            Err(refusal) => rejection_reply(handle, refusal),
+        }
+    }
+
+    pub(super) async fn join(&self, handle: &Handle, from: &PeerIdentity, member: Member) -> CallReply {
+        let status = handle.status();
+        if !status.leads() {
+            return not_leader(&status);
+        }
+        if let Some(sentence) = self.unreachable_for(&status, from, &member) {
+            return CallReply::rejected(CallRejectionReason::NotAllowed, sentence);
+        }
+        let change = match status.raft.configuration.members.get(&member.id) {
+            // The member may have been added by a change that is not committed yet. A node that gets a success response
+            // does not retry, so the change is proposed anyway: the core returns the pending change, and its commit is
+            // awaited.
+            Some(known) if *known == member => Change::Add(member),
+            Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
+            Some(_) => {
+                let id = member.id;
+                return CallReply::rejected(
+                    CallRejectionReason::Core(Refusal::OtherIncarnation(id)),
+                    format!(
+                        "node {id} is already a member, with a different data directory: if that node no longer \
+                         exists, run `rnacos cluster remove {id}` on a member and restart this node; if it still \
+                         exists, set a different RNACOS_RAFT_NODE_ID on this node"
+                    ),
+                );
+            }
+            None => Change::Add(member),
+        };
+        self.change(handle, change).await
+    }
+
+    /// Rejects a member on another machine if this node's own address is 127.0.0.1, because that member could not
+    /// connect to it.
+    fn unreachable_for(&self, status: &NodeStatus, from: &PeerIdentity, member: &Member) -> Option<String> {
+        let elsewhere = !from.remote.ip().to_canonical().is_loopback();
+        let loopback = status
+            .raft
+            .configuration
+            .members
+            .values()
+            .find(|known| is_loopback(&known.address));
+        match loopback {
+            Some(known) if elsewhere => Some(format!(
+                "node {} of this cluster has the address {}, which is not reachable from other hosts: set its \
+                 RNACOS_RAFT_NODE_ADDR to an address that all nodes can reach, restart it, then let node {} join",
+                known.id, known.address, member.id
+            )),
+            _ if elsewhere && is_loopback(&member.address) => Some(format!(
+                "node {} advertises the address {}, which is not reachable from other hosts: set its \
+                 RNACOS_RAFT_NODE_ADDR to an address that all nodes can reach",
+                member.id, member.address
+            )),
+            _ => None,
+        }
+    }
+
+    /// Proposes a membership change and responds once it is committed.
+    pub(super) async fn change(&self, handle: &Handle, change: Change) -> CallReply {
+        if let Change::Remove(id) = change
+            && handle.status().leads()
+        {
+            // After this delay, members that count as active have responded since the request arrived. Otherwise a
+            // member that has just failed could still be counted.
+            tokio::time::sleep(LIVENESS_SETTLE_DELAY).await;
+            let status = handle.status();
+            if status.leads()
+                && let Some(sentence) = quorum_loss_reason(&status, id)
+            {
+                return CallReply::rejected(CallRejectionReason::NotAllowed, sentence);
+            }
+        }
+        let at = match handle.change(change.clone()).await {
+            Ok(at) => at,
+            Err(refusal) => return rejection_reply(handle, refusal),
+        };
+        let applied = handle.wait_applied(at.index, clock::now() + CHANGE_TIMEOUT).await;
+        let obstacle = match applied {
+            // The applied entry is the change of this node only if it still leads in the term in which the entry was
+            // appended (or if the change was made before its term). Otherwise another leader may have written a
+            // different entry at this index. Since this node may have lost and regained leadership, the membership must
+            // contain the change as well.
+            Ok(())
+                if is_leading_since(&handle.status(), at)
+                    && membership_reflects(&handle.status(), &change) =>
+            {
+                return self.done(handle, Some(at));
+            }
+            Ok(()) => "the leader has changed".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        CallReply::rejected(
+            CallRejectionReason::Unavailable,
+            format!("the membership change was started, but its outcome is unknown ({obstacle}): try again"),
+        )
+    }
+
+    fn done(&self, handle: &Handle, at: Option<EntryId>) -> CallReply {
+        CallReply::Done(MembershipChange {
+            at,
+            cluster_id: self.local.get().cluster_id,
+            configuration: handle.status().raft.configuration.clone(),
+        })
+    }
+}
+
+/// Reasons why a node may not join.
+impl Running {
+    /// A joining node gets all password hashes and the secret that signs tokens. So if these exist, a single node
+    /// without a cluster token lets no other node join.
+    pub(super) fn secrets_rejection(&self, member: &Member) -> Option<String> {
+        let status = self.handle.status();
+        let members = &status.raft.configuration.members;
+        let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
+        (!is_open && self.reader.access().is_initialized()).then(|| {
+            "this node has users, and a joining node would receive their secrets: set the same RNACOS_CLUSTER_TOKEN \
+             on both nodes, then restart this node first and the joining node second"
+                .to_owned()
+        })
+    }
+}
+
+pub(super) fn too_old(level: u32, from: &PeerIdentity) -> Option<String> {
+    let known = from.identity.feature_level;
+    (known < level).then(|| {
+        format!(
+            "the cluster is at feature level {level}, but node {} supports only levels up to {known}: run the same \
+             version as the members, or a newer one",
+            from.identity.node_id
+        )
+    })
+}
+
+fn is_leading_since(status: &NodeStatus, at: EntryId) -> bool {
+    status.leads() && status.raft.term >= at.term
+}
+
+fn membership_reflects(status: &NodeStatus, change: &Change) -> bool {
+    let configuration = &status.raft.configuration;
+    match change {
+        Change::Add(member) | Change::Readdress(member) => {
+            configuration.members.get(&member.id) == Some(member)
+        }
+        // During the joint phase the member is still listed, but only votes in the old set.
+        Change::Remove(id) => !configuration.voters.contains(id) && !configuration.is_learner(*id),
+    }
+}
+
+/// Returns the reason why voter `id` must not be removed now: the remaining members would have no majority, so the
+/// cluster could neither accept writes nor ever add a member again. The failed members must be removed first, while the
+/// healthy ones still have a majority.
+fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
+    let configuration = &status.raft.configuration;
+    if !configuration.voters.contains(&id) {
+        return None;
+    }
+    let is_well = |voter: NodeId| {
+        voter == status.identity.id
+            || status
+                .raft
+                .peers
+                .iter()
+                .any(|peer| peer.id == voter && peer.active && !peer.suspect)
+    };
+    let staying = configuration.voters.iter().filter(|voter| **voter != id);
+    let (well, silent): (Vec<NodeId>, Vec<NodeId>) = staying.copied().partition(|voter| is_well(*voter));
+    let majority = (well.len() + silent.len()) / 2 + 1;
+    if well.len() >= majority || silent.is_empty() {
+        // If there are no other voters, the core rejects the change with its own reason.
+        return None;
+    }
+    let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
+    let silent = silent.join(", ");
+    Some(format!(
+        "removing node {id} would leave the cluster without a majority, because node {silent} is not responding or \
+         may have lost data: restart node {silent}, or remove it first"
+    ))
+}
+
+fn rejection_reply(handle: &Handle, refusal: Refusal) -> CallReply {
+    match refusal {
+        Refusal::NotLeader(_) | Refusal::NoLeader => not_leader(&handle.status()),
+        Refusal::ChangeInProgress
+        | Refusal::TermNotCommitted
+        | Refusal::Transferring
+        | Refusal::Overloaded => {
+            CallReply::rejected(CallRejectionReason::Unavailable, format!("{refusal}: try again"))
+        }
+        _ => CallReply::rejected(
+            CallRejectionReason::Core(refusal),
+            format!("{refusal}{}", next_step(refusal)),
+        ),
+    }
+}
+
+/// Advice for the operator after a permanent rejection.
+fn next_step(refusal: Refusal) -> &'static str {
+    match refusal {
+        Refusal::LastVoter => ": to shut down the cluster, stop the node",
+        Refusal::CannotLead(_) => {
+            " (no other voter responds, or it is a learner, suspect, low on disk space or far behind): see `rnacos \
+             cluster status`"
+        }
+        Refusal::UnknownMember(_) => ": see `rnacos cluster status`",
+        Refusal::AddressTaken(_) => {
+            ": give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node"
+        }
+        Refusal::LowOnSpace => ": free up space on the data volumes",
+        Refusal::TooLarge => ": a cluster can have at most 64 members, and an address at most 512 bytes",
+        _ => "",
+    }
+}
+
+fn not_leader(status: &NodeStatus) -> CallReply {
+    let leader = status
+        .leader()
+        .and_then(|id| status.raft.configuration.members.get(&id))
+        .cloned();
+    let sentence = match &leader {
+        Some(leader) => format!(
+            "node {} at {} is the leader: send the request there",
+            leader.id, leader.address
+        ),
+        None => "no leader is known: try again".to_owned(),
+    };
+    CallReply::rejected(CallRejectionReason::NotLeader(leader), sentence)
+}
+
+/// Returns whether `host:port` is only reachable on this machine.
+pub(crate) fn is_loopback(address: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    host.eq_ignore_ascii_case("localhost")
+        || host
+            .parse::<IpAddr>()
+            .is_ok_and(|ip| ip.to_canonical().is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_loopback;
+
+    #[test]
+    fn loopback_addresses_are_detected() {
+        for address in [
+            "127.0.0.1:9848",
+            "localhost:9848",
+            "[::1]:9848",
+            "127.8.8.8:1",
+            "LOCALHOST:1",
+        ] {
+            assert!(is_loopback(address), "{address}");
+        }
+        for address in ["10.0.0.1:9848", "node-1.example:9848", "[fe80::1]:9848"] {
+            assert!(!is_loopback(address), "{address}");
+        }
+    }
+}

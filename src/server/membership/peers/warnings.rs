@@ -1,0 +1,82 @@
+//! Warnings about other nodes, which `rnacos cluster status` and the console show.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use raft::{Boot, NodeId};
+use tokio::time::Instant;
+
+use engine::clock;
+use engine::cluster::HandshakeRejection;
+
+/// How long a warning about another node is shown. A rejected node reconnects within a second, which renews the
+/// warning.
+const WARNING_TTL: Duration = Duration::from_secs(10);
+
+/// Maximum number of warnings about other nodes. A cluster has at most 64 members.
+const WARNINGS_MAX: usize = 64;
+
+/// The current warnings.
+#[derive(Debug, Default)]
+pub(crate) struct Warnings {
+    of_nodes: Mutex<BTreeMap<NodeId, Warning>>,
+    /// Set while the settings name nodes of another cluster; see [`crate::server::membership::cluster_mismatch`].
+    misled: Mutex<Option<String>>,
+}
+
+/// A warning about another node.
+#[derive(Debug)]
+struct Warning {
+    sentence: String,
+    /// Time of the latest occurrence.
+    seen: Instant,
+    /// The warning ends when the node has connected with a later boot than this one.
+    until_after: Option<Boot>,
+}
+
+impl Warnings {
+    /// Sets or clears the warning that the settings name nodes of another cluster.
+    pub(crate) fn set_cluster_mismatch(&self, sentence: Option<String>) {
+        *self.misled.lock().unwrap_or_else(PoisonError::into_inner) = sentence;
+    }
+
+    /// Adds or renews a warning about a rejected node.
+    pub(super) fn add(&self, node: NodeId, sentence: String, why: &HandshakeRejection) {
+        let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = clock::now();
+        warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
+        if warnings.len() < WARNINGS_MAX || warnings.contains_key(&node) {
+            let until_after = match why {
+                HandshakeRejection::OldCopy { seen, .. } => Some(*seen),
+                _ => None,
+            };
+            let warning = Warning {
+                sentence,
+                seen: now,
+                until_after,
+            };
+            warnings.insert(node, warning);
+        }
+    }
+
+    /// The messages of all current warnings.
+    pub(super) fn all(&self) -> Vec<String> {
+        let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = clock::now();
+        warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
+        let misled = self.misled.lock().unwrap_or_else(PoisonError::into_inner);
+        let of_nodes = warnings.values().map(|warning| &warning.sentence);
+        of_nodes.chain(misled.iter()).cloned().collect()
+    }
+
+    /// Records that a node has connected with this boot number. If it ran on a stale copy of its data directory, it has
+    /// now restarted, and the warning about its previous boot no longer applies.
+    pub(super) fn record_boot(&self, node: NodeId, boot: Boot) {
+        let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let refused = warnings.get(&node).and_then(|warning| warning.until_after);
+        if refused.is_some_and(|seen| boot > seen) {
+            warnings.remove(&node);
+        }
+    }
+}

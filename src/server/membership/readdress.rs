@@ -1,0 +1,82 @@
+//! Updates the membership when this node's address has changed since it joined.
+
+use std::time::Duration;
+
+use raft::{Change, Member};
+
+use engine::cluster::{Call, CallRejectionReason, CallReply, Transport};
+use engine::consensus::{Handle, NodeStatus};
+
+/// Delay between attempts.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Timeout for one attempt.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Proposes `address` as the new address of this node whenever the membership has a different one. Never returns,
+/// because a node that starts with an old log may find its address there and only later receive a change to it.
+pub(crate) async fn announce(handle: Handle, transport: Transport, address: String) {
+    loop {
+        let status = handle.status();
+        let id = status.identity.id;
+        // A node that is not a member yet has nothing to correct: joining sets the address.
+        if let Some(own) = status.raft.configuration.members.get(&id)
+            && own.incarnation == status.identity.incarnation
+            && own.address != address
+        {
+            let member = Member {
+                address: address.clone(),
+                ..own.clone()
+            };
+            tracing::info!(
+                from = own.address,
+                to = address,
+                "the address of this node has changed; notifying the cluster"
+            );
+            if let Err(obstacle) = attempt(&handle, &transport, &status, member).await {
+                tracing::warn!(
+                    obstacle,
+                    "failed to update the address of this node in the cluster; retrying"
+                );
+            }
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+async fn attempt(
+    handle: &Handle,
+    transport: &Transport,
+    status: &NodeStatus,
+    member: Member,
+) -> Result<(), String> {
+    if status.leads() {
+        return match handle.change(Change::Readdress(member)).await {
+            Ok(_) => Ok(()),
+            Err(refusal) => Err(refusal.to_string()),
+        };
+    }
+    let members = &status.raft.configuration.members;
+    let leader = status.leader().and_then(|leader| members.get(&leader));
+    let mut obstacle = "no other member is known".to_owned();
+    for peer in leader
+        .into_iter()
+        .chain(members.values().filter(|peer| peer.id != member.id))
+    {
+        match transport
+            .call(peer, &Call::Join(member.clone()), CALL_TIMEOUT)
+            .await
+        {
+            Ok(CallReply::Done(_)) => return Ok(()),
+            Ok(CallReply::Refused(refused)) => match refused.why {
+                CallRejectionReason::NotLeader(_) | CallRejectionReason::Unavailable => {
+                    obstacle = refused.sentence
+                }
+                _ => return Err(refused.sentence),
+            },
+            Ok(other) => obstacle = format!("unexpected response: {other:?}"),
+            Err(error) => obstacle = error.to_string(),
+        }
+    }
+    Err(obstacle)
+}

@@ -1,0 +1,178 @@
+//! Decides when a member with a corrupt table repairs itself. It then restarts within its process, quarantines the
+//! corrupt database, and restores its data from its log or from the leader.
+//!
+//! During the repair it may not count towards the majority. Members therefore repair one at a time, lowest ID first,
+//! and only while the others form a majority without them. The leader must have intact tables, because it sends them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::{Configuration, NodeId};
+use tokio::sync::watch;
+
+use crate::service::cluster::Cluster;
+use crate::service::cluster::members::{MemberRole, MemberSpace, MemberState};
+use domain::state::Reader;
+use engine::clock;
+use engine::consensus::Handle;
+
+/// Interval at which a corrupt member queries the others.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Number of consecutive checks that must allow the repair, so that two members that find corruption at the same time
+/// see each other.
+const CONSECUTIVE_CHECKS_MIN: u32 = 2;
+
+/// Number of consecutive checks required while a voter is unresponsive. It may be restarting for its own repair.
+const CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE: u32 = 15;
+
+/// Timeout for a corrupt leader to transfer leadership.
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The next action of a corrupt member.
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    Wait,
+    /// The leader transfers leadership to this member.
+    HandOver(NodeId),
+    /// Repair, once this many consecutive checks have allowed it.
+    Repair(u32),
+}
+
+/// Sets `is_due` when this node must repair itself. Runs until its task is stopped.
+pub(crate) async fn watch(
+    cluster: Arc<Cluster>,
+    handle: Handle,
+    reader: Arc<Reader>,
+    is_due: watch::Sender<bool>,
+) {
+    let mut looks = 0;
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let status = handle.status();
+        let members = match reader.verifier().verdict().damage().is_empty() {
+            true => Vec::new(),
+            false => cluster.members().await,
+        };
+        looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
+            Step::Wait => 0,
+            Step::HandOver(to) => {
+                if let Err(refusal) = handle
+                    .transfer(Some(to), clock::now() + LEADER_TRANSFER_TIMEOUT)
+                    .await
+                {
+                    tracing::warn!(%refusal, "this leader has a corrupt table and failed to transfer leadership; retrying");
+                }
+                0
+            }
+            Step::Repair(after) if looks + 1 < after => looks + 1,
+            Step::Repair(_) => {
+                is_due.send_replace(true);
+                return;
+            }
+        };
+    }
+}
+
+/// Whether the volume has space for a snapshot and the new tables, in addition to the corrupt tables, which stay in
+/// `aside/`.
+fn has_space_for_repair(member: &MemberState) -> bool {
+    member.space == MemberSpace::Ample && member.free_bytes >= 3 * member.stored_bytes
+}
+
+fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> Step {
+    let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|folder| folder.counts);
+    let is_damaged = |member: &MemberState| {
+        member
+            .folder
+            .as_ref()
+            .is_some_and(|folder| !folder.damage.is_empty())
+    };
+    let others = || members.iter().filter(|member| member.id != here.0);
+    let other_voters = || others().filter(|member| voters.is_voter(NodeId(member.id)));
+    let are_majority = voters.has_quorum(|id| others().any(|member| member.id == id.0 && counts(member)));
+    let is_any_catching_up = other_voters().any(|member| member.is_reachable && !counts(member));
+    let leader = members
+        .iter()
+        .filter(|member| member.role == MemberRole::Leader)
+        .max_by_key(|member| member.term);
+    let Some(leader) = leader else { return Step::Wait };
+    // This applies even if the others are not a majority: a new member needs a leader that can send its tables.
+    if leader.id == here.0 {
+        let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
+        return intact.map_or(Step::Wait, |member| Step::HandOver(NodeId(member.id)));
+    }
+    let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
+    let has_room = members
+        .iter()
+        .any(|member| member.id == here.0 && has_space_for_repair(member));
+    if !has_room || !are_majority || is_any_catching_up || is_damaged(leader) || !is_next {
+        return Step::Wait;
+    }
+    let is_any_silent = other_voters().any(|member| !member.is_reachable);
+    Step::Repair(if is_any_silent {
+        CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE
+    } else {
+        CONSECUTIVE_CHECKS_MIN
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::service::cluster::members::DataDirState;
+
+    /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
+    /// (unresponsive). The leader's letter is upper case.
+    fn step(letters: &str, here: u64) -> Step {
+        let member = |(id, letter): (u64, char)| MemberState {
+            id,
+            is_reachable: letter != 's',
+            space: if letter == 'f' {
+                MemberSpace::Low
+            } else {
+                MemberSpace::Ample
+            },
+            role: if letter.is_uppercase() {
+                MemberRole::Leader
+            } else {
+                MemberRole::Follower
+            },
+            folder: (letter != 's').then(|| DataDirState {
+                counts: letter != 'c',
+                damage: Vec::from_iter(matches!(letter, 'd' | 'D' | 'f').then(String::new)),
+                ..DataDirState::default()
+            }),
+            ..MemberState::default()
+        };
+        let members: Vec<MemberState> = (1..).zip(letters.chars()).map(member).collect();
+        let voters = Configuration {
+            voters: members.iter().map(|member| NodeId(member.id)).collect(),
+            ..Configuration::default()
+        };
+        next_step(&members, NodeId(here), &voters)
+    }
+
+    #[test]
+    fn repair_requires_other_majority_and_intact_leader() {
+        assert_eq!(step("Idi", 2), Step::Repair(CONSECUTIVE_CHECKS_MIN));
+        for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
+            assert_eq!(step(letters, 2), Step::Wait, "{letters}");
+        }
+        assert_eq!(step("D", 1), Step::Wait);
+        assert_eq!(step("Ddi", 1), Step::HandOver(NodeId(3)));
+        assert_eq!(step("Di", 1), Step::HandOver(NodeId(2)));
+        assert_eq!(step("Ddd", 1), Step::Wait);
+    }
+
+    #[test]
+    fn members_repair_one_at_a_time() {
+        assert_eq!(step("Iddii", 2), Step::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(step("Iddii", 3), Step::Wait);
+        assert_eq!(
+            step("Isdii", 3),
+            Step::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
+        );
+        assert_eq!(step("Icdii", 3), Step::Wait);
+    }
+}

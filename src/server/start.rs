@@ -1,0 +1,13 @@
+//! The steps that start a node: data directory, ports, certificates, and the wiring of its services.
+
+pub(super) mod access;
+pub(super) mod capacity;
+pub(super) mod certificates;
+pub(super) mod data_dir;
+pub(super) mod discovery;
+pub(super) mod external_auth;
+pub(super) mod observers;
+pub(super) mod ports;
+pub(super) mod service_manager;
+pub(super) mod tuning;
+pub(super) mod wiring;

@@ -1,0 +1,199 @@
+//! Prepares access control in a new cluster: a secret for signing tokens, and the first administrator from the
+//! settings.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::service::access::Access;
+use crate::service::base::failure_log::FailureLog;
+use crate::service::base::node::ThisNode;
+use crate::service::base::wall_clock::WallClock;
+use domain::access::{CONFIGURED_SECRETS_MAX, Edit, PasswordHash, SECRET_TEXT_MAX, SecretsChange, TokenKeys};
+use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
+use engine::clock;
+use engine::consensus::Handle;
+use engine::settings;
+
+/// Interval between checks until setup is complete.
+const SETUP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Interval between checks of the token secrets in normal operation.
+const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Timeout for applying a change. When it expires, the next check retries.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Prepares access control, and maintains the token secrets until its task is stopped.
+pub(crate) async fn prepare(
+    handle: Handle,
+    reader: Arc<Reader>,
+    access: Arc<Access>,
+    node: Arc<ThisNode>,
+    settings: settings::Access,
+    wall_clock: Arc<WallClock>,
+) {
+    if settings.open_access_refused {
+        tracing::warn!(
+            "RNACOS_ENABLE_CONSOLE_AUTH=false is ignored unless RNACOS_SDK_HOST=127.0.0.1 and RNACOS_CONSOLE_HOST is \
+             a loopback address: managing users, roles and permissions requires a login"
+        );
+    }
+    let cluster = node.cluster_name();
+    tokio::join!(
+        begin(&handle, &reader, &access, &node, &settings),
+        maintain_secrets(&handle, &reader, cluster, &settings, &wall_clock),
+    );
+}
+
+/// Makes the leader store a secret and create the first administrator, as soon as the feature level of the cluster
+/// allows it. While there is no administrator, every node logs the set-up code. Returns when everything exists.
+async fn begin(
+    handle: &Handle,
+    reader: &Reader,
+    access: &Access,
+    node: &ThisNode,
+    settings: &settings::Access,
+) {
+    if let Some((user, password)) = &settings.first_administrator {
+        warn_if_password_quoted(reader, user, password).await;
+    }
+    let failures = FailureLog::new("initializing access control");
+    loop {
+        let directory = reader.access();
+        let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
+        if directory.secret().is_some() && has_administrator {
+            break;
+        }
+        tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
+        if reader.feature_level() < ACCESS_LEVEL || !handle.status().leads() {
+            continue;
+        }
+        if directory.secret().is_none() {
+            // From level 3 on, `maintain_secrets` does this.
+            if reader.feature_level() < LEVEL_3 {
+                propose(handle, &failures, Edit::KeepSecret(new_secret().into())).await;
+            }
+        } else if let Some((user, password)) = &settings.first_administrator {
+            let text = password.expose().to_owned();
+            match tokio::task::spawn_blocking(move || PasswordHash::of(&text)).await {
+                Ok(Ok(password)) => {
+                    let edit = Edit::Begin {
+                        user: user.as_str().into(),
+                        password,
+                    };
+                    propose(handle, &failures, edit).await;
+                }
+                Ok(Err(error)) => {
+                    return tracing::error!("invalid RNACOS_INIT_ADMIN_PASSWORD: {error}");
+                }
+                Err(error) => return tracing::error!(%error, "failed to create the first administrator"),
+            }
+        }
+    }
+    if let Some(code) = access.setup_code() {
+        let url = node.url();
+        // Without authentication, the console does not ask for the code.
+        if access.needs_first_administrator() {
+            tracing::info!("Open {url} and enter the code {code}");
+        }
+        tracing::info!(
+            "there is no administrator yet; to create one, run: curl -X POST '{url}/nacos/v1/auth/users/admin' -d \
+             'setupCode={code}' -d 'password=...'"
+        );
+    }
+}
+
+/// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.
+async fn warn_if_password_quoted(reader: &Reader, user: &str, password: &settings::Secret) {
+    let stored = reader.access().user(user).map(|user| user.password.clone());
+    let (Some(stored), Some(quoted)) = (stored, password.expose_quoted()) else {
+        return;
+    };
+    let quoted = quoted.to_owned();
+    let is_quoted = tokio::task::spawn_blocking(move || stored.verify(&quoted)).await;
+    if is_quoted.unwrap_or(false) {
+        tracing::warn!(
+            "the password of {user} starts and ends with a quote, because an earlier version created the user from a \
+             quoted RNACOS_INIT_ADMIN_PASSWORD: include the quotes when you log in, or set a new password (rnacos \
+             user reset-password {user})"
+        );
+    }
+}
+
+/// Reports once to the cluster which secrets this node has configured, and replaces the secret of a cluster that was
+/// restored from a backup ([`domain::access::TokenSecrets`]). The leader also deletes previous secrets.
+async fn maintain_secrets(
+    handle: &Handle,
+    reader: &Reader,
+    cluster: &str,
+    settings: &settings::Access,
+    wall_clock: &WallClock,
+) {
+    let own = settings.token_keys.as_deref().map(TokenKeys::secrets);
+    let own = own.unwrap_or_default().iter();
+    let set: Vec<_> = own
+        .filter(|secret| secret.len() <= SECRET_TEXT_MAX)
+        .take(CONFIGURED_SECRETS_MAX)
+        .cloned()
+        .collect();
+    let mut is_stored = false;
+    let failures = FailureLog::new("storing the token secrets");
+    loop {
+        let directory = reader.access();
+        let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
+        let pause = if is_urgent {
+            SETUP_CHECK_INTERVAL
+        } else {
+            SECRETS_CHECK_INTERVAL
+        };
+        tokio::time::sleep(pause).await;
+        if reader.feature_level() < LEVEL_3 {
+            continue;
+        }
+        let (directory, now_s) = (reader.access(), clock::wall_ms().unsigned_abs() / 1_000);
+        let secrets = directory.secrets();
+        is_stored |= directory.secret().is_some() && secrets.is_up_to_date(cluster, &set);
+        if !is_stored {
+            let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
+            // Nodes are reconfigured one by one, and those with the old settings continue to sign tokens.
+            let nodes_change = *secrets.cluster == *cluster;
+            let change = SecretsChange {
+                cluster: cluster.into(),
+                made: new_secret().into(),
+                set: set.clone(),
+                until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
+            };
+            is_stored = propose(handle, &failures, Edit::ChangeSecrets(change)).await;
+        } else if let Some(now_s) = wall_clock
+            .settled_ms()
+            .map(|now_ms| now_ms.unsigned_abs() / 1_000)
+            && secrets.has_expired_secret(now_s)
+            && handle.status().leads()
+        {
+            propose(handle, &failures, Edit::ForgetSecrets(now_s)).await;
+        }
+    }
+}
+
+/// Returns whether the change was applied.
+async fn propose(handle: &Handle, failures: &FailureLog, edit: Edit) -> bool {
+    let author = Author {
+        now_ms: clock::wall_ms(),
+        ..Author::default()
+    };
+    let command = Command::Access(Box::new(edit));
+    let proposed = handle
+        .propose_by(Some(author), command, clock::now() + APPLY_TIMEOUT)
+        .await;
+    match failures.check(proposed) {
+        Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,
+        Some(other) => tracing::warn!(outcome = ?other, "failed to initialize access control"),
+        None => {}
+    }
+    false
+}
+
+/// 32 random bytes in base64, the form also used in the settings.
+fn new_secret() -> String {
+    domain::access::encoded(&rand::random::<[u8; 32]>())
+}

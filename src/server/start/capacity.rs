@@ -1,0 +1,80 @@
+//! Logs the limits derived from memory at startup, and warns about those that do not fit the available resources.
+
+use engine::capacity::{self, CONNECTIONS_MIN, Capacity, INSTANCE_BYTES, OWN_RECORDS_MIN, WatchKind};
+use engine::push::WATCH_BYTES;
+
+/// Logs the limits in one line, and the warnings.
+pub(crate) fn log(capacity: &Capacity) {
+    let watch_bytes =
+        capacity.watch_bytes(WatchKind::Configs) + capacity.watch_bytes_left(WatchKind::Configs);
+    tracing::info!(
+        memory_mib = capacity.memory_bytes() >> 20,
+        connections = capacity.effective_connections_max(),
+        instances = (capacity.registry_bytes_max() / INSTANCE_BYTES).max(OWN_RECORDS_MIN),
+        listeners = watch_bytes / WATCH_BYTES,
+        answers_mib = capacity.response_cache_bytes_max() >> 20,
+        "capacity"
+    );
+    for warning in warnings(capacity, capacity::memory_bytes()) {
+        tracing::warn!("{warning}");
+    }
+}
+
+/// `machine_bytes` is the memory actually available to the process; 0 if unknown.
+fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let memory_bytes = capacity.memory_bytes();
+    if (1..memory_bytes).contains(&machine_bytes) {
+        warnings.push(format!(
+            "RNACOS_MEMORY is {} MiB, but the host or cgroup allows only {} MiB: lower it, or this node may run out \
+             of memory before it rejects clients",
+            memory_bytes >> 20,
+            machine_bytes >> 20
+        ));
+    }
+    if (1..capacity.total_budget_bytes()).contains(&memory_bytes) {
+        warnings.push(format!(
+            "the limits of this node allow clients to use {} MiB of memory, but it has only {} MiB: with very many \
+             clients or instances, it may run out of memory before it rejects them (docs/operations.md, \"Capacity\")",
+            capacity.total_budget_bytes() >> 20,
+            memory_bytes >> 20
+        ));
+    }
+    let (wanted, possible) = (capacity.connections_max(), capacity.effective_connections_max());
+    // A large machine has memory for more connections than its operator may ever need.
+    let is_chosen = memory_bytes != machine_bytes || capacity.has_configured_connection_limit();
+    if possible < wanted && (is_chosen || possible < CONNECTIONS_MIN) {
+        warnings.push(format!(
+            "the open file limit allows only {possible} of {wanted} gRPC connections: raise it with LimitNOFILE= in \
+             systemd, or `ulimit -n` in a shell"
+        ));
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: usize = 1 << 30;
+
+    fn warned(memory_bytes: usize, machine_bytes: usize, files: usize) -> String {
+        let capacity = Capacity::new(memory_bytes, capacity::connections_for(memory_bytes), files);
+        warnings(&capacity, machine_bytes).join("\n")
+    }
+
+    #[test]
+    fn typical_nodes_get_no_warning() {
+        for memory_bytes in [0, 4 * GIB, 64 * GIB] {
+            assert_eq!(warned(memory_bytes, memory_bytes, 20_000), "");
+        }
+    }
+
+    #[test]
+    fn insufficient_resources_are_reported() {
+        assert!(warned(GIB, GIB, usize::MAX).contains("2044 MiB of memory, but it has only 1024 MiB"));
+        assert!(warned(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
+        assert!(warned(8 * GIB, 64 * GIB, 20_000).contains("allows only 20000 of 90294 gRPC connections"));
+        assert!(warned(8 * GIB, 8 * GIB, 3_000).contains("allows only 3000 of 90294 gRPC connections"));
+    }
+}

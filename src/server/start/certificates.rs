@@ -1,0 +1,115 @@
+//! Certificates of the gRPC port and the HTTP port: loading, reloading on change, and copies for the next start.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+
+use crate::server::blocking;
+use engine::settings::Settings;
+use engine::shutdown::Shutdown;
+use engine::tls::{CertificateKeyPair, Files, Protocol, Reloadable, Tls};
+
+/// TLS of both ports. A port without a certificate has none.
+#[derive(Clone, Debug)]
+pub(crate) struct Certificates {
+    pub(crate) grpc: Option<Arc<Tls>>,
+    pub(crate) http: Option<Arc<Tls>>,
+    /// The data directory, which contains the copies.
+    folder: PathBuf,
+}
+
+impl Certificates {
+    /// Loads the files according to the settings.
+    pub(crate) async fn load(settings: &Settings) -> anyhow::Result<Certificates> {
+        let network = &settings.network;
+        let folder = settings.storage.dir.clone();
+        let load = async |files: &Option<(PathBuf, PathBuf)>, protocol, names: &'static str| {
+            let Some((certificates, key)) = files.clone() else {
+                return anyhow::Ok(None);
+            };
+            let files = Files {
+                certificates,
+                key,
+                client_authorities: network.tls_client_authorities.clone(),
+            };
+            let folder = folder.clone();
+            let loaded = blocking(move || Tls::load_or_saved(files, protocol, Some(&folder))).await?;
+            Ok(Some(loaded.with_context(|| {
+                format!("invalid TLS configuration: fix or unset {names}")
+            })?))
+        };
+        let grpc = "RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE";
+        let grpc = load(&network.grpc_tls, Protocol::Http2, grpc).await?;
+        let is_required = settings.cluster.peer_tls.as_ref().is_some_and(|tls| tls.required);
+        if is_required && grpc.is_none() {
+            anyhow::bail!(
+                "RNACOS_PEER_TLS=require needs a certificate so that other nodes can connect to this node: set \
+                 RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE"
+            );
+        }
+        let http = match &grpc {
+            Some(grpc) if network.http_tls == network.grpc_tls => {
+                Some(grpc.clone_for_protocol(Protocol::Http1)?)
+            }
+            _ => {
+                let names = "RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE";
+                load(&network.http_tls, Protocol::Http1, names).await?
+            }
+        };
+        let grpc = grpc.map(|tls| tls.required(network.grpc_tls_required));
+        let http = http.map(|tls| tls.required(network.http_tls_required));
+        let (grpc, http) = (grpc.map(Arc::new), http.map(Arc::new));
+        Ok(Certificates { grpc, http, folder })
+    }
+
+    /// Certificate and key of the gRPC port.
+    pub(crate) fn grpc_key_pair(&self) -> Option<Arc<Reloadable<CertificateKeyPair>>> {
+        self.grpc.as_ref().map(|tls| tls.key_pair().clone())
+    }
+
+    /// TLS of the ports that have a certificate.
+    pub(crate) fn all(&self) -> Vec<Arc<Tls>> {
+        self.grpc.iter().chain(&self.http).cloned().collect()
+    }
+
+    /// Reloads the files when they change, and stores copies of valid ones in the data directory, which must exist.
+    pub(crate) fn watch_for_changes(&self, shutdown: &Shutdown) {
+        let ports = self.clone();
+        shutdown.spawn_while_running(async move {
+            // A failure is logged where it occurs.
+            let _done = blocking(move || ports.store_copies()).await;
+        });
+        for tls in self.distinct() {
+            let (kept, folder) = (tls.clone(), self.folder.clone());
+            let keep = move || kept.save_copies(&folder);
+            shutdown.spawn_while_running(
+                tls.key_pair()
+                    .clone()
+                    .watch_files("the TLS certificate", keep.clone()),
+            );
+            if let Some(clients) = tls.client_cas() {
+                let name = "the client CA bundle (RNACOS_TLS_CLIENT_CA_FILE)";
+                shutdown.spawn_while_running(clients.clone().watch_files(name, keep));
+            }
+        }
+    }
+
+    fn store_copies(&self) {
+        for protocol in [Protocol::Http2, Protocol::Http1] {
+            match self.distinct().find(|tls| tls.port() == protocol.name()) {
+                Some(tls) => tls.save_copies(&self.folder),
+                None => Tls::delete_copies(&self.folder, protocol),
+            }
+        }
+    }
+
+    /// The distinct TLS configurations. Omits the HTTP port if it uses the files of the gRPC port.
+    fn distinct(&self) -> impl Iterator<Item = &Arc<Tls>> {
+        let http = self.http.iter().filter(|http| {
+            let grpc = self.grpc.as_ref();
+            grpc.is_none_or(|grpc| !Arc::ptr_eq(grpc.key_pair(), http.key_pair()))
+        });
+        self.grpc.iter().chain(http)
+    }
+}

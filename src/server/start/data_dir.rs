@@ -1,0 +1,187 @@
+//! Initializes the data directory as part of a cluster at startup, and opens it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::NodeId;
+use storage::{DataDir, OpenedStorage, VerificationReport};
+
+use crate::http::Startup;
+use crate::server::blocking;
+use crate::server::membership::bootstrap::{self, BootstrapDecision, BootstrapListener};
+use crate::server::membership::formation::{self, BOOTSTRAP_LISTEN_PERIOD, FormationPlan};
+use crate::server::tasks::quarantine;
+use domain::state::{Reader, State};
+use engine::clock;
+use engine::cluster::ClusterToken;
+use engine::listener::Listener;
+use engine::settings::Settings;
+
+/// Timeout for the lock on the data directory to be released after the server has stopped. This usually takes
+/// milliseconds.
+const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Initializes the data directory as part of a cluster. Returns the listener, which a bootstrapping node uses in the
+/// meantime.
+pub(crate) async fn form(
+    settings: &Settings,
+    token: &ClusterToken,
+    mut grpc: Listener,
+    feature_level: u32,
+    startup: &Startup,
+) -> anyhow::Result<(DataDir, Listener)> {
+    let dir = settings.storage.dir.clone();
+    let mut folder = blocking(move || DataDir::open(dir)).await??;
+    let plan = formation::plan(&folder, &settings.cluster)?;
+    formation::check_system(plan)?;
+    if plan != FormationPlan::Open {
+        formation::warn_of_ipv6(settings).await;
+    }
+    match plan {
+        FormationPlan::Open => {}
+        FormationPlan::Found {
+            incarnation,
+            cluster_id,
+            begun,
+        } => {
+            if token.is_set() {
+                startup.set(
+                    "this node has an empty data directory and is checking for an existing cluster before it \
+                     bootstraps a new one",
+                );
+                grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
+            }
+            formation::bootstrap_cluster(&mut folder, &settings.cluster, incarnation, cluster_id, begun)?;
+        }
+        FormationPlan::Join { incarnation, begun } => {
+            let joining = formation::Joining {
+                incarnation,
+                begun,
+                through: None,
+                feature_level,
+            };
+            formation::join(&mut folder, &settings.cluster, token, joining, startup).await?;
+        }
+        FormationPlan::Gather { incarnation, begun } => {
+            let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
+            let gathered =
+                bootstrap::decide_bootstrap(&settings.cluster, token, &anteroom.peers, !begun, startup).await;
+            grpc = anteroom.close().await?;
+            let cluster = &settings.cluster;
+            match gathered? {
+                BootstrapDecision::Founder => {
+                    formation::bootstrap_cluster(
+                        &mut folder,
+                        cluster,
+                        incarnation,
+                        formation::new_cluster(),
+                        false,
+                    )?;
+                }
+                BootstrapDecision::Member(address) => {
+                    let joining = formation::Joining {
+                        incarnation,
+                        begun,
+                        through: Some(address),
+                        feature_level,
+                    };
+                    formation::join(&mut folder, cluster, token, joining, startup).await?;
+                }
+            }
+        }
+    }
+    Ok((folder, grpc))
+}
+
+/// Listens for members of an existing cluster that list this node, in which case it must not bootstrap a new cluster.
+/// Their requests are rejected.
+async fn listen_before_bootstrap(
+    settings: &Settings,
+    token: &ClusterToken,
+    grpc: Listener,
+    feature_level: u32,
+) -> anyhow::Result<Listener> {
+    let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
+    tracing::info!(
+        seconds = BOOTSTRAP_LISTEN_PERIOD.as_secs(),
+        "the data directory is empty; checking whether this node is a member of an existing cluster before \
+         bootstrapping a new one"
+    );
+    let mut conflicts = anteroom.peers.conflicts();
+    let listed = tokio::time::timeout(BOOTSTRAP_LISTEN_PERIOD, conflicts.wait_for(Option::is_some)).await;
+    let conflict = listed
+        .ok()
+        .and_then(Result::ok)
+        .and_then(|conflict| conflict.clone());
+    let grpc = anteroom.close().await?;
+    match conflict {
+        Some(conflict) => anyhow::bail!(formation::conflict_message(&conflict, settings.cluster.node_id)),
+        None => Ok(grpc),
+    }
+}
+
+/// Opens the directory and loads its state. A member replaces a state that is too corrupt to be loaded.
+pub(crate) async fn load(
+    folder: DataDir,
+    settings: &Settings,
+    level: u32,
+) -> anyhow::Result<(OpenedStorage, State, Arc<Reader>)> {
+    let (mut opened, mut is_replaced) = (open(folder, settings, false).await?, false);
+    loop {
+        let (tables, verifier) = (opened.tables.clone(), opened.tables.verifier().clone());
+        let error = match blocking(move || State::open_with_max_level(tables, level)).await? {
+            Ok((state, reader)) => return Ok((opened, state, reader)),
+            Err(domain::state::OpenError::Storage(error)) if !error.is_os_error() && !is_replaced => error,
+            Err(error) => return Err(error.into()),
+        };
+        let VerificationReport { state: damage, .. } = blocking(move || verifier.verify_now()).await?;
+        anyhow::ensure!(!damage.is_empty(), error);
+        drop(opened);
+        (opened, is_replaced) = (open(relock(settings).await?, settings, true).await?, true);
+    }
+}
+
+/// Locks the directory of a server that this process has just stopped.
+pub(crate) async fn relock(settings: &Settings) -> anyhow::Result<DataDir> {
+    let deadline = clock::now() + LOCK_RELEASE_TIMEOUT;
+    loop {
+        let dir = settings.storage.dir.clone();
+        match blocking(move || DataDir::open(dir)).await? {
+            // The last task that uses the directory is about to release its lock.
+            Err(storage::OpenError::Locked { .. }) if clock::now() < deadline => {}
+            taken => return Ok(taken?),
+        }
+    }
+}
+
+/// Opens the directory and logs what it contains. See [`storage::Options::repairs_state`].
+pub(crate) async fn open(
+    folder: DataDir,
+    settings: &Settings,
+    repairs_state: bool,
+) -> anyhow::Result<OpenedStorage> {
+    let options = storage::Options {
+        node_id: Some(NodeId(settings.cluster.node_id)),
+        reserve_bytes: settings.storage.disk_reserve_bytes,
+        repairs_state,
+        layout: domain::state::LAYOUT,
+        ..storage::Options::default()
+    };
+    let opened = blocking(move || folder.start(options)).await??;
+    for finding in &opened.findings {
+        tracing::warn!("{finding}");
+    }
+    let dir = settings.storage.dir.clone();
+    let kept = blocking(move || quarantine::bytes(&dir)).await?;
+    if kept >= quarantine::WARN_FROM_BYTES {
+        tracing::warn!("{}", quarantine::warning_message(kept));
+    }
+    if let Some(since) = opened.recovered.suspicion {
+        tracing::error!(
+            since_boot = since.0,
+            "this node may have lost acknowledged writes; it does not count towards a quorum until a leader confirms \
+             that it has caught up"
+        );
+    }
+    Ok(opened)
+}

@@ -1,0 +1,113 @@
+//! Connects the registry with the rest of the server. It is opened together with the data directory and gets the
+//! members from the raft configuration.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use raft::NodeId;
+
+use crate::server::blocking;
+use crate::service::follow::pending::LocalChanges;
+use crate::service::naming::lost::LostServices;
+use domain::model::ServiceKey;
+use domain::naming::Filter;
+use domain::state::{Event, Reader};
+use engine::capacity::Capacity;
+use engine::consensus::Handle;
+use engine::discovery::{Discovery, DiscoveryParts, OnEvents, ResponseFormat};
+use engine::error::Error;
+use engine::push::{NamingPush, UdpPush};
+
+/// Opens the registry of this node.
+pub(crate) async fn open(
+    node: NodeId,
+    folder: PathBuf,
+    state: Arc<Reader>,
+    on_events: OnEvents,
+    capacity: Arc<Capacity>,
+) -> anyhow::Result<Arc<Discovery>> {
+    let rows = move || {
+        let mut rows = Vec::new();
+        match state.for_each_naming_item(|row| rows.push(row)) {
+            Ok(_up_to) => Ok(rows),
+            Err(error) => Err(Error::Internal(error.to_string())),
+        }
+    };
+    let parts = DiscoveryParts {
+        node: node.0,
+        folder,
+        on_events,
+        rows: Box::new(rows),
+        capacity,
+    };
+    Ok(blocking(move || Discovery::open(parts)).await??)
+}
+
+/// Reports registry changes to UDP and gRPC subscribers, to the list of lost services, and to the sync with a remote
+/// registry.
+pub(crate) fn notify(
+    udp: Arc<UdpPush>,
+    grpc: Arc<NamingPush>,
+    lost: Arc<LostServices>,
+    followed: Arc<LocalChanges>,
+) -> OnEvents {
+    Box::new(move |events| {
+        udp.on_events(&events);
+        lost.on_events(&events);
+        followed.on_registry(&events);
+        grpc.on_events(events);
+    })
+}
+
+/// Passes replicated changes of naming to the registry. Called on the applier's thread, in log order.
+pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
+    let mut changes = Vec::new();
+    for event in events {
+        match event {
+            Event::NamingChanged { change, .. } => changes.push(change.clone()),
+            Event::Reloaded { .. } => {
+                // The reloaded data includes all earlier changes.
+                changes.clear();
+                if let Err(error) = discovery.reload() {
+                    tracing::error!(%error, "failed to read persistent instances; keeping the previous list and retrying");
+                }
+            }
+            _ => {}
+        }
+    }
+    if !changes.is_empty() {
+        discovery.apply_replicated(&changes);
+    }
+}
+
+/// Passes the members to the registry, at startup and after each change. Runs until its task is stopped.
+pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
+    let mut statuses = handle.status_changes();
+    let mut known = BTreeSet::new();
+    loop {
+        let members: BTreeSet<u64> = {
+            let status = statuses.borrow_and_update();
+            status.raft.configuration.members.keys().map(|id| id.0).collect()
+        };
+        if members != known && !members.is_empty() {
+            discovery.set_members(members.clone());
+            known = members;
+        }
+        if statuses.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Notifies subscribers of changed services. The unfiltered response, which most of them get, is rendered once in
+/// advance.
+pub(crate) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
+    let everything = Filter::default();
+    let render = |service: &ServiceKey| {
+        discovery
+            .list(service, &everything, ResponseFormat::Grpc)
+            .size_bytes()
+    };
+    push.run(render).await;
+}

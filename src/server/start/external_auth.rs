@@ -1,0 +1,17 @@
+//! Sets up SSO and LDAP logins.
+
+use anyhow::Context as _;
+
+use crate::server::blocking;
+use crate::service::access::external_accounts::ExternalAuthenticator;
+use engine::settings::{Company, Proxy};
+
+/// Reads the files specified in the settings.
+///
+/// # Errors
+/// One of the files is unusable. The server then does not start, because it would reject all external accounts.
+pub(crate) async fn open(settings: &Company, proxy: Option<Proxy>) -> anyhow::Result<ExternalAuthenticator> {
+    let settings = settings.clone();
+    let opened = blocking(move || ExternalAuthenticator::new(&settings, proxy)).await?;
+    opened.context("failed to initialize SSO and LDAP login")
+}

@@ -1,0 +1,165 @@
+//! Components that observe the replicated state. They are opened before the core, which then reports every change to
+//! them.
+
+use std::sync::Arc;
+
+use raft::NodeId;
+
+use super::discovery;
+use crate::grpc::Connections;
+use crate::server::blocking;
+use crate::server::tasks::health_checks::Checks;
+use crate::server::tasks::{lock_expiry, naming_sweep};
+use crate::service::ai::index::McpIndex;
+use crate::service::ai::resources::AppliedResources;
+use crate::service::follow::pending::LocalChanges;
+use crate::service::locks::AppliedLocks;
+use crate::service::naming::lost::LostServices;
+use crate::service::naming::switches::SwitchStore;
+use crate::service::proposals::Schedules;
+use crate::service::webhooks::Wakeups;
+use domain::state::{Event, Reader};
+use engine::capacity::Capacity;
+use engine::consensus::Handle;
+use engine::discovery::Discovery;
+use engine::push::{ConfigPush, NamingPush, UdpPush};
+use engine::settings::{Naming, Settings};
+use engine::shutdown::Shutdown;
+
+/// The components that observe the replicated state or the registry.
+#[derive(Clone, Debug)]
+pub(crate) struct Observers {
+    /// The service registry.
+    pub(crate) discovery: Arc<Discovery>,
+    /// Clients that subscribe to services.
+    pub(crate) naming_push: Arc<NamingPush>,
+    /// Clients that are notified of changes of services over UDP.
+    pub(crate) udp_push: Arc<UdpPush>,
+    /// Services that have lost their last instance.
+    pub(crate) lost: Arc<LostServices>,
+    /// Wakes the task that syncs with a remote registry.
+    pub(crate) followed: Arc<LocalChanges>,
+    /// Runtime switches.
+    pub(crate) board: Arc<SwitchStore>,
+    /// Wakes the tasks of webhooks.
+    pub(crate) hooks: Arc<Wakeups>,
+    pub(crate) locks: Arc<AppliedLocks>,
+    /// Wakes the task that publishes scheduled proposals.
+    pub(crate) schedules: Arc<Schedules>,
+    /// MCP servers by name.
+    pub(crate) mcp_servers: Arc<McpIndex>,
+    /// Prompts and skills.
+    pub(crate) resources: Arc<AppliedResources>,
+    /// Health checks of persistent instances.
+    pub(crate) checks: Checks,
+    /// Clients that listen to configs.
+    pub(crate) config_push: Arc<ConfigPush>,
+    /// Must be kept informed of the memory used by the configs in `reader`.
+    capacity: Arc<Capacity>,
+    reader: Arc<Reader>,
+}
+
+impl Observers {
+    /// Loads the data that each component needs from the state.
+    pub(crate) async fn open(
+        node: NodeId,
+        settings: &Settings,
+        reader: &Arc<Reader>,
+        capacity: &Arc<Capacity>,
+    ) -> anyhow::Result<Observers> {
+        capacity.set_stored_bytes(reader.config_bytes());
+        let (naming_push, udp_push) = (
+            NamingPush::new(Arc::clone(capacity)),
+            Arc::new(UdpPush::default()),
+        );
+        let lost = Arc::new(LostServices::default());
+        let followed = Arc::new(LocalChanges::default());
+        let on_events = discovery::notify(
+            Arc::clone(&udp_push),
+            Arc::clone(&naming_push),
+            Arc::clone(&lost),
+            Arc::clone(&followed),
+        );
+        let (folder, state) = (settings.storage.dir.clone(), Arc::clone(reader));
+        let discovery = discovery::open(node, folder, state, on_events, Arc::clone(capacity)).await?;
+        let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
+        let board = blocking(move || SwitchStore::open(state, switched)).await??;
+        let state = Arc::clone(reader);
+        let locks = blocking(move || AppliedLocks::open(state)).await??;
+        let state = Arc::clone(reader);
+        let mcp_servers = blocking(move || McpIndex::open(state)).await?;
+        let state = Arc::clone(reader);
+        let resources = blocking(move || AppliedResources::open(state)).await??;
+        let checks = Checks::open(&settings.naming, Arc::clone(&discovery), Arc::clone(reader)).await?;
+        Ok(Observers {
+            discovery,
+            naming_push,
+            udp_push,
+            lost,
+            followed,
+            board,
+            hooks: Arc::default(),
+            locks,
+            schedules: Arc::default(),
+            mcp_servers: Arc::new(mcp_servers),
+            resources: Arc::new(resources),
+            checks,
+            config_push: ConfigPush::new(Arc::clone(capacity)),
+            capacity: Arc::clone(capacity),
+            reader: Arc::clone(reader),
+        })
+    }
+
+    /// Reports state changes to all components, in this order. Called on the applier's thread, in log order.
+    pub(crate) fn on_change(&self) -> Box<dyn FnMut(Vec<Event>) + Send> {
+        let parts = self.clone();
+        Box::new(move |events| {
+            parts.capacity.set_stored_bytes(parts.reader.config_bytes());
+            discovery::on_change(&parts.discovery, &events);
+            parts.checks.on_change(&events);
+            parts.board.on_change(&events);
+            parts.hooks.on_change(&events);
+            parts.locks.on_change(&events);
+            parts.schedules.on_change(&events);
+            parts.followed.on_state(&events);
+            parts.mcp_servers.on_change(&events);
+            parts.resources.on_change(&events);
+            parts.config_push.on_change(events);
+        })
+    }
+
+    /// Disconnects all clients when the registry must be rebuilt, so that they register again.
+    pub(crate) fn disconnect_on_reload(&self, connections: Arc<Connections>) {
+        let subscribed = Arc::clone(&self.naming_push);
+        self.discovery.set_disconnect_clients(Box::new(move || {
+            subscribed.on_reload();
+            connections.close_all();
+        }));
+    }
+
+    /// Starts the tasks of all components. They stop with `node`.
+    pub(crate) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
+        node.spawn_while_running(Arc::clone(&self.config_push).run());
+        self.checks.clone().start(handle.clone(), node);
+        node.spawn_while_running(lock_expiry::expire_leases(
+            handle.clone(),
+            Arc::clone(&self.locks),
+        ));
+        node.spawn_while_running(naming_sweep::sweep(
+            handle.clone(),
+            Arc::clone(reader),
+            Arc::clone(&self.discovery),
+            settings.keep_empty_services,
+        ));
+        node.spawn_while_running(Arc::clone(&self.discovery).run());
+        node.spawn_while_running(Arc::clone(&self.discovery).run_save_loop());
+        node.spawn_while_running(discovery::watch_members(
+            handle.clone(),
+            Arc::clone(&self.discovery),
+        ));
+        node.spawn_while_running(discovery::push(
+            Arc::clone(&self.naming_push),
+            Arc::clone(&self.discovery),
+        ));
+    }
+}

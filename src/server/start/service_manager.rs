@@ -1,0 +1,52 @@
+//! Notifications for systemd services with `Type=notify`: ready, stopping, and the watchdog. Without systemd, nothing
+//! is sent.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use engine::platform::{self, ServiceState};
+use engine::shutdown::Shutdown;
+
+/// Reports that the server is ready, and from then on that it is alive.
+pub(crate) fn notify_ready() {
+    notify(ServiceState::Ready);
+    feed_watchdog();
+}
+
+/// Reports that the server is stopping.
+pub(crate) fn notify_stopping() {
+    notify(ServiceState::Stopping);
+}
+
+/// Reports regularly that the process is alive, twice as often as required, if a watchdog is configured.
+///
+/// The task lives as long as the runtime, because a repair restarts the server within the process. It runs alongside
+/// the core's loop, so it stops reporting if the runtime is blocked.
+fn feed_watchdog() {
+    static IS_RUNNING: AtomicBool = AtomicBool::new(false);
+    struct Running;
+    impl Drop for Running {
+        fn drop(&mut self) {
+            IS_RUNNING.store(false, Ordering::Relaxed);
+        }
+    }
+    let Some(within) = platform::watchdog_timeout() else {
+        return;
+    };
+    if IS_RUNNING.swap(true, Ordering::Relaxed) {
+        return;
+    }
+    let running = Running;
+    drop(Shutdown::new().spawn(async move {
+        let _running = running;
+        loop {
+            notify(ServiceState::Alive);
+            tokio::time::sleep(within / 2).await;
+        }
+    }));
+}
+
+fn notify(state: ServiceState) {
+    if let Err(error) = platform::notify_service_manager(state) {
+        tracing::warn!(%error, "failed to notify the service manager (systemd)");
+    }
+}

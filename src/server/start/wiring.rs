@@ -1,0 +1,401 @@
+//! Builds [`Services`] and starts their tasks.
+
+use std::sync::Arc;
+
+use raft::Index;
+use tokio::net::UdpSocket;
+use tokio::sync::watch;
+
+use super::observers::Observers;
+use super::ports::Ports;
+use super::{access, capacity};
+use crate::server::Tuning;
+use crate::server::membership::peer_connections::PeerConnections;
+use crate::server::membership::repair;
+use crate::server::tasks::retention::Retention;
+use crate::server::tasks::{backups, clock_watch, local_commands, reclaim_space, reenable};
+use crate::service::access::Access;
+use crate::service::access::external_accounts::ExternalAuthenticator;
+use crate::service::ai::{self, AiRegistry};
+use crate::service::backup::Backups;
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::node::ThisNode;
+use crate::service::base::readiness::Readiness;
+use crate::service::base::wall_clock::WallClock;
+use crate::service::clients::Clients;
+use crate::service::cluster::Cluster;
+use crate::service::cluster::capacity::Gauges;
+use crate::service::cluster::notices::Notices;
+use crate::service::cluster::server_list::ServerList;
+use crate::service::config::Configs;
+use crate::service::dns::Dns;
+use crate::service::follow::{self, Follow, FollowerParts};
+use crate::service::imports::{Importer, Jobs};
+use crate::service::locks::Locks;
+use crate::service::metrics::Metrics;
+use crate::service::namespace::Namespaces;
+use crate::service::naming::ServiceRegistry;
+use crate::service::naming::health::HealthReports;
+use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::subscribers::Subscribers;
+use crate::service::peer_queries::PeerQuerier;
+use crate::service::proposals::{self, Proposals};
+use crate::service::release::Releases;
+use crate::service::webhooks::{self, Webhooks};
+use crate::service::{Migration, Naming, Operation, Services, Shared};
+use domain::state::Reader;
+use engine::consensus::Handle;
+use engine::probe::AddressGuard;
+use engine::settings::Settings;
+use engine::shutdown::Shutdown;
+use storage::WriterMetrics;
+
+/// The dependencies from which the services are built.
+pub(crate) struct ServiceBuildContext<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) tuning: &'a Tuning,
+    pub(crate) ports: &'a Ports,
+    pub(crate) connections: &'a PeerConnections,
+    pub(crate) observers: &'a Observers,
+    pub(crate) reader: &'a Arc<Reader>,
+    pub(crate) handle: &'a Handle,
+    /// Metrics of the log writer.
+    pub(crate) writer: Arc<WriterMetrics>,
+    /// Signalled when clients must be disconnected.
+    pub(crate) stopping: &'a Shutdown,
+}
+
+/// Builds the services.
+pub(crate) fn services(from: &ServiceBuildContext<'_>, company: ExternalAuthenticator) -> Arc<Services> {
+    let ServiceBuildContext {
+        settings, observers, ..
+    } = from;
+    let shared = shared(from);
+    let access = Arc::new(Access::new(&shared, settings.access.clone(), company));
+    let clients = Arc::new(Clients::new(&shared));
+    let registry = registry(from, &shared);
+    let schedules = Arc::clone(&observers.schedules);
+    let proposals = Arc::new(Proposals::new(&shared, Arc::clone(&access), schedules));
+    let releases = Arc::new(Releases::new(
+        &shared,
+        Arc::clone(&access),
+        Arc::clone(&proposals),
+    ));
+    let push = Arc::clone(&observers.config_push);
+    let configs = Arc::new(Configs::new(&shared, push, releases, settings.config));
+    let ai = ai_registry(from, &shared, &configs, &registry);
+    let follower = FollowerParts {
+        follow: Arc::new(Follow::new(&shared, Arc::clone(&observers.followed))),
+        configs: Arc::clone(&configs),
+        namespaces: Namespaces::new(&shared),
+        registry: Arc::clone(&registry),
+        resources: Arc::clone(&ai.resources),
+    };
+    let migration = migration(&shared, &access, follower);
+    Arc::new(Services {
+        ai,
+        cluster: Arc::new(Cluster::new(
+            &shared,
+            Arc::clone(&clients),
+            notices(from, &shared, &access),
+            ServerList::new(settings.cluster.client_address.clone()),
+        )),
+        locks: Locks::new(&shared, Arc::clone(&observers.locks)),
+        migration,
+        namespaces: Namespaces::new(&shared),
+        naming: Naming {
+            dns: dns(from, &shared, &access, &registry),
+            health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
+            proxied: Arc::new(ProxiedClients::new(&shared, &registry)),
+            subscribers: subscribers(from, &shared, &registry),
+            registry,
+        },
+        operation: operation(from, &shared),
+        proposals,
+        configs,
+        clients,
+        access,
+        node: shared.node,
+    })
+}
+
+fn operation(from: &ServiceBuildContext<'_>, shared: &Shared) -> Operation {
+    let settings = &from.settings.operation;
+    let egress = webhooks::Egress {
+        guard: AddressGuard::new(settings.webhook_networks.clone(), vec![1..=u16::MAX]),
+        proxy: settings.proxy(),
+    };
+    Operation {
+        backups: Arc::new(Backups::new(shared, &from.settings.storage)),
+        metrics: Arc::clone(&shared.metrics),
+        webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.hooks), egress)),
+    }
+}
+
+fn shared(from: &ServiceBuildContext<'_>) -> Shared {
+    let ServiceBuildContext {
+        settings,
+        connections,
+        handle,
+        reader,
+        ..
+    } = *from;
+    let readiness = Arc::new(Readiness::default());
+    let log = ReplicatedLog::new(
+        handle.clone(),
+        Arc::clone(reader),
+        Arc::clone(&readiness),
+        settings.operation.write_timeout,
+    );
+    let node = ThisNode::new(
+        &connections.credentials.identity,
+        from.tuning.feature_level,
+        from.ports.http_address.port(),
+        Arc::clone(&from.writer),
+        settings,
+    );
+    Shared {
+        log,
+        state: Arc::clone(reader),
+        node: Arc::new(node),
+        others: PeerQuerier::new(
+            handle.clone(),
+            Arc::clone(&from.observers.discovery),
+            connections.credentials.clone(),
+            from.stopping.clone(),
+        ),
+        metrics: Arc::new(Metrics {
+            http: crate::http::counters(),
+            grpc: Arc::new(crate::grpc::counters()),
+            is_shown: settings.operation.metrics,
+            log_lines_dropped: engine::telemetry::dropped_lines,
+        }),
+        readiness,
+        clock: Arc::new(WallClock::new(handle.clone())),
+        memory_bytes: from.ports.capacity.memory_bytes(),
+        stopping: from.stopping.clone(),
+    }
+}
+
+fn notices(from: &ServiceBuildContext<'_>, shared: &Shared, access: &Arc<Access>) -> Notices {
+    Notices::new(
+        Arc::clone(access),
+        from.connections.transport.clone(),
+        from.connections.credentials.token.clone(),
+        from.ports.certificates.all(),
+        from.settings.carried.clone(),
+        Gauges {
+            capacity: Arc::clone(&from.ports.capacity),
+            discovery: Arc::clone(&from.observers.discovery),
+            grpc: Arc::clone(&shared.metrics.grpc),
+        },
+    )
+}
+
+fn registry(from: &ServiceBuildContext<'_>, shared: &Shared) -> Arc<ServiceRegistry> {
+    Arc::new(ServiceRegistry::new(
+        shared,
+        Arc::clone(&from.observers.discovery),
+        Arc::clone(&from.observers.board),
+        from.settings.naming.clone(),
+    ))
+}
+
+fn dns(
+    from: &ServiceBuildContext<'_>,
+    shared: &Shared,
+    access: &Arc<Access>,
+    registry: &Arc<ServiceRegistry>,
+) -> Option<Dns> {
+    let (settings, counters) = (from.settings.dns.clone()?, from.ports.dns.as_ref()?.counters());
+    let dns = Dns::new(
+        shared,
+        settings,
+        counters,
+        Arc::clone(access),
+        Arc::clone(registry),
+    );
+    tracing::info!("serving DNS: {}", dns.summary());
+    Some(dns)
+}
+
+fn subscribers(
+    from: &ServiceBuildContext<'_>,
+    shared: &Shared,
+    registry: &Arc<ServiceRegistry>,
+) -> Arc<Subscribers> {
+    Arc::new(Subscribers::new(
+        shared,
+        Arc::clone(registry),
+        Arc::clone(&from.observers.naming_push),
+        Arc::clone(&from.observers.udp_push),
+        Arc::clone(&from.observers.lost),
+    ))
+}
+
+fn migration(shared: &Shared, access: &Arc<Access>, follower: FollowerParts) -> Migration {
+    let importer = Arc::new(Importer {
+        access: Arc::clone(access),
+        configs: Arc::clone(&follower.configs),
+        namespaces: follower.namespaces.clone(),
+        registry: Arc::clone(&follower.registry),
+        resources: Arc::clone(&follower.resources),
+        follow: Arc::clone(&follower.follow),
+    });
+    Migration {
+        follow: Arc::clone(&follower.follow),
+        follower: Arc::new(follower),
+        imports: Jobs::new(shared, Arc::clone(&importer)),
+        importer,
+    }
+}
+
+fn ai_registry(
+    from: &ServiceBuildContext<'_>,
+    shared: &Shared,
+    configs: &Arc<Configs>,
+    registry: &Arc<ServiceRegistry>,
+) -> AiRegistry {
+    let store = ai::Store {
+        configs: Arc::clone(configs),
+        registry: Arc::clone(registry),
+        releases: Arc::clone(&configs.releases),
+        log: shared.log.clone(),
+        is_public: from.settings.access.ai_is_public,
+    };
+    let observers = from.observers;
+    AiRegistry::new(
+        shared,
+        store,
+        Arc::clone(&observers.mcp_servers),
+        Arc::clone(&observers.resources),
+    )
+}
+
+/// Starts the tasks of the services. They stop when clients must be disconnected. `committed` is the index that this
+/// node knew to be committed at startup. The result becomes true when this node must repair itself.
+pub(crate) async fn start(
+    services: &Arc<Services>,
+    from: &ServiceBuildContext<'_>,
+    committed: Index,
+) -> anyhow::Result<watch::Receiver<bool>> {
+    let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
+    let (settings, stopping) = (from.settings, from.stopping);
+    capacity::log(&from.ports.capacity);
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.notices.log().await });
+    start_for_clients(services, stopping);
+    stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
+    let (subscribers, clients) = (
+        Arc::clone(&services.naming.subscribers),
+        Arc::clone(&services.clients),
+    );
+    stopping.spawn_while_running(async move { subscribers.collect_loss_details(&clients).await });
+    let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
+    stopping.spawn_while_running(async move { logins.with_others(&others).poll_logouts().await });
+    stopping.spawn_while_running(follow::run(Arc::clone(&services.migration.follower)));
+    stopping.spawn_while_running(Arc::clone(&services.ai.mcp).reconcile_services());
+    start_scheduled_tasks(services, from);
+    start_webhooks(services, from);
+    stopping.spawn_while_running(access::prepare(
+        from.handle.clone(),
+        Arc::clone(from.reader),
+        Arc::clone(&services.access),
+        Arc::clone(&services.node),
+        settings.access.clone(),
+        Arc::clone(services.cluster.clock()),
+    ));
+    stopping.spawn_while_running(local_commands::serve(
+        Arc::clone(&services.access),
+        settings.storage.dir.clone(),
+    ));
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.catch_up_after_start(committed).await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.compare_states().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.sample_trends().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.track_outages().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.poll_client_addresses().await });
+    let (cluster, handle, reader) = (&services.cluster, from.handle, from.reader);
+    stopping.spawn_while_running(reclaim_space::run(
+        Arc::clone(cluster),
+        handle.clone(),
+        Arc::clone(reader),
+    ));
+    let (due, is_repair_due) = watch::channel(false);
+    stopping.spawn_while_running(repair::watch(
+        Arc::clone(cluster),
+        handle.clone(),
+        Arc::clone(reader),
+        due,
+    ));
+    Ok(is_repair_due)
+}
+
+/// Starts the tasks that are scheduled by the wall clock.
+fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
+    let ServiceBuildContext {
+        settings,
+        stopping,
+        handle,
+        reader,
+        ..
+    } = *from;
+    let (clock, proposals) = (
+        || Arc::clone(services.cluster.clock()),
+        || Arc::clone(&services.proposals),
+    );
+    stopping.spawn_while_running(clock_watch::run(handle.clone(), clock()));
+    stopping.spawn_while_running(Retention::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
+    stopping.spawn_while_running(reenable::reenable_due_instances(
+        handle.clone(),
+        Arc::clone(reader),
+        clock(),
+    ));
+    stopping.spawn_while_running(proposals::publish_due(proposals(), clock()));
+    stopping.spawn_while_running(proposals::clear_old(
+        proposals(),
+        clock(),
+        settings.storage.retention_interval,
+    ));
+    if let Some(plan) = settings.storage.backups.clone() {
+        stopping.spawn_while_running(backups::run_backup_schedule(
+            Arc::clone(&services.operation.backups),
+            plan,
+            clock(),
+        ));
+    }
+}
+
+fn start_for_clients(services: &Services, stopping: &Shutdown) {
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.log_busiest().await });
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.watch_pressure().await });
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.large_texts.sweep().await });
+    let proxied = Arc::clone(&services.naming.proxied);
+    stopping.spawn_while_running(async move { proxied.run().await });
+}
+
+fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
+    let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
+    let lost = Arc::clone(&from.observers.lost);
+    let monitor = webhooks::Monitor {
+        webhooks: Arc::clone(hooks),
+        access: Arc::clone(&services.access),
+        backups: Arc::clone(&services.operation.backups),
+        proxied: Arc::clone(&services.naming.proxied),
+        lost_services: Box::new(move || lost.names()),
+        discovery: Arc::clone(discovery),
+        others: services.cluster.others.clone(),
+    };
+    from.stopping.spawn_while_running(monitor.run());
+    for number in 1..=webhooks::HOOKS_MAX {
+        let deliver = webhooks::deliver(Arc::clone(hooks), Arc::clone(discovery), number);
+        from.stopping.spawn_while_running(deliver);
+    }
+}

@@ -1,0 +1,185 @@
+//! Automatic backups (`RNACOS_BACKUP_DIR`). They are created one at a time and verified, and the oldest ones are
+//! deleted.
+//!
+//! Several nodes and clusters may use the same directory. A file belongs to this node only if its name contains the
+//! node ID and its manifest the cluster ID. Age is determined by log position, which a wrong clock cannot affect.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::service::backup::Backups;
+use crate::service::base::wall_clock::WallClock;
+use domain::model::date_time;
+use engine::backup::{Backup, BackupScope, Manifest, PartialBackup};
+use engine::clock;
+use engine::settings::Backups as Plan;
+
+/// Interval between checks for a due backup.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Retry delay after a failure.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// The last backup counts as future-dated if it is ahead by more than this. Smaller clock corrections are normal.
+const CLOCK_TOLERANCE_MS: i64 = 60_000;
+
+/// Creates backups until its task is stopped.
+pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
+    let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
+    let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
+    if let Err(error) = crate::server::blocking(move || resume(&of_node, &dir)).await {
+        tracing::warn!(%error, "failed to list existing backups");
+    }
+    let mut last = clock::now();
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let age_ms = wall_clock
+            .trusted_ms()
+            .map(|now_ms| now_ms.saturating_sub(backups.results().good_ms));
+        if age_ms.is_some_and(|age_ms| age_ms < -CLOCK_TOLERANCE_MS) {
+            tracing::warn!(
+                "the timestamp of the last backup is in the future, so the clock is or was wrong; creating a backup \
+                 now"
+            );
+        } else if age_ms.is_none_or(|age_ms| age_ms < every_ms) && last.elapsed() < plan.every {
+            // The monotonic clock keeps the schedule while the wall clock is wrong.
+            continue;
+        }
+        let started = clock::now();
+        let is_current = backups.is_current().await;
+        let (made_by, into) = (Arc::clone(&backups), plan.clone());
+        let made = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
+        let made = made.unwrap_or_else(|error| Err(error.to_string()));
+        backups.record_result(made.clone());
+        match made {
+            Ok((_, bytes)) => {
+                last = started;
+                tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
+            }
+            Err(error) => {
+                tracing::error!(dir = %plan.dir.display(), "failed to create backup, will retry: {error}");
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+/// Continues the schedule from the newest backup of this node. Warns if there are only backups of another cluster.
+fn resume(backups: &Backups, dir: &Path) {
+    let (own, foreign) = list(backups, dir);
+    match (own.last(), foreign.last()) {
+        (Some(newest), _) => backups.record_result(Ok((newest.manifest.made_ms, newest.bytes))),
+        (None, Some(other)) => tracing::warn!(
+            cluster = backups.cluster_id(),
+            other_cluster = other.manifest.cluster,
+            "the backup directory contains backups of another cluster, such as {}. They are never deleted. If this node has lost its data directory, stop it and restore that backup",
+            other.path.display()
+        ),
+        (None, None) => {}
+    }
+}
+
+/// A backup file in the directory.
+struct BackupFileEntry {
+    path: PathBuf,
+    manifest: Manifest,
+    bytes: u64,
+}
+
+/// The readable backups with this node's ID, oldest first: those of this cluster, and those of other clusters.
+fn list(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<BackupFileEntry>) {
+    let prefix = format!("rnacos-node{}-", backups.node_id());
+    let entries = match fs::read_dir(dir) {
+        Ok(entries) => entries,
+        Err(error) => {
+            if error.kind() != io::ErrorKind::NotFound {
+                tracing::warn!(%error, dir = %dir.display(), "failed to list backups; old backups were not deleted");
+            }
+            return Default::default();
+        }
+    };
+    let is_named = |name: &str| name.starts_with(&prefix) && name.ends_with(".backup");
+    let paths = entries
+        .flatten()
+        .filter(|entry| entry.file_name().to_str().is_some_and(is_named));
+    let open = |path: PathBuf| match Backup::open(&path) {
+        Ok(backup) => Some(BackupFileEntry {
+            path,
+            bytes: backup.size_bytes(),
+            manifest: backup.manifest,
+        }),
+        Err(error) => {
+            tracing::warn!(%error, "failed to read backup; it is neither counted nor deleted");
+            None
+        }
+    };
+    let mut found: Vec<BackupFileEntry> = paths.map(|entry| entry.path()).filter_map(open).collect();
+    // Backups at the same position have the same content. Of those, future-dated ones are deleted first.
+    let future_ms = clock::wall_ms().saturating_add(CLOCK_TOLERANCE_MS);
+    found.sort_by_key(|BackupFileEntry { manifest, .. }| {
+        (
+            manifest.term,
+            manifest.index,
+            manifest.made_ms < future_ms,
+            manifest.made_ms,
+        )
+    });
+    let (own, mut foreign): (Vec<_>, Vec<_>) = found
+        .into_iter()
+        .partition(|file| file.manifest.cluster == backups.cluster_id());
+    foreign.sort_by_key(|file| file.manifest.made_ms);
+    (own, foreign)
+}
+
+/// An unused path for a new backup. The usual one may be taken after a clock jump, or if another cluster shares the
+/// directory.
+fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
+    let time = date_time(made_ms).replace(['-', ' ', ':'], "");
+    let mut path = dir.join(format!("rnacos-node{node}-{time}.backup"));
+    let mut number = 1;
+    while path.exists() {
+        number += 1;
+        path = dir.join(format!("rnacos-node{node}-{time}-{number}.backup"));
+    }
+    path
+}
+
+/// Creates a backup. Returns its start time and its size in bytes.
+fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u64), String> {
+    let node = backups.node_id();
+    let at = |path: &Path| {
+        let path = path.display().to_string();
+        move |error: io::Error| format!("{path}: {error}")
+    };
+    fs::create_dir_all(&plan.dir).map_err(at(&plan.dir))?;
+    let volume = storage::statvfs(&plan.dir)().map_err(at(&plan.dir))?;
+    let needed = backups.bytes_max();
+    // The directory may be on the same volume as the log, which needs some free space.
+    let free = volume
+        .free_bytes
+        .saturating_sub(storage::RESERVE_BYTES.min(volume.total_bytes / 10));
+    if free < needed {
+        return Err(format!(
+            "not enough disk space: {free} bytes are free excluding the reserve, up to {needed} are needed"
+        ));
+    }
+    let path = plan.dir.join(format!("rnacos-node{node}.unfinished"));
+    let mut unfinished = PartialBackup::create(path.clone()).map_err(|error| error.to_string())?;
+    let scope = BackupScope {
+        users: true,
+        secrets: backups.with_secrets(),
+    };
+    let written = backups.write(is_current, scope, &mut unfinished);
+    written.map_err(at(&path))?;
+    let kept = unfinished.persist_as(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
+    let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
+    let (mut older, _) = list(backups, &plan.dir);
+    older.retain(|file| file.manifest != manifest);
+    for old in older.iter().take((older.len() + 1).saturating_sub(plan.keep)) {
+        fs::remove_file(&old.path).map_err(at(&old.path))?;
+    }
+    Ok((manifest.made_ms, bytes))
+}

@@ -1,0 +1,51 @@
+//! Background tasks for the cluster and its log, which run as long as the core. Those that write do so only on the
+//! leader.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::log_compaction;
+use crate::server::membership::peer_connections::PeerConnections;
+use crate::server::membership::removal::{self, Removal};
+use crate::server::membership::{cluster_mismatch, feature_level, readdress};
+use domain::state::Reader;
+use engine::consensus::Handle;
+use engine::settings::Settings;
+use engine::shutdown::Shutdown;
+
+/// Starts the tasks, which stop with `node`. Returns a receiver that reports if this node is removed from the cluster.
+pub(crate) fn start(
+    settings: &Settings,
+    connections: &PeerConnections,
+    handle: &Handle,
+    reader: &Arc<Reader>,
+    node: &Shutdown,
+) -> watch::Receiver<Option<Removal>> {
+    let (removal, removed) = watch::channel(None);
+    node.spawn_while_running(connections.persist_boots());
+    node.spawn_while_running(removal::watch(
+        handle.clone(),
+        connections.transport.clone(),
+        removal,
+    ));
+    node.spawn_while_running(readdress::announce(
+        handle.clone(),
+        connections.transport.clone(),
+        settings.cluster.node_address.clone(),
+    ));
+    node.spawn_while_running(cluster_mismatch::watch(
+        handle.clone(),
+        connections.credentials.token.clone(),
+        settings.cluster.clone(),
+        Arc::clone(&connections.peers),
+    ));
+    node.spawn_while_running(log_compaction::compact_periodically(handle.clone()));
+    node.spawn_while_running(feature_level::raise(
+        handle.clone(),
+        Arc::clone(reader),
+        Arc::clone(&connections.peers),
+        connections.credentials.identity.feature_level,
+    ));
+    removed
+}

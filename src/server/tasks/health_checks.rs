@@ -1,0 +1,95 @@
+//! Connects the health checks of persistent instances with the server. The applier reports changes of the instances,
+//! the registry decides which services this node checks, and the results are written to the log.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use crate::server::blocking;
+use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
+use engine::clock;
+use engine::consensus::Handle;
+use engine::discovery::Discovery;
+use engine::probe::{AddressGuard, AllowedChecks, Prober, Probes, ProbesParts};
+use engine::settings::{HealthChecks, Naming};
+use engine::shutdown::Shutdown;
+
+/// Timeout for applying a result. When it expires, the next check reports the result again.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The health checks, with access to the log as soon as there is one.
+#[derive(Clone, Debug)]
+pub(crate) struct Checks {
+    probes: Arc<Probes>,
+    reader: Arc<Reader>,
+    log: Arc<OnceLock<Handle>>,
+}
+
+impl Checks {
+    /// Loads the persistent instances from the state. No checks run yet.
+    pub(crate) async fn open(
+        settings: &Naming,
+        discovery: Arc<Discovery>,
+        reader: Arc<Reader>,
+    ) -> anyhow::Result<Checks> {
+        let log: Arc<OnceLock<Handle>> = Arc::default();
+        let way = Arc::clone(&log);
+        let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
+        let probes = Probes::new(ProbesParts {
+            allowed: match settings.health_checks {
+                HealthChecks::Off => AllowedChecks::Off,
+                HealthChecks::Tcp => AllowedChecks::Tcp,
+                HealthChecks::All => AllowedChecks::All,
+            },
+            asker: Arc::new(Prober::new(guard)),
+            is_ours: Box::new(move |service| discovery.is_responsible(service)),
+            report: Box::new(move |changes| {
+                let handle = way.get().cloned();
+                Box::pin(async move {
+                    let Some(handle) = handle else { return };
+                    let command = Command::Naming(NamingCommand::Health(changes));
+                    if let Err(error) = handle.propose(command, clock::now() + APPLY_TIMEOUT).await {
+                        tracing::warn!(%error, "failed to write health status changes to the Raft log; the next health checks will \
+                             detect them again");
+                    }
+                })
+            }),
+            report_max: NAMING_BATCH_MAX,
+        });
+        let checks = Checks { probes, reader, log };
+        let this = checks.clone();
+        blocking(move || this.reload()).await?;
+        Ok(checks)
+    }
+
+    pub(crate) fn probes(&self) -> Arc<Probes> {
+        Arc::clone(&self.probes)
+    }
+
+    /// Updates the instances after replicated changes. Called on the applier's thread, in log order.
+    pub(crate) fn on_change(&self, events: &[Event]) {
+        for event in events {
+            match event {
+                Event::NamingChanged { change, .. } => self.probes.apply_change(change),
+                Event::Reloaded { .. } => self.reload(),
+                _ => {}
+            }
+        }
+    }
+
+    fn reload(&self) {
+        if self.probes.is_disabled() {
+            return;
+        }
+        let mut rows = Vec::new();
+        match self.reader.for_each_naming_item(|row| rows.push(row)) {
+            Ok(_up_to) => self.probes.replace_all(rows),
+            Err(error) => tracing::error!(%error, "failed to read persistent instances: restart this node"),
+        }
+    }
+
+    /// Starts the checks.
+    pub(crate) fn start(self, handle: Handle, node: &Shutdown) {
+        let _first = self.log.set(handle);
+        node.spawn_while_running(self.probes.run());
+    }
+}

@@ -1,0 +1,74 @@
+//! Executes the requests that `rnacos user`, `role` and `permission` write into the data directory.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::server::blocking;
+use crate::server::start::ports::Ports;
+use crate::service::access::Access;
+use engine::error::Error;
+use engine::local_command::{DirectoryWatcher, LocalCommand, LocalResponse, NodeAddress};
+use engine::settings::Settings;
+
+/// Retry delay after a request could not be executed.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Executes requests until the server stops.
+pub(crate) async fn serve(access: Arc<Access>, folder: PathBuf) {
+    let arrivals = match DirectoryWatcher::new(&folder) {
+        Ok(arrivals) => arrivals,
+        Err(error) => {
+            return tracing::error!(%error, "`rnacos user`, `role` and `permission` are unavailable until the next restart");
+        }
+    };
+    let mut logged = String::new();
+    loop {
+        match run_next(&access, &folder).await {
+            Ok(()) => {
+                logged.clear();
+                arrivals.next().await;
+            }
+            // The request is kept and tried again.
+            Err(error) => {
+                if error != logged {
+                    tracing::warn!(%error, "failed to execute a request from `rnacos user`, `role` or `permission`; retrying");
+                    logged = error;
+                }
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
+    let from = folder.to_path_buf();
+    let found = blocking(move || LocalCommand::read_pending(&from)).await;
+    let found = found.map_err(|error| error.to_string())?;
+    let Some(command) = found.map_err(|error| error.to_string())? else {
+        return Ok(());
+    };
+    let answer = match access.run(command.clone()).await {
+        Ok(lines) => LocalResponse::Done(lines),
+        Err(Error::Invalid(refusal)) => LocalResponse::Refused(refusal),
+        Err(error) => return Err(error.to_string()),
+    };
+    let to = folder.to_path_buf();
+    let answered = blocking(move || answer.respond_to(&command, &to)).await;
+    let answered = answered.map_err(|error| error.to_string())?;
+    answered.map_err(|error| error.to_string())
+}
+
+/// Records the ports of this node for commands that select it by its data directory. A full disk must not prevent
+/// startup.
+pub(crate) async fn store_address(settings: &Settings, ports: &Ports) {
+    let (directory, http, grpc) = (
+        settings.storage.dir.clone(),
+        ports.http_address,
+        ports.grpc_address,
+    );
+    let stored = blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
+    if let Err(error) = stored.and_then(|stored| Ok(stored?)) {
+        tracing::warn!(%error, "failed to store the address of this node; commands need --http-port to find it");
+    }
+}

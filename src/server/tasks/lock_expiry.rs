@@ -1,0 +1,35 @@
+//! Expires the leases, waits and offers of distributed locks through logged commands.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::service::base::failure_log::FailureLog;
+use crate::service::locks::AppliedLocks;
+use domain::lock::Edit;
+use domain::state::{Command, LOCK_ENDS_MAX};
+use engine::clock;
+use engine::consensus::Handle;
+
+/// Interval between checks, which is also the maximum delay after a lease has expired.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Timeout for applying a command. When it expires, the next check retries.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Releases expired leases. Runs until its task is stopped.
+pub(crate) async fn expire_leases(handle: Handle, locks: Arc<AppliedLocks>) {
+    let failures = FailureLog::new("releasing expired lock leases");
+    loop {
+        locks.wait_for_any_lock().await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        if !handle.status().leads() {
+            continue;
+        }
+        let over = locks.expired_steps(LOCK_ENDS_MAX);
+        if over.is_empty() {
+            continue;
+        }
+        let command = Command::Lock(Box::new(Edit::End(over)));
+        failures.check(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
+    }
+}

@@ -1,0 +1,186 @@
+//! Removes the settings of services that have been empty for a minute, and the overrides of instances that have been
+//! gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with logged commands that
+//! skip everything changed in the meantime.
+//!
+//! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
+//! later. The same command ends that exemption.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::Index;
+
+use crate::service::base::failure_log::FailureLog;
+use domain::model::{Endpoint, ServiceKey};
+use domain::state::{Command, NamingCommand, Outcome, ReadError, Reader};
+use engine::clock;
+use engine::consensus::Handle;
+use engine::discovery::{Discovery, Readiness};
+
+/// Interval between checks.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How long unused settings are kept, in milliseconds (Nacos: `empty-service.expired-time`).
+const UNUSED_RETENTION_MS: u64 = 60_000;
+/// Timeout for applying a removal. When it expires, the next check retries.
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Number of services, and of instances, in one command. Each service costs the applier three scans, and writes wait meanwhile.
+const SWEEP_BATCH_SIZE: usize = 64;
+/// Number of registry lookups per lock acquisition.
+const LOOKUP_BATCH_SIZE: usize = 256;
+
+/// Unused items, with the time at which they became unused and the log index of their last change.
+#[derive(Debug)]
+struct Idle<T>(HashMap<T, (u64, Index)>);
+
+impl<T: Clone + Eq + Hash> Idle<T> {
+    /// Updates the list with the items that are unused now. Returns those that have been unused and unchanged for long
+    /// enough.
+    fn update(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
+        let mut since = HashMap::with_capacity(idle.len());
+        let mut due = Vec::new();
+        for (thing, changed) in idle {
+            let began_ms = match self.0.get(&thing) {
+                Some((began_ms, before)) if *before == changed => *began_ms,
+                _ => now_ms,
+            };
+            if now_ms >= began_ms + UNUSED_RETENTION_MS {
+                due.push((thing.clone(), changed));
+            }
+            since.insert(thing, (began_ms, changed));
+        }
+        self.0 = since;
+        due
+    }
+
+    fn forget(&mut self) {
+        self.0.clear();
+    }
+}
+
+/// Removes unused settings. Runs until its task is stopped. With `reconcile_services`, only instance overrides are removed.
+pub(crate) async fn sweep(
+    handle: Handle,
+    reader: Arc<Reader>,
+    discovery: Arc<Discovery>,
+    keep_services: bool,
+) {
+    let mut services = Idle(HashMap::new());
+    let mut instances = Idle(HashMap::new());
+    let reading = FailureLog::new("searching for empty services");
+    let writing = FailureLog::new("removing empty services");
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        // Before the registry knows all instances, services would wrongly appear to be empty.
+        if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
+            services.forget();
+            instances.forget();
+            continue;
+        }
+        let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
+        let found = reading
+            .check_blocking(move || find(&state, &registry, keep_services))
+            .await;
+        let Some(SweepCandidates { empty, arrived, gone }) = found else {
+            continue;
+        };
+        let now_ms = discovery.now_ms();
+        let mut empty = services.update(now_ms, empty);
+        empty.extend(arrived);
+        let gone = instances.update(now_ms, gone);
+        propose(&handle, empty, gone, &writing).await;
+    }
+}
+
+type Services = Vec<(ServiceKey, Index)>;
+type GoneInstances = Vec<((ServiceKey, Endpoint), Index)>;
+
+/// The result of a check.
+struct SweepCandidates {
+    /// Services with settings but no instances, except those that await their first one.
+    empty: Services,
+    /// Services that were awaiting their first instance and now have one.
+    arrived: Services,
+    /// Overrides without an instance.
+    gone: GoneInstances,
+}
+
+fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<SweepCandidates, ReadError> {
+    let (mut empty, mut arrived) = (Vec::new(), Vec::new());
+    let services = if keep_services {
+        Vec::new()
+    } else {
+        reader.naming_services()?
+    };
+    for part in services.chunks(LOOKUP_BATCH_SIZE) {
+        discovery.with_registry(|registry, _| {
+            for (service, changed, awaits_instances) in part {
+                match (awaits_instances, registry.is_without_instances(service)) {
+                    (false, true) => empty.push((service.clone(), *changed)),
+                    (true, false) => arrived.push((service.clone(), *changed)),
+                    _ => {}
+                }
+            }
+        });
+    }
+    let mut gone = Vec::new();
+    let mut overridden = reader.naming_overrides()?;
+    // Overrides with an end time belong to machines under maintenance. These may be down for a long time, and must not
+    // receive traffic as soon as they return.
+    overridden.retain(|set| set.until_ms.is_none());
+    for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
+        discovery.with_registry(|registry, _| {
+            for set in part {
+                if registry.instance(&set.service, &set.endpoint).is_none() {
+                    gone.push(((set.service.clone(), set.endpoint.clone()), set.changed));
+                }
+            }
+        });
+    }
+    Ok(SweepCandidates { empty, arrived, gone })
+}
+
+async fn propose(handle: &Handle, empty: Services, gone: GoneInstances, failures: &FailureLog) {
+    let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
+    while empty.peek().is_some() || gone.peek().is_some() {
+        let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);
+        let command = Command::Naming(NamingCommand::Sweep {
+            services: empty.by_ref().take(SWEEP_BATCH_SIZE).collect(),
+            overrides: overrides
+                .map(|((service, endpoint), index)| (service, endpoint, index))
+                .collect(),
+        });
+        match failures.check(handle.propose(command, clock::now() + SWEEP_TIMEOUT).await) {
+            Some(Outcome::NamingChanged(0)) => {}
+            Some(Outcome::NamingChanged(count)) => {
+                tracing::info!(
+                    count,
+                    "removed the settings of empty services and deregistered instances"
+                );
+            }
+            Some(outcome) => tracing::warn!(?outcome, "failed to remove empty services"),
+            None => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idle_time_counts_from_latest_change() {
+        let mut idle = Idle(HashMap::new());
+        let one = |index| vec![("a", Index(index))];
+        assert_eq!(idle.update(0, one(1)), []);
+        assert_eq!(idle.update(59_999, one(1)), []);
+        assert_eq!(idle.update(60_000, one(1)), one(1));
+        assert_eq!(idle.update(60_001, one(2)), [], "changed");
+        assert_eq!(idle.update(120_000, vec![]), [], "of use again");
+        assert_eq!(idle.update(130_000, one(2)), []);
+        assert_eq!(idle.update(190_000, one(2)), one(2));
+        idle.forget();
+        assert_eq!(idle.update(200_000, one(2)), []);
+    }
+}

@@ -1,0 +1,69 @@
+//! Brings instances that were taken offline temporarily back online when their time expires. Only the leader does this.
+//! Its command has no effect on settings that were changed in the meantime.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::service::base::failure_log::FailureLog;
+use crate::service::base::wall_clock::WallClock;
+use domain::naming::OverridePatch;
+use domain::state::{Author, Command, NAMING_BATCH_MAX, NamingCommand, Reader};
+use engine::clock;
+use engine::consensus::Handle;
+
+/// Interval between checks, which is also the maximum delay.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Timeout for applying a change. When it expires, the next check retries.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
+/// The author of these changes in the audit log.
+const AUTHOR: &str = "rnacos";
+
+/// Re-enables instances when they are due. Runs until its task is stopped.
+pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, wall_clock: Arc<WallClock>) {
+    let reading = FailureLog::new("reading offline instances");
+    let writing = FailureLog::new("bringing instances back online");
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let Some(now_ms) = wall_clock.trusted_ms().filter(|_| handle.status().leads()) else {
+            continue;
+        };
+        let state = Arc::clone(&reader);
+        let found = reading.check_blocking(move || state.naming_overrides()).await;
+        let Some(found) = found else { continue };
+        let mut over = BTreeMap::<_, Vec<_>>::new();
+        for set in found {
+            if set.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
+                over.entry(set.service).or_default().push(set.endpoint);
+            }
+        }
+        for (service, endpoints) in over {
+            for part in endpoints.chunks(NAMING_BATCH_MAX) {
+                let command = Command::Naming(NamingCommand::OverridePut {
+                    service: service.clone(),
+                    endpoints: part.to_vec(),
+                    patch: OverridePatch {
+                        enabled: Some(true),
+                        over_ms: Some(now_ms),
+                        ..OverridePatch::default()
+                    },
+                });
+                let author = Author {
+                    now_ms,
+                    user: AUTHOR.to_owned(),
+                    address: String::new(),
+                    ..Author::default()
+                };
+                let deadline = clock::now() + APPLY_TIMEOUT;
+                let proposed = handle.propose_by(Some(author), command, deadline).await;
+                if writing.check(proposed).is_some() {
+                    tracing::info!(
+                        service = service.grouped(),
+                        count = part.len(),
+                        "brought instances back online because their offline period expired"
+                    );
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Removes expired history and audit rows. The leader does this with logged commands, so that every node removes the
+//! same rows, and in small batches, so that writes are not delayed.
+//!
+//! Retention is deliberately slow, so that a wrong clock causes little data loss even on a single node. Its interval
+//! uses the monotonic clock. A trim requires a wall clock that has not jumped for a whole interval, and removes at most
+//! the oldest day of rows.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::server::blocking;
+use crate::service::base::failure_log::FailureLog;
+use crate::service::base::wall_clock::WallClock;
+use domain::seeded::{self, Bug};
+use domain::state::{Command, LEVEL_5, Outcome, Reader, RetainedRow, TRIM_ROWS_MAX};
+use engine::clock;
+use engine::consensus::Handle;
+use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
+
+/// Age from which history rows are removed (nacos-protocol.md, "Limits").
+const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
+
+const DAY_MS: i64 = 86_400_000;
+
+/// Maximum interval between checks for a due trim.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Timeout for applying a batch.
+const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
+const APPLIED_FILE: &str = "retention";
+
+/// The retention task of a node.
+pub(crate) struct Retention {
+    handle: Handle,
+    reader: Arc<Reader>,
+    clock: Arc<WallClock>,
+    interval: Duration,
+    audit_days: u32,
+    applied_file: PathBuf,
+}
+
+impl Retention {
+    pub(crate) fn new(
+        handle: Handle,
+        reader: Arc<Reader>,
+        clock: Arc<WallClock>,
+        settings: &Settings,
+    ) -> Retention {
+        Retention {
+            handle,
+            reader,
+            clock,
+            interval: settings.storage.retention_interval,
+            audit_days: settings.access.audit_days,
+            applied_file: settings.storage.dir.join(APPLIED_FILE),
+        }
+    }
+
+    /// Trims expired rows until its task is stopped.
+    pub(crate) async fn run(self) {
+        let failures = FailureLog::new("removing expired history and audit rows");
+        let (mut last, mut is_setting_applied) = (clock::now(), false);
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL.min(self.interval)).await;
+            let may_trim = self.handle.status().leads() && !self.reader.verifier().is_state_damaged();
+            if may_trim
+                && !is_setting_applied
+                && let Some(now_ms) = self.clock.trusted_ms()
+            {
+                is_setting_applied = failures.check(self.apply_setting(now_ms).await).is_some();
+            }
+            // Followers count the intervals too. Otherwise each new leader would trim immediately.
+            if last.elapsed() < self.interval {
+                continue;
+            }
+            last = clock::now();
+            if may_trim && let Some(now_ms) = self.clock.stable_ms(self.interval) {
+                failures.check(self.trim_history(now_ms).await);
+                failures.check(self.trim_audit(now_ms, 1).await);
+            }
+        }
+    }
+
+    /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the days that it no longer covers.
+    async fn apply_setting(&self, now_ms: i64) -> anyhow::Result<()> {
+        let (file, days) = (self.applied_file.clone(), self.audit_days);
+        let before = blocking(move || read_days(&file)).await??;
+        if days < before {
+            self.trim_audit(now_ms, before - days).await?;
+        }
+        if days != before {
+            let file = self.applied_file.clone();
+            blocking(move || storage::write_file_atomically(&file, format!("{days}\n").as_bytes())).await??;
+        }
+        Ok(())
+    }
+
+    async fn trim_history(&self, now_ms: i64) -> anyhow::Result<()> {
+        let (expired_ms, reader) = (now_ms - HISTORY_RETENTION_MS, Arc::clone(&self.reader));
+        let oldest_end_ms = blocking(move || reader.oldest_history_day_end_ms()).await??;
+        let Some(before_ms) = oldest_end_ms.filter(|end_ms| *end_ms <= expired_ms) else {
+            return Ok(());
+        };
+        let reader = Arc::clone(&self.reader);
+        let retained = match reader.feature_level() >= LEVEL_5 && !seeded::has(Bug::ClockTrusted) {
+            true => blocking(move || reader.first_retained_row(expired_ms)).await??,
+            false => None,
+        };
+        let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
+        if rows > 0 {
+            tracing::info!(rows, "removed expired config history entries");
+        }
+        Ok(())
+    }
+
+    /// Removes expired audit rows of at most `days_max` days, counted from the oldest row.
+    async fn trim_audit(&self, now_ms: i64, days_max: u32) -> anyhow::Result<()> {
+        let (expired_ms, reader) = (
+            now_ms - i64::from(self.audit_days) * DAY_MS,
+            Arc::clone(&self.reader),
+        );
+        let oldest_ms = blocking(move || reader.oldest_audit_ms()).await??;
+        let Some(oldest_ms) = oldest_ms.filter(|oldest_ms| *oldest_ms < expired_ms) else {
+            return Ok(());
+        };
+        let before_ms = expired_ms.min(oldest_ms.saturating_add(i64::from(days_max) * DAY_MS));
+        let rows = remove(&self.handle, u64::MAX, |rows_max| Command::TrimAudit {
+            before_ms,
+            rows_max,
+        })
+        .await?;
+        tracing::info!(rows, "removed expired audit log entries");
+        Ok(())
+    }
+}
+
+/// A missing or corrupt file counts as the default.
+fn read_days(file: &Path) -> Result<u32, storage::StorageError> {
+    let text = storage::read_whole_file(file)?.and_then(|bytes| String::from_utf8(bytes).ok());
+    Ok(text
+        .and_then(|text| text.trim().parse().ok())
+        .unwrap_or(AUDIT_DAYS_DEFAULT))
+}
+
+/// Removes at most `rows_max` of the oldest history rows before this time. Returns their number.
+pub(crate) async fn remove_history(
+    handle: &Handle,
+    before_ms: i64,
+    rows_max: u64,
+    retained: Option<RetainedRow>,
+) -> anyhow::Result<u64> {
+    remove(handle, rows_max, |rows_max| Command::TrimHistory {
+        before_ms,
+        rows_max,
+        retained,
+    })
+    .await
+}
+
+/// Removes at most `rows_max` rows. `portion` builds the command for one batch. Returns the number removed.
+async fn remove(handle: &Handle, rows_max: u64, portion: impl Fn(u32) -> Command) -> anyhow::Result<u64> {
+    let mut removed = 0;
+    loop {
+        let left = u32::try_from(rows_max - removed).unwrap_or(u32::MAX);
+        let outcome = handle
+            .propose(portion(left.min(TRIM_ROWS_MAX)), clock::now() + TRIM_TIMEOUT)
+            .await?;
+        let Outcome::HistoryTrimmed { rows, more } = outcome else {
+            anyhow::bail!("unexpected state machine outcome: {outcome:?}");
+        };
+        removed += u64::from(rows);
+        if !more || removed >= rows_max {
+            return Ok(removed);
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The identity and context of the client that makes a request.
+
+mod authorization;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use self::authorization::{Authorization, LoginRequirement};
+use super::routing::Routing;
+use domain::access::{ADMINISTRATOR, Account, Directory};
+use domain::state::{Author, AuthorType};
+use engine::clock;
+
+/// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
+const EMERGENCY_BYTES_MAX: usize = 1_024;
+
+/// The client that makes a request. Every change takes one as an argument, so work that continues in another task keeps
+/// its author. The default is the server itself, acting without a request.
+#[derive(Clone, Debug, Default)]
+pub struct Caller {
+    /// The authenticated identity.
+    pub who: Identity,
+    /// Address of the connection, or the one that a trusted proxy reports; `None` for the server itself.
+    pub address: Option<IpAddr>,
+    /// Address for histories, as reported by the client or by any proxy.
+    pub ip: String,
+    /// The API area of the request, which determines whether permissions are checked.
+    pub area: Area,
+    /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
+    pub asked: Option<Arc<RequestInfo>>,
+    /// How the caller's changes are released.
+    pub routing: Routing,
+    /// Time that the request spent queued. It counts against the timeout of its writes.
+    pub waited: Duration,
+    /// Set for a request that may write, unless its area never requires a login.
+    pub authorization: Option<Authorization>,
+}
+
+impl Caller {
+    /// The server itself while it syncs from a remote registry. Only this caller may change read-only copies.
+    pub fn follower() -> Caller {
+        Caller {
+            who: Identity::Follower,
+            ..Caller::default()
+        }
+    }
+
+    /// A caller whose change needs no permission, such as the first login of an external account.
+    pub(in crate::service) fn at(who: Identity, address: IpAddr) -> Caller {
+        Caller {
+            who,
+            address: Some(address),
+            ..Caller::default()
+        }
+    }
+
+    /// Name for histories and the audit log; empty without a login.
+    pub fn user(&self) -> &str {
+        self.who.name()
+    }
+
+    /// The caller as the log records it.
+    pub(in crate::service) fn author(&self) -> Author {
+        let emergency = self.routing.emergency.trim();
+        let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_BYTES_MAX));
+        Author {
+            now_ms: clock::wall_ms(),
+            user: self.user().to_owned(),
+            address: self
+                .address
+                .map(|address| address.to_string())
+                .unwrap_or_default(),
+            standing: match self.who {
+                Identity::User(_) => AuthorType::Person,
+                Identity::Follower => AuthorType::Follower,
+                _ => AuthorType::Program,
+            },
+            emergency: emergency.unwrap_or_default().to_owned(),
+            release: None,
+            reason: String::new(),
+        }
+    }
+}
+
+/// Areas of the API that can be protected separately.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Area {
+    /// Configs, services and locks, as used by applications.
+    #[default]
+    Applications,
+    /// Namespaces, cluster, switches, connections.
+    Administration,
+    /// Users, roles, permissions.
+    Access,
+}
+
+/// The details that are recorded for a rejected request.
+#[derive(Debug)]
+pub struct RequestInfo {
+    /// Name and version of the SDK, as sent by the client.
+    pub client: String,
+    /// Name of the application; may be empty.
+    pub application: String,
+    /// The HTTP method, or `gRPC`.
+    pub method: &'static str,
+    /// The path, or the type of the request.
+    pub request: String,
+}
+
+/// The verified identity of a client.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Identity {
+    /// The client has sent no credentials.
+    #[default]
+    Nobody,
+    /// A user.
+    User(Arc<str>),
+    /// A script or tool with an API token, by the name of the token.
+    Token(Arc<str>),
+    /// A program with a token of the identity provider.
+    Program(Program),
+    /// Automation that presents the server identity from the settings. It has administrator permissions.
+    Server,
+    /// A local user with write access to the data directory of this node.
+    Machine,
+    /// The server itself while it syncs from a remote registry.
+    Follower,
+}
+
+impl Identity {
+    /// Name for histories and the audit log; empty without a login.
+    pub fn name(&self) -> &str {
+        match self {
+            Identity::Nobody => "",
+            Identity::User(name) | Identity::Token(name) => name,
+            Identity::Program(program) => &program.name,
+            Identity::Server => "server identity",
+            Identity::Machine => "command line",
+            Identity::Follower => "rnacos",
+        }
+    }
+
+    /// The roles whose permissions apply to this identity.
+    pub(in crate::service) fn roles<'d>(&'d self, directory: &'d Directory) -> impl Iterator<Item = &'d str> {
+        let (user, role) = match self {
+            Identity::User(user) => (Some(user), None),
+            Identity::Token(name) => {
+                let token = directory.token_by_user_name(name);
+                (None, token.map(|token| &*token.role))
+            }
+            Identity::Server | Identity::Machine | Identity::Follower => (None, Some(ADMINISTRATOR)),
+            Identity::Nobody | Identity::Program(_) => (None, None),
+        };
+        let of_program: &[Arc<str>] = match self {
+            Identity::Program(program) => &program.roles,
+            _ => &[],
+        };
+        let of_user = user.into_iter().flat_map(|user| directory.roles_of(user));
+        of_user.chain(role).chain(of_program.iter().map(AsRef::as_ref))
+    }
+}
+
+/// A program that has presented a token of the identity provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Program {
+    /// `client NAME`, or `person NAME via CLIENT` for the token of a person. No user can have such a name.
+    pub(in crate::service) name: Arc<str>,
+    /// Provider and account ID of the person; `None` for the client's own token.
+    pub(in crate::service) account: Option<Arc<Account>>,
+    pub(in crate::service) roles: Arc<[Arc<str>]>,
+    /// Expiry of the token, as Unix time in seconds.
+    pub(in crate::service) ends_s: u64,
+}
+
+impl Program {
+    /// Whether the program acts on behalf of a locked user.
+    pub(in crate::service) fn is_locked(&self, directory: &Directory) -> bool {
+        let account = self.account.as_deref();
+        let user = account.and_then(|account| directory.user_of_account(&account.source, &account.id));
+        user.and_then(|name| directory.user(name))
+            .is_some_and(|user| user.locked)
+    }
+}

@@ -1,0 +1,98 @@
+//! Reads and writes [documents](domain::kinds::document): webhooks, syntax rules and quotas.
+//!
+//! From feature level 4, a write is a compare-and-swap against the document that was read. Below that level, the last
+//! write wins.
+
+use std::sync::Arc;
+
+use super::caller::Caller;
+use super::log::ReplicatedLog;
+use super::outcome::unexpected;
+use domain::kinds::document::{Document, DocumentSnapshot};
+use domain::state::{Command, LEVEL_4, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
+use engine::error::{Error, Result};
+
+/// Maximum number of attempts for one change. An attempt fails only if another writer has succeeded.
+pub(in crate::service) const ATTEMPTS_MAX: usize = 100;
+
+/// The documents of the cluster.
+#[derive(Clone, Debug)]
+pub(in crate::service) struct Documents {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+}
+
+impl Documents {
+    pub(in crate::service) fn new(log: &ReplicatedLog, state: &Arc<Reader>) -> Documents {
+        Documents {
+            log: log.clone(),
+            state: Arc::clone(state),
+        }
+    }
+
+    /// The current document on this node.
+    pub(in crate::service) fn current<T: Document>(&self, key: &T::Key) -> DocumentSnapshot {
+        self.state.documents().get::<T>(key)
+    }
+
+    /// The value of a document; `None` if there is none.
+    pub(in crate::service) fn get<T: Document>(&self, key: &T::Key) -> Result<Option<T>> {
+        value(&self.current::<T>(key))
+    }
+
+    /// Replaces a document with the result of `change`, or removes it for `None`. `change` is called again if there is
+    /// a concurrent write.
+    pub(in crate::service) async fn update<T: Document>(
+        &self,
+        caller: &Caller,
+        key: &T::Key,
+        change: impl Fn(&DocumentSnapshot) -> Result<Option<T>>,
+    ) -> Result<()> {
+        for _ in 0..ATTEMPTS_MAX {
+            let seen = self.current::<T>(key);
+            let wanted = change(&seen)?;
+            if self.replace(caller, &seen, wanted.as_ref()).await? {
+                return Ok(());
+            }
+        }
+        Err(contention_error())
+    }
+
+    /// Replaces or removes a document. Returns false if it has changed since it was read; in that case nothing was
+    /// written, and this node has the newer version.
+    pub(in crate::service) async fn replace<T: Document>(
+        &self,
+        caller: &Caller,
+        seen: &DocumentSnapshot,
+        wanted: Option<&T>,
+    ) -> Result<bool> {
+        let value = wanted.map_or(Ok(String::new()), serde_json::to_string);
+        let value = value.map_err(|error| Error::Internal(error.to_string()))?;
+        let name = seen.name();
+        if value.len() > NAMING_SWITCH_BYTES_MAX {
+            return Err(Error::Invalid(format!(
+                "{name} would be longer than {NAMING_SWITCH_BYTES_MAX} bytes"
+            )));
+        }
+        let command = Command::Naming(NamingCommand::SwitchPut {
+            name: name.into(),
+            value: value.into(),
+            expected: (self.state.feature_level() >= LEVEL_4).then(|| seen.md5()),
+        });
+        match self.log.propose(caller, command).await? {
+            Outcome::NamingDone => Ok(true),
+            Outcome::CasMismatch => Ok(false),
+            other => Err(unexpected(other)),
+        }
+    }
+}
+
+/// The value of a document; `None` if there is none.
+pub(in crate::service) fn value<T: Document>(seen: &DocumentSnapshot) -> Result<Option<T>> {
+    seen.value().map_err(|error| Error::Internal(error.to_string()))
+}
+
+/// The error after [`ATTEMPTS_MAX`] attempts.
+pub(in crate::service) fn contention_error() -> Error {
+    Error::Overloaded("too many concurrent modifications: try again".to_owned())
+}

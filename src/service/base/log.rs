@@ -1,0 +1,216 @@
+//! The replicated log, as used by the parts of [`Services`](crate::service::Services). All their writes go through
+//! `ReplicatedLog::propose`, which rejects changes to read-only copies.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::caller::{Caller, Identity};
+use super::readiness::Readiness;
+use super::routing::ReleaseSeries;
+use domain::model::NamespaceId;
+use domain::proposal::EMERGENCY_ROLE;
+use domain::seeded::{self, Bug};
+use domain::state::{ACCESS_LEVEL, Author, AuthorType, Command, LEVEL_3, LEVEL_5, Outcome, Reader};
+use engine::clock;
+use engine::consensus::{Handle, ProposeError};
+use engine::error::{Error, Result};
+
+/// Writes to the replicated state, and orders local reads after writes.
+#[derive(Clone, Debug)]
+pub struct ReplicatedLog {
+    consensus: Handle,
+    state: Arc<Reader>,
+    readiness: Arc<Readiness>,
+    /// Timeout for a write or a linearizable read.
+    write_timeout: Duration,
+}
+
+impl ReplicatedLog {
+    /// The log of this node, whose commands are applied to `state`.
+    pub fn new(
+        consensus: Handle,
+        state: Arc<Reader>,
+        readiness: Arc<Readiness>,
+        write_timeout: Duration,
+    ) -> ReplicatedLog {
+        ReplicatedLog {
+            consensus,
+            state,
+            readiness,
+            write_timeout,
+        }
+    }
+
+    /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
+    pub(in crate::service) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
+        self.check_owner(caller, &command)?;
+        self.send(caller, self.author_of(caller, &command), command).await
+    }
+
+    /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later releases of a
+    /// series wait until the first one has its ID.
+    pub(in crate::service) async fn propose_in(
+        &self,
+        caller: &Caller,
+        series: &ReleaseSeries,
+        command: Command,
+    ) -> Result<Outcome> {
+        self.check_owner(caller, &command)?;
+        let mut id = series.id.lock().await;
+        let author = Author {
+            release: Some(id.unwrap_or_default()),
+            reason: match command {
+                Command::Resource(_) => caller.routing.reason.clone(),
+                _ => String::new(),
+            },
+            ..caller.author()
+        };
+        if id.is_some() {
+            drop(id);
+            return self.send(caller, Some(author), command).await;
+        }
+        let outcome = self.send(caller, Some(author), command).await?;
+        if let Outcome::Released(first) = outcome {
+            *id = Some(first);
+        }
+        Ok(outcome)
+    }
+
+    async fn send(&self, caller: &Caller, author: Option<Author>, command: Command) -> Result<Outcome> {
+        // Otherwise an SDK would retry a delayed write that is still in progress.
+        let left = self.write_timeout.saturating_sub(caller.waited);
+        let deadline = clock::now() + left.max(self.write_timeout / 5);
+        loop {
+            self.readiness.check_not_lagging()?;
+            let revision = self.confirm_access(caller, &command)?;
+            match self
+                .consensus
+                .propose_checked(author.as_ref(), revision, &command, deadline)
+                .await?
+            {
+                // This node has applied the rejection, so it now has the access data that caused it.
+                Outcome::AccessOutdated if clock::now() < deadline => {}
+                Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
+                outcome => return Ok(outcome),
+            }
+        }
+    }
+
+    /// Checks that the caller may still write the command. Returns the revision of the access data that was checked, if
+    /// the state can verify it.
+    fn confirm_access(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
+        let Some(authorization) = &caller.authorization else {
+            return Ok(None);
+        };
+        if self.state.feature_level() < LEVEL_5 || seeded::has(Bug::RevokedWrites) {
+            return Ok(None);
+        }
+        let directory = self.state.access();
+        authorization.confirm(&caller.who, command, &directory)?;
+        Ok(Some(directory.revision()))
+    }
+
+    /// The author, if the audit log or an approval rule needs one. The server's own actions are not audited.
+    fn author_of(&self, caller: &Caller, command: &Command) -> Option<Author> {
+        let level = self.state.feature_level();
+        let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
+        let is_audited =
+            (caller.address.is_some() || is_copy) && level >= ACCESS_LEVEL && command.is_administration();
+        let is_proposal = matches!(command, Command::Proposal(_));
+        let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
+        if !(is_audited || is_proposal || is_guarded) {
+            return None;
+        }
+        if level >= LEVEL_3 {
+            return Some(caller.author());
+        }
+        // Older nodes do not support these fields.
+        Some(Author {
+            standing: AuthorType::Program,
+            emergency: String::new(),
+            ..caller.author()
+        })
+    }
+
+    /// Rejects commands that change read-only copies of another site.
+    fn check_owner(&self, caller: &Caller, command: &Command) -> Result<()> {
+        match self.state.sync_task() {
+            Some(task) if task.is_read_only => {
+                let changed = command.changed_namespaces();
+                changed
+                    .iter()
+                    .try_for_each(|id| self.check_locally_owned(caller, id))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Rejects changes to a namespace that is copied from another site. A node that has not yet applied the start of
+    /// the sync may let a change through; the sync then reverts and reports it.
+    pub(in crate::service) fn check_locally_owned(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+    ) -> Result<()> {
+        let owner = self
+            .state
+            .sync_task()
+            .filter(|task| task.is_remote_owned(namespace));
+        match owner {
+            Some(task) if caller.who != Identity::Follower => Err(Error::Invalid(format!(
+                "namespace {namespace} is a read-only copy: change it at {}",
+                task.address()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// For dry runs: the rejection that a release would currently get; `None` if it would succeed.
+    pub(in crate::service) async fn predict_rejection(
+        &self,
+        caller: &Caller,
+        command: &Command,
+    ) -> Result<Option<Outcome>> {
+        self.catch_up().await?;
+        self.check_owner(caller, command)?;
+        let author = caller.author();
+        self.consensus.check(Some(&author), command)?;
+        let is_emergency = author.standing == AuthorType::Person
+            && !author.emergency.is_empty()
+            && self.state.access().has_role(&author.user, EMERGENCY_ROLE);
+        if self.state.approval_rules().require_approval_for(command) && !is_emergency {
+            return Ok(Some(Outcome::ApprovalMissing));
+        }
+        Ok(self.state.predict_rejection(command))
+    }
+
+    /// Waits until local reads see everything that was acknowledged before this call.
+    ///
+    /// # Errors
+    /// No leader with a quorum responded in time. The read can safely be retried.
+    pub async fn catch_up(&self) -> Result<()> {
+        self.readiness.check_not_lagging()?;
+        let deadline = clock::now() + self.write_timeout;
+        Ok(self.consensus.read_index(deadline).await?)
+    }
+
+    /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
+    pub(in crate::service) fn require_level(&self, level: u32, what: &str) -> Result<()> {
+        if self.state.feature_level() >= level {
+            return Ok(());
+        }
+        Err(Error::Unavailable(format!(
+            "{what} feature level {level}, which is enabled once every node of the cluster runs this version"
+        )))
+    }
+
+    /// Timeout for a write or a linearizable read.
+    pub(in crate::service) fn write_timeout(&self) -> Duration {
+        self.write_timeout
+    }
+
+    /// The Raft core.
+    pub(in crate::service) fn consensus(&self) -> &Handle {
+        &self.consensus
+    }
+}

@@ -1,0 +1,22 @@
+//! Converts failures of the replicated state into client errors.
+
+use domain::state::{Outcome, ReadError};
+use engine::error::Error;
+
+/// The error for an outcome that the command cannot have.
+pub(in crate::service) fn unexpected(outcome: Outcome) -> Error {
+    match outcome {
+        Outcome::Unknown => Error::from(engine::consensus::ProposeError::Unknown),
+        Outcome::ApprovalMissing => Error::NeedsApproval,
+        Outcome::Refused(refused) => Error::Internal(refused.to_string()),
+        other => Error::Internal(format!("unexpected outcome {other:?}")),
+    }
+}
+
+/// The error for tables that cannot be read.
+pub(in crate::service) fn unreadable(error: ReadError) -> Error {
+    match error {
+        ReadError::Reloading => Error::Unavailable(error.to_string()),
+        other => Error::Internal(other.to_string()),
+    }
+}

@@ -1,0 +1,78 @@
+//! How a caller wants its changes to be released.
+
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
+
+use domain::access::Action;
+
+/// The route of a release. The default is to commit immediately, as for an SDK publish.
+#[derive(Clone, Debug, Default)]
+pub struct Routing {
+    /// The reason, for the history and for approvers.
+    pub reason: String,
+    /// Why the release cannot wait for approvals; empty if it is not an emergency.
+    pub emergency: String,
+    /// Set if the release becomes a proposal instead of being committed now.
+    pub proposal: Option<ProposalOptions>,
+    /// If true, nothing is changed, and the result says what would happen.
+    pub is_dry_run: bool,
+    /// Set if the caller needs the ID of its release, or if the release spans several log entries.
+    pub series: Option<ReleaseSeries>,
+}
+
+impl Routing {
+    /// Whether a successful release takes effect immediately.
+    pub fn is_immediate(&self) -> bool {
+        self.proposal.is_none() && !self.is_dry_run
+    }
+
+    /// The permission that the route requires: read for an unscheduled proposal, and write for every other route.
+    pub fn action(&self) -> Action {
+        match self.proposal {
+            Some(ProposalOptions { at_ms: None, .. }) => Action::Read,
+            _ => Action::Write,
+        }
+    }
+}
+
+/// Options for a release that becomes a proposal.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProposalOptions {
+    /// Scheduled publish time, as Unix time in milliseconds; `None` for manual publishing.
+    pub at_ms: Option<i64>,
+    /// The open proposal to revise with these changes; `None` to open a new one.
+    pub replaces: Option<Revision>,
+}
+
+/// The revision of a proposal that the caller has seen.
+#[derive(Clone, Copy, Debug)]
+pub struct Revision {
+    /// Number of the proposal.
+    pub id: u64,
+    /// The revision that was seen.
+    pub revision: u64,
+}
+
+/// Releases that share one ID, the log index of the first. The ID is `None` until that one is committed.
+#[derive(Clone, Debug, Default)]
+pub struct ReleaseSeries {
+    pub(in crate::service) id: Arc<Mutex<Option<u64>>>,
+    /// The ID that the caller has specified.
+    pub(in crate::service) claimed: Option<u64>,
+}
+
+impl ReleaseSeries {
+    /// The ID, once the first release is committed.
+    pub async fn id(&self) -> Option<u64> {
+        *self.id.lock().await
+    }
+
+    /// Continues the release with this ID, or starts a new one.
+    pub fn of(id: Option<u64>) -> ReleaseSeries {
+        ReleaseSeries {
+            id: Arc::new(Mutex::new(id)),
+            claimed: id,
+        }
+    }
+}

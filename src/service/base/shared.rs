@@ -1,0 +1,35 @@
+//! The handles from which most services are built.
+
+use std::sync::Arc;
+
+use super::log::ReplicatedLog;
+use super::node::ThisNode;
+use super::readiness::Readiness;
+use super::wall_clock::WallClock;
+use crate::service::metrics::Metrics;
+use crate::service::peer_queries::PeerQuerier;
+use domain::state::Reader;
+use engine::shutdown::Shutdown;
+
+/// Dependencies that most services share.
+#[derive(Clone, Debug)]
+pub struct Shared {
+    /// For writes and linearizable reads.
+    pub log: ReplicatedLog,
+    /// For local reads.
+    pub state: Arc<Reader>,
+    /// Names and addresses of this node.
+    pub node: Arc<ThisNode>,
+    /// For peer queries.
+    pub others: PeerQuerier,
+    /// Request counters.
+    pub metrics: Arc<Metrics>,
+    /// Whether replicated data may be served.
+    pub readiness: Arc<Readiness>,
+    /// For actions that are scheduled by the wall clock.
+    pub clock: Arc<WallClock>,
+    /// Memory that this node may use; 0 if it is not known.
+    pub memory_bytes: usize,
+    /// Signalled when clients must disconnect; waiting requests then complete immediately.
+    pub stopping: Shutdown,
+}

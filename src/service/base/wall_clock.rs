@@ -1,0 +1,326 @@
+//! The wall clock of this node, checked against the clocks of the other members and against the monotonic clock.
+//!
+//! Every irreversible action that is scheduled by the wall clock takes its time from here. Each member's clock is read
+//! once a second and extrapolated with the monotonic clock, so a jump of the local clock is detected by the same
+//! reading that would act on it.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use raft::{Configuration, NodeId};
+use tokio::time::Instant;
+
+use domain::seeded::{self, Bug};
+use engine::clock;
+use engine::consensus::Handle;
+
+/// Clocks that differ by more than this disagree. A larger step of the local clock is a jump.
+const TOLERANCE_MS: u64 = 60_000;
+/// Age at which a member's reading is no longer used.
+const READING_AGE_MAX: Duration = Duration::from_secs(10);
+/// Time for which a node waits for a majority before it acts on its own clock.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
+/// Period after a jump during which nothing expires.
+const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
+
+/// A wall clock at an instant of the local monotonic clock.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::service) struct Reading {
+    pub(in crate::service) wall_ms: i64,
+    pub(in crate::service) at: Instant,
+}
+
+impl Reading {
+    fn local() -> Reading {
+        Reading {
+            wall_ms: clock::wall_ms(),
+            at: clock::now(),
+        }
+    }
+
+    fn extrapolated(self, to: Instant) -> i64 {
+        let passed_ms = to.saturating_duration_since(self.at).as_millis();
+        self.wall_ms
+            .saturating_add(i64::try_from(passed_ms).unwrap_or(i64::MAX))
+    }
+}
+
+/// The result of comparing this node's clock with those of the members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// A majority of the voters agrees with the local clock.
+    Confirmed,
+    /// Too few members have responded, but those that have agree with the local clock.
+    Unconfirmed,
+    /// A member disagrees, and no majority agrees with any clock.
+    Disputed,
+    /// These voters form a majority, agree with each other, and disagree with the local clock.
+    Wrong(Vec<NodeId>),
+}
+
+impl Verdict {
+    /// The value of the metric `rnacos_clock_mismatch`.
+    pub fn severity(&self) -> u64 {
+        match self {
+            Verdict::Confirmed | Verdict::Unconfirmed => 0,
+            Verdict::Disputed => 1,
+            Verdict::Wrong(_) => 2,
+        }
+    }
+}
+
+/// The checked wall clock of a node.
+#[derive(Debug)]
+pub struct WallClock {
+    consensus: Handle,
+    history: Mutex<History>,
+}
+
+impl WallClock {
+    /// Creates the clock without any member readings.
+    pub fn new(consensus: Handle) -> WallClock {
+        let here = consensus.status().identity.id;
+        WallClock {
+            consensus,
+            history: Mutex::new(History::new(here, Reading::local())),
+        }
+    }
+
+    /// Stores the members' clock readings from one round of peer queries.
+    pub(in crate::service) fn record(&self, readings: impl Iterator<Item = (NodeId, Reading)>) {
+        self.history().members.extend(readings);
+    }
+
+    /// The current result of the clock comparison.
+    pub fn verdict(&self) -> Verdict {
+        self.check().verdict
+    }
+
+    /// Unix time in milliseconds, unless the clock is wrong or must be compared again first.
+    pub fn trusted_ms(&self) -> Option<i64> {
+        self.check().trusted_ms
+    }
+
+    /// As [`WallClock::trusted_ms`], and only if this process has seen no jump within the last hour.
+    pub fn settled_ms(&self) -> Option<i64> {
+        let check = self.check();
+        check
+            .trusted_ms
+            .filter(|_| check.since_jump.is_none_or(|time| time >= SETTLING_PERIOD))
+    }
+
+    /// Like [`WallClock::trusted_ms`], but only if the clock has run for `time` without a jump. Startup counts as a
+    /// jump, because a wrong clock is often corrected while the machine boots.
+    pub fn stable_ms(&self, time: Duration) -> Option<i64> {
+        let check = self.check();
+        check
+            .trusted_ms
+            .filter(|_| check.since_jump.unwrap_or(check.since_start) >= time)
+    }
+
+    fn check(&self) -> Check {
+        let status = self.consensus.status();
+        let mut history = self.history();
+        let now = Reading::local();
+        if seeded::has(Bug::ClockTrusted) {
+            let (verdict, trusted_ms) = (Verdict::Confirmed, Some(now.wall_ms));
+            return Check {
+                verdict,
+                trusted_ms,
+                since_jump: None,
+                since_start: Duration::MAX,
+            };
+        }
+        history.check(now, &status.raft.configuration)
+    }
+
+    fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The result of checking one reading of the local clock.
+#[derive(Debug)]
+struct Check {
+    verdict: Verdict,
+    trusted_ms: Option<i64>,
+    since_jump: Option<Duration>,
+    since_start: Duration,
+}
+
+/// The readings so far. Performs no I/O.
+#[derive(Debug)]
+struct History {
+    here: NodeId,
+    started: Instant,
+    last: Reading,
+    jumped: Option<Instant>,
+    /// Since when no majority has confirmed or refuted the local clock.
+    undecided: Option<Instant>,
+    /// The newest reading of each member.
+    members: BTreeMap<NodeId, Reading>,
+}
+
+impl History {
+    fn new(here: NodeId, first: Reading) -> History {
+        History {
+            here,
+            started: first.at,
+            last: first,
+            jumped: None,
+            undecided: None,
+            members: BTreeMap::new(),
+        }
+    }
+
+    fn check(&mut self, now: Reading, voters: &Configuration) -> Check {
+        if !agree(
+            std::mem::replace(&mut self.last, now).extrapolated(now.at),
+            now.wall_ms,
+        ) {
+            (self.jumped, self.undecided) = (Some(now.at), None);
+        }
+        self.members
+            .retain(|_, reading| now.at < reading.at + READING_AGE_MAX);
+        let verdict = self.judge(now, voters);
+        let is_undecided = matches!(verdict, Verdict::Unconfirmed | Verdict::Disputed);
+        self.undecided = is_undecided.then(|| self.undecided.unwrap_or(now.at));
+        let has_waited = self
+            .undecided
+            .is_some_and(|since| now.at - since >= MAJORITY_TIMEOUT);
+        Check {
+            trusted_ms: (verdict == Verdict::Confirmed || has_waited).then_some(now.wall_ms),
+            verdict,
+            since_jump: self.jumped.map(|jumped| now.at - jumped),
+            since_start: now.at - self.started,
+        }
+    }
+
+    fn judge(&self, now: Reading, voters: &Configuration) -> Verdict {
+        let times = self
+            .members
+            .iter()
+            .map(|(id, reading)| (*id, reading.extrapolated(now.at)));
+        let (agreeing, others): (Vec<_>, Vec<_>) = times.partition(|(_, ms)| agree(*ms, now.wall_ms));
+        if voters.has_quorum(|id| id == self.here || agreeing.iter().any(|(member, _)| *member == id)) {
+            return Verdict::Confirmed;
+        }
+        for (_, reference_ms) in &others {
+            let group = others
+                .iter()
+                .filter(|(id, ms)| voters.is_voter(*id) && agree(*ms, *reference_ms));
+            let group: Vec<NodeId> = group.map(|(id, _)| *id).collect();
+            if voters.has_quorum(|id| group.contains(&id)) {
+                return Verdict::Wrong(group);
+            }
+        }
+        if others.is_empty() {
+            Verdict::Unconfirmed
+        } else {
+            Verdict::Disputed
+        }
+    }
+}
+
+fn agree(one_ms: i64, other_ms: i64) -> bool {
+    one_ms.abs_diff(other_ms) <= TOLERANCE_MS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const YEAR_MS: i64 = 365 * 86_400_000;
+
+    /// Node 1 of a cluster.
+    struct Node {
+        history: History,
+        voters: Configuration,
+        /// The true time.
+        now: Reading,
+    }
+
+    impl Node {
+        fn among(voters: u64) -> Node {
+            let now = Reading {
+                wall_ms: 50 * YEAR_MS,
+                at: clock::now(),
+            };
+            let voters = Configuration {
+                voters: (1..=voters).map(NodeId).collect(),
+                ..Configuration::default()
+            };
+            Node {
+                history: History::new(NodeId(1), now),
+                voters,
+                now,
+            }
+        }
+
+        fn reading(&self, error_ms: i64) -> Reading {
+            Reading {
+                wall_ms: self.now.wall_ms + error_ms,
+                ..self.now
+            }
+        }
+
+        /// Advances one second, in which nodes 2, 3, … respond with these clock errors. Then checks the local clock.
+        fn round(&mut self, own_error_ms: i64, errors_ms: &[i64]) -> Check {
+            self.now = Reading {
+                wall_ms: self.now.wall_ms + 1_000,
+                at: self.now.at + Duration::from_secs(1),
+            };
+            for (id, error_ms) in (2..).zip(errors_ms) {
+                self.history.members.insert(NodeId(id), self.reading(*error_ms));
+            }
+            self.history.check(self.reading(own_error_ms), &self.voters)
+        }
+    }
+
+    #[test]
+    fn jump_is_detected_before_next_peer_query() {
+        for error_ms in [YEAR_MS, -YEAR_MS, 62_000] {
+            let mut node = Node::among(3);
+            assert!(node.round(0, &[0, 0]).trusted_ms.is_some());
+            let check = node.round(error_ms, &[]);
+            assert_eq!(check.verdict, Verdict::Wrong(vec![NodeId(2), NodeId(3)]));
+            assert_eq!(check.trusted_ms, None);
+            assert!((0..100).all(|_| node.round(error_ms, &[0, 0]).trusted_ms.is_none()));
+            assert!(node.round(0, &[0, 0]).trusted_ms.is_some());
+        }
+    }
+
+    #[test]
+    fn one_wrong_follower_and_small_differences_do_not_matter() {
+        let mut node = Node::among(3);
+        assert_eq!(node.round(0, &[YEAR_MS, 0]).verdict, Verdict::Confirmed);
+        assert_eq!(node.round(50_000, &[0, 0]).verdict, Verdict::Confirmed);
+    }
+
+    #[test]
+    fn node_uses_own_clock_after_majority_timeout() {
+        for (errors_ms, verdict) in [
+            (&[YEAR_MS, -YEAR_MS][..], Verdict::Disputed),
+            (&[YEAR_MS], Verdict::Disputed),
+            (&[], Verdict::Unconfirmed),
+        ] {
+            let mut node = Node::among(3);
+            assert!((0..5).all(|_| node.round(0, errors_ms).trusted_ms.is_none()));
+            let check = node.round(0, errors_ms);
+            assert_eq!(
+                (check.verdict, check.trusted_ms),
+                (verdict, Some(node.now.wall_ms))
+            );
+        }
+    }
+
+    #[test]
+    fn single_node_notices_each_jump() {
+        let mut node = Node::among(1);
+        assert_eq!(node.round(0, &[]).since_jump, None);
+        assert_eq!(node.round(YEAR_MS, &[]).since_jump, Some(Duration::ZERO));
+        assert_eq!(node.round(YEAR_MS, &[]).since_jump, Some(Duration::from_secs(1)));
+        assert_eq!(node.round(0, &[]).since_jump, Some(Duration::ZERO));
+    }
+}

@@ -1,0 +1,157 @@
+//! Quotas of groups and namespaces. They are stored and shown but not enforced, as in Nacos with its default settings
+//! (`isCapacityLimitCheck=false`).
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::service::base::caller::Caller;
+use crate::service::base::documents::{self, Documents};
+use crate::service::base::shared::Shared;
+use domain::access::VisibilityFilter;
+use domain::config::{Pattern, Query};
+use domain::kinds::StoredKind;
+use domain::kinds::document::{Document, DocumentSnapshot, QUOTA, QUOTAS_MAX};
+use domain::model::{NamespaceId, validate};
+use domain::state::{LEVEL_4, Reader};
+use engine::error::{Error, Result};
+
+/// What a quota applies to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// A group in all namespaces together.
+    Group(String),
+    /// A namespace.
+    Namespace(NamespaceId),
+}
+
+/// Limits of a group or namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Quota {
+    /// Maximum number of configs.
+    pub quota: u32,
+    /// Maximum content size, in bytes.
+    pub max_size: u32,
+    /// Maximum number of parts of an aggregated config (Nacos 1).
+    pub max_aggr_count: u32,
+    /// Maximum size of one part of an aggregated config, in bytes (Nacos 1).
+    pub max_aggr_size: u32,
+}
+
+impl Default for Quota {
+    fn default() -> Quota {
+        Quota {
+            quota: 200,
+            max_size: 102_400,
+            max_aggr_count: 10_000,
+            max_aggr_size: 1_024,
+        }
+    }
+}
+
+/// A change of a quota; `None` keeps the current value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QuotaChange {
+    /// See [`Quota`].
+    pub quota: Option<u32>,
+    /// See [`Quota`].
+    pub max_size: Option<u32>,
+    /// See [`Quota`].
+    pub max_aggr_count: Option<u32>,
+    /// See [`Quota`].
+    pub max_aggr_size: Option<u32>,
+}
+
+impl Document for Quota {
+    type Key = Scope;
+
+    fn name(scope: &Scope) -> String {
+        match scope {
+            Scope::Group(group) => format!("{QUOTA}:group:{group}"),
+            Scope::Namespace(id) => format!("{QUOTA}:namespace:{}", id.as_public_str()),
+        }
+    }
+}
+
+/// The quotas of the cluster.
+#[derive(Clone, Debug)]
+pub struct Quotas {
+    state: Arc<Reader>,
+    documents: Documents,
+}
+
+impl Quotas {
+    /// Creates the quota service.
+    pub fn new(shared: &Shared) -> Quotas {
+        Quotas {
+            state: Arc::clone(&shared.state),
+            documents: Documents::new(&shared.log, &shared.state),
+        }
+    }
+
+    /// The quota of a group or namespace, and its current number of configs. May scan every config.
+    ///
+    /// # Errors
+    /// The stored quota cannot be read.
+    pub fn get(&self, scope: &Scope) -> Result<(Quota, usize)> {
+        let usage = match scope {
+            Scope::Namespace(id) => self.state.namespace(id).map_or(0, |summary| summary.config_count),
+            Scope::Group(group) => {
+                let count = |summary: domain::namespace::Summary| {
+                    let query = Query {
+                        group: Pattern::Exact(group.as_str().into()),
+                        ..Query::all(summary.id)
+                    };
+                    let mut count = 0;
+                    self.state
+                        .for_each(&query, &VisibilityFilter::everything(), |_| count += 1);
+                    count
+                };
+                self.state.namespaces().into_iter().map(count).sum()
+            }
+        };
+        Ok((self.documents.get::<Quota>(scope)?.unwrap_or_default(), usage))
+    }
+
+    /// Changes a quota. An unreadable quota is replaced if all values are given.
+    ///
+    /// # Errors
+    /// The name is invalid, or there are too many quotas; otherwise as for any write.
+    pub async fn set(&self, caller: &Caller, scope: &Scope, wanted: QuotaChange) -> Result<()> {
+        let checked = match scope {
+            Scope::Group(group) => validate::group(group),
+            Scope::Namespace(id) => validate::namespace_id(id.as_str()),
+        };
+        checked.map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+        self.documents
+            .update::<Quota>(caller, scope, |seen| self.changed(seen, wanted))
+            .await
+    }
+
+    /// The quota to store; `None` if it equals the defaults.
+    fn changed(&self, seen: &DocumentSnapshot, wanted: QuotaChange) -> Result<Option<Quota>> {
+        let or_old = |given: Option<u32>, old: fn(Quota) -> u32| match given {
+            Some(given) => Ok(given),
+            None => documents::value::<Quota>(seen).map(|stored| old(stored.unwrap_or_default())),
+        };
+        let quota = Quota {
+            quota: or_old(wanted.quota, |old| old.quota)?,
+            max_size: or_old(wanted.max_size, |old| old.max_size)?,
+            max_aggr_count: or_old(wanted.max_aggr_count, |old| old.max_aggr_count)?,
+            max_aggr_size: or_old(wanted.max_aggr_size, |old| old.max_aggr_size)?,
+        };
+        if self.state.feature_level() < LEVEL_4 {
+            return Ok(Some(quota));
+        }
+        if quota == Quota::default() {
+            return Ok(None);
+        }
+        if !seen.exists() && self.state.documents().names(StoredKind::Quota).count() >= QUOTAS_MAX {
+            return Err(Error::Invalid(format!(
+                "the maximum of {QUOTAS_MAX} quotas is reached: reset one to the default values first"
+            )));
+        }
+        Ok(Some(quota))
+    }
+}

@@ -1,0 +1,125 @@
+//! Namespace settings, and the list that shows them together with syntax and approval rules.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use crate::service::access::{AccessRequirement, CallerPermissions};
+use crate::service::base::caller::Caller;
+use crate::service::base::documents::{self, Documents};
+use crate::service::services::Services;
+use domain::access::{Action, Kind, Resource};
+use domain::model::NamespaceId;
+use domain::namespace::{Colour, KEYS_MAX, Settings};
+use domain::proposal::Rule;
+use domain::state::LEVEL_4;
+use domain::syntax;
+use engine::error::{Error, Result};
+
+/// Maximum length of a key that may differ between environments, in bytes.
+const KEY_BYTES_MAX: usize = 512;
+
+/// All settings of a namespace.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NamespaceSettingsView {
+    namespace_id: String,
+    #[serde(flatten)]
+    settings: Settings,
+    syntax: syntax::Rules,
+    rules: Vec<Rule>,
+    /// The stored values that cannot be parsed. Their defaults are shown instead.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    errors: Vec<String>,
+}
+
+/// A change of the settings. It adds and removes individual keys, so that two users can edit the list concurrently.
+#[derive(Debug, Default)]
+pub struct SettingsChange {
+    /// The new colour, or none; `None` keeps it.
+    pub colour: Option<Option<Colour>>,
+    /// Keys to add to the list of keys that may differ.
+    pub allowed: BTreeSet<String>,
+    /// Keys to remove from the list of keys that may differ.
+    pub forbidden: BTreeSet<String>,
+}
+
+impl Services {
+    /// The settings of each namespace in which the caller has any read permission.
+    pub fn namespace_settings(&self, rights: &CallerPermissions) -> Vec<NamespaceSettingsView> {
+        let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
+        let readable = self
+            .namespaces
+            .all()
+            .into_iter()
+            .filter(|one| rights.can_read_in(&one.id));
+        let shown = readable.map(|namespace| {
+            let settings = documents.get::<Settings>(&namespace.id);
+            let syntax = documents.get::<syntax::Rules>(&namespace.id);
+            let errors = [settings.as_ref().err(), syntax.as_ref().err()];
+            NamespaceSettingsView {
+                namespace_id: namespace.id.as_public_str().to_owned(),
+                errors: errors.into_iter().flatten().map(ToString::to_string).collect(),
+                settings: settings.ok().flatten().unwrap_or_default(),
+                syntax: syntax.ok().flatten().unwrap_or_default(),
+                rules: rules.of(&namespace.id).to_vec(),
+            }
+        });
+        shown.collect()
+    }
+
+    /// Changes the settings of a namespace. Changing the colour requires an administrator; changing the keys requires
+    /// write permission for all configs of the namespace. A new colour also replaces settings that cannot be parsed.
+    ///
+    /// # Errors
+    /// The caller does not have permission, the namespace does not exist, or a limit is exceeded; otherwise as for any
+    /// write.
+    pub async fn change_namespace_settings(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        change: &SettingsChange,
+    ) -> Result<()> {
+        let needs = match change.colour {
+            Some(_) => AccessRequirement::Administrator,
+            None => {
+                AccessRequirement::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write)
+            }
+        };
+        self.access.allow(caller, &needs)?;
+        self.configs
+            .log
+            .require_level(LEVEL_4, "namespace settings need")?;
+        self.namespaces.get(namespace.as_public_str())?;
+        if change
+            .allowed
+            .iter()
+            .any(|key| key.is_empty() || key.len() > KEY_BYTES_MAX)
+        {
+            return Err(Error::Invalid(format!(
+                "a key must be 1 to {KEY_BYTES_MAX} bytes long"
+            )));
+        }
+        let documents = self.documents();
+        let changed = documents.update::<Settings>(caller, namespace, |seen| {
+            let mut settings = match documents::value::<Settings>(seen) {
+                Err(_) if change.colour.is_some() => Settings::default(),
+                stored => stored?.unwrap_or_default(),
+            };
+            settings.colour = change.colour.unwrap_or(settings.colour);
+            settings.may_differ.retain(|key| !change.forbidden.contains(key));
+            settings.may_differ.extend(change.allowed.iter().cloned());
+            if settings.may_differ.len() > KEYS_MAX {
+                return Err(Error::Invalid(format!(
+                    "at most {KEYS_MAX} keys per namespace can be marked as allowed to differ"
+                )));
+            }
+            Ok(Some(settings).filter(|settings| *settings != Settings::default()))
+        });
+        changed.await
+    }
+
+    fn documents(&self) -> Documents {
+        Documents::new(&self.configs.log, &self.configs.state)
+    }
+}
