@@ -88,14 +88,7 @@ impl Proposals {
             let Some(shown) = shown.first() else {
                 return Ok(Vec::new());
             };
-            let mut warnings = state.proposal_warnings(shown, now_ms)?;
-            if shown.proposal.schedule.is_some() && !shown.is_approved {
-                let (given, needed) = (shown.given, shown.needed);
-                warnings.push(format!(
-                    "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it has all by then"
-                ));
-            }
-            Ok(warnings)
+            state.submission_warnings(shown, now_ms)
         });
         found.await.unwrap_or_else(|error| vec![error.to_string()])
     }

@@ -332,8 +332,23 @@ impl Reader {
         proposal.revise(index, time, who);
         let shown = self.proposal_views(vec![proposal], author.now_ms)?;
         shown.first().map_or(Ok(Vec::new()), |shown| {
-            self.proposal_warnings(shown, author.now_ms)
+            self.submission_warnings(shown, author.now_ms)
         })
+    }
+
+    /// The warnings for the author of a proposal that was just opened or revised.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn submission_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
+        let mut warnings = self.proposal_warnings(shown, now_ms)?;
+        if shown.proposal.schedule.is_some() && !shown.is_approved {
+            let (given, needed) = (shown.given, shown.needed);
+            warnings.push(format!(
+                "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it has all by then"
+            ));
+        }
+        Ok(warnings)
     }
 
     /// Whether an open proposal has too few eligible approvers to ever be approved.
