@@ -23,6 +23,7 @@ mod suggestion;
 mod time;
 mod url_credentials;
 pub mod validate;
+pub mod wildcard;
 
 pub use ascii::{HttpDate, Md5Hex};
 pub use attributes::Attributes;

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::api_token::{ApiToken, TokenHash, name_of, named};
 use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
-use super::resource::{Action, Actions, Kind, Resource, matches, normal};
+use super::resource::{Action, Actions, Kind, Resource, normal};
 use super::secrets::{SecretsChange, TokenSecrets};
 use super::visible::VisibilityFilter;
+use crate::model::wildcard::matches;
 
 /// The role with all permissions.
 pub const ADMINISTRATOR: &str = "ROLE_ADMIN";

@@ -172,31 +172,10 @@ pub(super) fn normal(pattern: &str) -> String {
     }
 }
 
-/// Returns whether `pattern` matches all of `text`. `*` matches any number of characters.
-pub(super) fn matches(pattern: &str, text: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else {
-        return pattern == text;
-    };
-    let Some(mut text) = text.strip_prefix(first) else {
-        return false;
-    };
-    let mut parts = rest.split('*').peekable();
-    while let Some(part) = parts.next() {
-        if parts.peek().is_none() {
-            return text.ends_with(part);
-        }
-        // The earliest match leaves the most text for the remaining parts.
-        match text.find(part) {
-            Some(at) => text = text.get(at + part.len()..).unwrap_or_default(),
-            None => return false,
-        }
-    }
-    true
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::wildcard::matches;
 
     #[test]
     fn resource_format_matches_pattern_syntax() {
@@ -230,33 +209,5 @@ mod tests {
         }
         assert_eq!(normal(":*:*"), "public:*:*");
         assert_eq!(normal("*:*:*"), "*:*:*");
-    }
-
-    /// Property: the matcher agrees with a brute-force implementation that tries every split.
-    #[test]
-    fn matcher_agrees_with_brute_force() {
-        fn slow(pattern: &[u8], text: &[u8]) -> bool {
-            match pattern.split_first() {
-                None => text.is_empty(),
-                Some((b'*', rest)) => (0..=text.len()).any(|at| slow(rest, &text[at..])),
-                Some((byte, rest)) => text.first() == Some(byte) && slow(rest, &text[1..]),
-            }
-        }
-        let mut random = 1_u64;
-        let mut word = |letters: &[u8], longest: u64| -> String {
-            let mut next = || {
-                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                random >> 33
-            };
-            let length = next() % (longest + 1);
-            (0..length)
-                .map(|_| char::from(letters[next() as usize % letters.len()]))
-                .collect()
-        };
-        for _ in 0..20_000 {
-            let (pattern, text) = (word(b"ab**", 7), word(b"ab", 9));
-            let expected = slow(pattern.as_bytes(), text.as_bytes());
-            assert_eq!(matches(&pattern, &text), expected, "{pattern} {text}");
-        }
     }
 }

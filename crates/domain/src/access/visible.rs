@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use super::resource::{Action, Actions, Kind, Resource, matches};
+use super::resource::{Action, Actions, Kind, Resource};
 use crate::model::NamespaceId;
+use crate::model::wildcard::matches;
 
 /// The part of a list that the caller may see. Every function that builds a list takes this filter as an argument, so
 /// that the check cannot be forgotten.

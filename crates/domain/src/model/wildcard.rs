@@ -1,0 +1,84 @@
+//! Patterns in which `*` matches any number of characters, as used by searches and permissions.
+
+/// Returns whether `pattern` matches all of `text`.
+pub fn matches(pattern: &str, text: &str) -> bool {
+    matches_bytes(pattern.as_bytes(), text.as_bytes())
+}
+
+/// Like [`matches()`], for UTF-8 bytes.
+///
+/// Splits the pattern at its `*`. The first piece must be at the start of the text and the last one at the end. Those
+/// in between are searched for in order, each at its earliest position. Later positions need not be tried: if they lead
+/// to a match, so do the earliest ones.
+pub fn matches_bytes(pattern: &[u8], text: &[u8]) -> bool {
+    let mut pieces = pattern.split(|&byte| byte == b'*');
+    let Some(first) = pieces.next() else {
+        return text.is_empty();
+    };
+    let Some(mut rest) = text.strip_prefix(first) else {
+        return false;
+    };
+    let Some(last) = pieces.next_back() else {
+        return rest.is_empty();
+    };
+    for piece in pieces {
+        let Some(at) = find(rest, piece) else { return false };
+        rest = &rest[at + piece.len()..];
+    }
+    rest.ends_with(last)
+}
+
+/// Position of the first occurrence of `needle`. The first byte is searched for separately, because the compiler
+/// vectorises that loop; contents can be large.
+fn find(text: &[u8], needle: &[u8]) -> Option<usize> {
+    let Some((&first, tail)) = needle.split_first() else {
+        return Some(0);
+    };
+    let mut from = 0;
+    while let Some(at) = text.get(from..)?.iter().position(|&byte| byte == first) {
+        let start = from + at;
+        if text[start + 1..].starts_with(tail) {
+            return Some(start);
+        }
+        from = start + 1;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Compares with a direct implementation of the definition, for all short patterns and texts over a small alphabet.
+    #[test]
+    fn matcher_agrees_with_naive_implementation() {
+        fn naive(pattern: &[u8], text: &[u8]) -> bool {
+            match pattern.split_first() {
+                None => text.is_empty(),
+                Some((b'*', rest)) => (0..=text.len()).any(|skip| naive(rest, &text[skip..])),
+                Some((byte, rest)) => text.first() == Some(byte) && naive(rest, &text[1..]),
+            }
+        }
+        fn words(alphabet: &[u8], length_max: usize) -> Vec<Vec<u8>> {
+            let mut all = vec![vec![]];
+            let mut last = all.clone();
+            for _ in 0..length_max {
+                last = last
+                    .iter()
+                    .flat_map(|word: &Vec<u8>| alphabet.iter().map(|&c| [&word[..], &[c]].concat()))
+                    .collect();
+                all.extend(last.clone());
+            }
+            all
+        }
+        for pattern in words(b"ab*", 5) {
+            for text in words(b"ab", 6) {
+                assert_eq!(
+                    matches_bytes(&pattern, &text),
+                    naive(&pattern, &text),
+                    "{pattern:?} {text:?}"
+                );
+            }
+        }
+    }
+}
