@@ -14,7 +14,6 @@ use super::{
     text,
 };
 use domain::model::Md5;
-use engine::clock;
 
 /// Delay before an unresponsive gRPC port is tried again. Each attempt may take seconds.
 const GRPC_RETRY_DELAY: Duration = Duration::from_mins(1);
@@ -148,7 +147,7 @@ impl Client {
         self.grpc_failure = connection
             .as_ref()
             .err()
-            .map(|error| (clock::now(), error.clone()));
+            .map(|error| (Instant::now(), error.clone()));
         connection
     }
 }

@@ -10,6 +10,7 @@ mod trust;
 mod url;
 
 use std::fmt;
+use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub use self::connect::open_socket;
 pub use self::race::first_success;
 pub use self::tls::{Tls, TlsFiles};
 pub use self::url::{Url, UrlCredentials};
-use engine::error::with_causes;
+use domain::model::with_causes;
 
 /// Reason why a request got no response, or an incomplete one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -240,7 +241,7 @@ impl HttpClient {
             let warning = "the proxy accepts its credentials only without percent-decoding; write each % in them as %25";
             match tracing::dispatcher::has_been_set() {
                 true => tracing::warn!("{warning}"),
-                false => engine::terminal::print_error(format_args!("warning: {warning}")),
+                false => drop(writeln!(std::io::stderr(), "warning: {warning}")),
             }
             *self = literal;
         }

@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use super::{ClientError, Result, error_responses};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
-use engine::clock;
 
 /// Age from which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU time.
 const TOKEN_AGE: Duration = Duration::from_mins(1);
@@ -170,7 +169,7 @@ impl Transport {
             http,
             login,
             token: None,
-            logged_in: clock::now(),
+            logged_in: Instant::now(),
             on_warning: |_| {},
             reads: ReadConsistency::Default,
         })
@@ -317,7 +316,7 @@ impl Transport {
             }
             Credentials::Password(name, passwords) => (name.clone(), passwords.clone()),
         };
-        self.logged_in = clock::now();
+        self.logged_in = Instant::now();
         let mut logged_in = Ok(());
         for password in passwords {
             logged_in = self.log_in_with(&name, &password).await;

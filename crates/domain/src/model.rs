@@ -7,6 +7,7 @@
 pub mod address;
 mod ascii;
 mod attributes;
+mod causes;
 mod config_key;
 mod config_type;
 pub mod dns;
@@ -27,6 +28,7 @@ pub mod wildcard;
 
 pub use ascii::{HttpDate, Md5Hex};
 pub use attributes::Attributes;
+pub use causes::with_causes;
 pub use config_key::ConfigKey;
 pub use config_type::ConfigType;
 pub use endpoint::Endpoint;

@@ -1,6 +1,8 @@
 //! Errors of the service layer, independent of the protocol of the request. Only `api_code` converts them into Nacos
 //! codes and HTTP statuses.
 
+pub use domain::model::with_causes;
+
 use crate::consensus::{ProposeError, ReadError};
 
 /// Result of an operation of the service layer.
@@ -148,21 +150,6 @@ pub enum AiRejection {
     Exists,
     /// No endpoint of the client is known. The client then registers all its endpoints again.
     NoClient,
-}
-
-/// Formats an error and its causes on one line. Many error messages already contain their cause, so that they are
-/// complete when printed alone. A cause is only appended if the message does not contain it.
-pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(inner) = cause {
-        let cause_text = inner.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        cause = inner.source();
-    }
-    text
 }
 
 impl Error {

@@ -212,9 +212,8 @@ mod tests {
 
     use super::*;
     use crate::http::AddressRule;
-    use engine::probe::AddressGuard;
 
-    /// Addresses that a webhook must not reach.
+    /// Addresses that the rule of these tests rejects.
     const FORBIDDEN_ADDRESSES: [&str; 8] = [
         "127.0.0.1",
         "0.0.0.0",
@@ -229,9 +228,9 @@ mod tests {
     /// The addresses that would be contacted if the URL's host resolved to `has`. The test stubs name resolution and
     /// records each address instead of connecting.
     async fn contacted(has: &[&str]) -> (Vec<String>, HttpError) {
-        let guard = AddressGuard::default();
+        let forbidden = FORBIDDEN_ADDRESSES.map(|text| text.parse::<std::net::IpAddr>().expect("an address"));
         let route = Route {
-            rule: AddressRule::new(move |address, port| guard.allows(address, port)),
+            rule: AddressRule::new(move |address, _| !forbidden.contains(&address)),
             ..Route::to(Url::parse("http://receiver.example:80").expect("a URL"))
         };
         let resolve = |host: String, port: u16| {

@@ -14,7 +14,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName}
 
 use super::trust::TrustVerifier;
 use super::{HttpError, Result};
-use engine::error::with_causes;
+use domain::model::with_causes;
 
 /// PEM files for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
