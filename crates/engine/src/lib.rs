@@ -3,6 +3,7 @@
 //! docs/architecture.md describes the modules and their allowed dependencies.
 
 pub mod addresses;
+pub mod atomic_file;
 pub mod backup;
 pub mod capacity;
 pub mod clock;

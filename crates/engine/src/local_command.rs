@@ -190,13 +190,10 @@ impl LocalResponse {
 /// Writes a file that only the owner of the directory can read. The owner is set explicitly, because the command may
 /// run as root and the node as another user.
 fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
-    let (path, draft) = (folder.join(name), folder.join(format!("{name}.tmp")));
-    remove(&draft)?;
-    let mut options = storage::platform::private_file();
-    let mut file = options.write(true).create_new(true).open(&draft)?;
-    platform::chown_to_owner_of(folder, &file)?;
-    file.write_all(text.as_bytes())?;
-    fs::rename(draft, path)
+    crate::atomic_file::replace(&folder.join(name), storage::platform::private_file(), |file| {
+        platform::chown_to_owner_of(folder, file)?;
+        file.write_all(text.as_bytes())
+    })
 }
 
 fn read(path: &Path) -> io::Result<Option<String>> {

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -409,9 +410,9 @@ fn stored(folder: &Path) -> Option<JobStatus> {
 
 /// Replaces the file atomically, so that a crash leaves the previous one intact.
 fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
-    let unfinished = folder.join(format!("{STATUS_FILE}.tmp"));
-    fs::write(&unfinished, serde_json::to_vec(status)?)?;
-    fs::rename(unfinished, folder.join(STATUS_FILE))
+    engine::atomic_file::replace(&folder.join(STATUS_FILE), fs::File::options(), |file| {
+        file.write_all(&serde_json::to_vec(status)?)
+    })
 }
 
 async fn write(

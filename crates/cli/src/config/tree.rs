@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
@@ -163,10 +164,8 @@ pub(super) fn write_file(path: &Path, content: &str) -> Result<(), Failure> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(Failure::file(folder))?;
     }
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push("~");
-    fs::write(&unfinished, content).map_err(Failure::file(path))?;
-    fs::rename(&unfinished, path).map_err(Failure::file(path))
+    let write = |file: &mut fs::File| file.write_all(content.as_bytes());
+    engine::atomic_file::replace(path, fs::File::options(), write).map_err(Failure::file(path))
 }
 
 #[cfg(test)]

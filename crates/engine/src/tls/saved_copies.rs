@@ -58,13 +58,10 @@ pub(super) fn delete(copy: &Path) {
 }
 
 fn replace(copy: &Path, bytes: &[u8]) -> io::Result<()> {
-    let folder = copy.parent().unwrap_or(Path::new("."));
-    // Temporary files are readable only by their owner, and keep that mode when they are renamed.
-    let mut file = tempfile::NamedTempFile::new_in(folder)?;
-    file.write_all(bytes)?;
-    file.as_file().sync_all()?;
-    file.persist(copy).map_err(|error| error.error)?;
-    Ok(())
+    crate::atomic_file::replace(copy, storage::platform::private_file(), |file| {
+        file.write_all(bytes)?;
+        file.sync_all()
+    })
 }
 
 fn encode(contents: &[Content]) -> Vec<u8> {
