@@ -40,7 +40,7 @@ pub use domain::access::Denied;
 use domain::access::{
     ADMINISTRATOR, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
 };
-use domain::state::{ACCESS_LEVEL, Reader};
+use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::settings::{self, Guarded};
 use failures::Failures;
@@ -354,7 +354,7 @@ impl Access {
     /// The error for an unauthenticated client.
     fn unauthenticated_error(&self) -> Denied {
         let is_awaited = self.settings.first_administrator.is_some() && !self.state.access().is_initialized();
-        if is_awaited || self.state.feature_level() < ACCESS_LEVEL && !self.state.access().is_initialized() {
+        if is_awaited || !self.state.has(Feature::AccessControl) && !self.state.access().is_initialized() {
             Denied::Starting
         } else {
             Denied::NoUser

@@ -10,7 +10,7 @@ use super::access::tokens::constant_time_eq;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::base::shared::Shared;
-use domain::state::{LEVEL_3, Reader};
+use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
 use engine::clock;
@@ -169,7 +169,7 @@ impl Backups {
                 is_current,
                 with_users: scope.users,
                 with_secrets: match scope.has_secrets() {
-                    true if feature_level < LEVEL_3 => None,
+                    true if !Feature::SecretRotation.is_enabled_at(feature_level) => None,
                     with_secrets => Some(with_secrets),
                 },
             };

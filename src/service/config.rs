@@ -39,7 +39,7 @@ use domain::config::{
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
-use domain::state::{ACCESS_LEVEL, LEVEL_3, REMOVE_BATCH_MAX, Reader};
+use domain::state::{Feature, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
@@ -188,7 +188,7 @@ impl Configs {
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
         // Nodes that run earlier versions do not distinguish an empty string from a missing one.
-        let keeps_empty = self.state.feature_level() >= LEVEL_3;
+        let keeps_empty = self.state.has(Feature::FullAttributes);
         let given = |text: Option<&str>| {
             let text = text.filter(|text| keeps_empty || !text.is_empty());
             text.map(str::to_owned)
@@ -322,8 +322,8 @@ impl Configs {
     /// Rejects label-based gray versions until all nodes support them.
     fn check_level(&self, gray: Option<NewGray<'_>>) -> Result<()> {
         let needed = match gray.map(|gray| RuleKind::from_name(gray.kind)) {
-            Some(RuleKind::Label) => ACCESS_LEVEL,
-            Some(RuleKind::LabelTerms) => LEVEL_3,
+            Some(RuleKind::Label) => Feature::LabelGrayReleases.level(),
+            Some(RuleKind::LabelTerms) => Feature::LabelTerms.level(),
             _ => return Ok(()),
         };
         if self.state.feature_level() < needed {

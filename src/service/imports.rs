@@ -28,7 +28,7 @@ use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
 use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
 
@@ -248,7 +248,7 @@ impl Importer {
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
             Item::Service(it) => {
-                let may_await = self.configs.state.feature_level() >= LEVEL_4;
+                let may_await = self.configs.state.has(Feature::ImportedServiceSettings);
                 self.registry.import_service(it, may_await, options).await
             }
             Item::Instance(it) => self.registry.import_instance(it, options).await,

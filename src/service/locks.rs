@@ -17,7 +17,7 @@ use super::base::outcome::unexpected;
 use super::base::shared::Shared;
 use crate::service::base::caller::Caller;
 use domain::lock::{Edit, Lock, LockKey, LockOutcome, Waiter};
-use domain::state::{ACCESS_LEVEL, Command, Event, Outcome, Reader};
+use domain::state::{Command, Event, Feature, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -80,7 +80,7 @@ impl Locks {
     /// # Errors
     /// As for any write.
     pub async fn edit(&self, edit: Edit, caller: &Caller) -> Result<LockOutcome> {
-        self.log.require_level(ACCESS_LEVEL, "locks need")?;
+        self.log.require(Feature::Locks, "locks need")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
             Outcome::Lock(answer) => Ok(answer),
             other => Err(unexpected(other)),

@@ -21,7 +21,7 @@ use domain::model::NamespaceId;
 use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
 };
-use domain::state::{BATCH_STEPS_MAX, Command, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, ReadError, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, ReadError, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -106,10 +106,10 @@ impl Proposals {
             step.expected = live.map_or(Expected::Nothing, |live| Expected::Content(live.md5));
         }
         check_form(change)?;
-        self.log.require_level(LEVEL_3, "proposals need")?;
+        self.log.require(Feature::Proposals, "proposals need")?;
         if change.resource.is_some() {
             self.log
-                .require_level(LEVEL_4, "proposals for prompts and skills need")?;
+                .require(Feature::AiProposals, "proposals for prompts and skills need")?;
         }
         let known = match change.edit.of() {
             (Some(id), _) => Some(self.require_proposal(id).await?),
@@ -280,9 +280,10 @@ impl Proposals {
                     other.id
                 )))
             }
-            Some(_) => self
-                .log
-                .require_level(LEVEL_4, "multiple scheduled changes to one config need"),
+            Some(_) => self.log.require(
+                Feature::ProposalChecks,
+                "multiple scheduled changes to one config need",
+            ),
             None => Ok(()),
         }
     }

@@ -33,7 +33,7 @@ use domain::config::GrayError;
 use domain::config::batch::{BatchStepError, StepChange};
 use domain::model::ConfigKey;
 use domain::proposal::{Edit, ScheduledTime};
-use domain::state::{BATCH_STEPS_MAX, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the reason that the history keeps with each change, in characters.
@@ -115,7 +115,7 @@ impl Releases {
         match caller.routing.proposal {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
-                if self.state.feature_level() < LEVEL_4 {
+                if !self.state.has(Feature::AiProposals) {
                     // Older nodes know only the permissions for the configs.
                     release.subject = None;
                 }
@@ -129,7 +129,7 @@ impl Releases {
 
     /// Whether every node of the cluster supports release routes.
     pub fn is_supported_by_all_nodes(&self) -> bool {
-        self.state.feature_level() >= LEVEL_4
+        self.state.has(Feature::AiProposals)
     }
 
     /// Checks one permission of a caller, for a resource that a plan reads or refers to.
@@ -178,7 +178,7 @@ impl Releases {
         let is_together = matches!(release.form, Form::Together);
         if is_together {
             self.log
-                .require_level(LEVEL_3, "changes to several configs together need")?;
+                .require(Feature::ConfigBatches, "changes to several configs together need")?;
         }
         if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, Form::Listed(_)) {
             return Err(Error::TooLarge(format!(
@@ -224,7 +224,7 @@ impl Releases {
         }
         let outcome = if caller.routing.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
-        } else if let Some(series) = series.filter(|_| self.state.feature_level() >= LEVEL_4) {
+        } else if let Some(series) = series.filter(|_| self.state.has(Feature::ReleaseIds)) {
             Some(Box::pin(self.log.propose_in(caller, series, command)).await?)
         } else {
             Some(self.log.propose(caller, command).await?)

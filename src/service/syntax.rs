@@ -12,7 +12,7 @@ use super::base::shared::Shared;
 use super::namespace::Namespaces;
 use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};
-use domain::state::{LEVEL_3, Reader};
+use domain::state::{Feature, Reader};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
@@ -55,7 +55,7 @@ impl SyntaxChecker {
     /// # Errors
     /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
-        self.log.require_level(LEVEL_3, "the syntax check needs")?;
+        self.log.require(Feature::SyntaxCheck, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {

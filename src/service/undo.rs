@@ -10,7 +10,7 @@ use super::config::undo::UndoItem;
 use super::release::{Release, ReleaseResult};
 use super::services::Services;
 use domain::model::NamespaceId;
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// The releases to revert.
@@ -49,7 +49,9 @@ impl Services {
         target: Target,
     ) -> Result<Option<UndoResult>> {
         let releases = &self.configs.releases;
-        self.configs.log.require_level(LEVEL_4, "release IDs need")?;
+        self.configs
+            .log
+            .require(Feature::ReleaseIds, "release IDs need")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =

@@ -55,7 +55,7 @@ use super::peer_queries::PeerQuerier;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
-use domain::state::{Event, LEVEL_3, LEVEL_4, Reader};
+use domain::state::{Event, Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
@@ -222,7 +222,7 @@ impl Webhooks {
     /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
     /// write.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
-        self.log.require_level(LEVEL_3, "webhooks need")?;
+        self.log.require(Feature::Webhooks, "webhooks need")?;
         if change.url.is_none() {
             return Err(Error::missing("url"));
         }
@@ -263,7 +263,8 @@ impl Webhooks {
     /// Validates a change and returns the changed hook.
     fn changed(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
-            self.log.require_level(LEVEL_4, "webhooks in Chinese need")?;
+            self.log
+                .require(Feature::WebhookLanguages, "webhooks in Chinese need")?;
         }
         hook.change(change.clone())?;
         if change.url.is_some() {

@@ -39,6 +39,7 @@ mod dedup;
 mod digest;
 mod digest_history;
 mod event;
+mod feature;
 mod heads;
 mod outcome;
 mod reader;
@@ -53,14 +54,15 @@ use storage::{Snapshots, StorageError, Table, Tables};
 pub use apply::{Applied, AppliedRange, ApplyError, first_id};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
-    ACCESS_LEVEL, Author, AuthorType, BATCH_STEPS_MAX, COMMAND_LEVEL, Command, CommandError,
-    ENVELOPE_VERSION, Envelope, IMPORTED_HISTORY_MAX, LEVEL_3, LEVEL_4, LEVEL_5, LOCK_ENDS_MAX,
-    NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
+    Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
+    IMPORTED_HISTORY_MAX, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
+    ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
 pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
 pub use digest_history::{CHECKPOINT_INTERVAL, DigestPoint};
 pub use event::Event;
+pub use feature::Feature;
 pub use outcome::{InvalidCommand, Outcome};
 pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
 pub use rows::{LAYOUT, RowError};
@@ -73,7 +75,7 @@ use heads::OrphanedHistories;
 use reader::View;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
-pub const FEATURE_LEVEL_MAX: u32 = LEVEL_5;
+pub const FEATURE_LEVEL_MAX: u32 = 5;
 
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;

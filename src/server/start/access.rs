@@ -9,7 +9,7 @@ use crate::service::base::failure_log::FailureLog;
 use crate::service::base::node::ThisNode;
 use crate::service::base::wall_clock::WallClock;
 use domain::access::{CONFIGURED_SECRETS_MAX, Edit, PasswordHash, SECRET_TEXT_MAX, SecretsChange, TokenKeys};
-use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
+use domain::state::{Author, Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings;
@@ -65,12 +65,12 @@ async fn begin(
             break;
         }
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
-        if reader.feature_level() < ACCESS_LEVEL || !handle.status().leads() {
+        if !reader.has(Feature::AccessControl) || !handle.status().leads() {
             continue;
         }
         if directory.secret().is_none() {
             // From level 3 on, `maintain_secrets` does this.
-            if reader.feature_level() < LEVEL_3 {
+            if !reader.has(Feature::SecretRotation) {
                 propose(handle, &failures, Edit::KeepSecret(new_secret().into())).await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
@@ -140,14 +140,14 @@ async fn maintain_secrets(
     let failures = FailureLog::new("storing the token secrets");
     loop {
         let directory = reader.access();
-        let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
+        let is_urgent = !is_stored && (directory.secret().is_none() || reader.has(Feature::SecretRotation));
         let pause = if is_urgent {
             SETUP_CHECK_INTERVAL
         } else {
             SECRETS_CHECK_INTERVAL
         };
         tokio::time::sleep(pause).await;
-        if reader.feature_level() < LEVEL_3 {
+        if !reader.has(Feature::SecretRotation) {
             continue;
         }
         let (directory, now_s) = (reader.access(), clock::wall_ms().unsigned_abs() / 1_000);

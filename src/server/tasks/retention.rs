@@ -13,7 +13,7 @@ use crate::server::blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::seeded::{self, Bug};
-use domain::state::{Command, LEVEL_5, Outcome, Reader, RetainedRow, TRIM_ROWS_MAX};
+use domain::state::{Command, Feature, Outcome, Reader, RetainedRow, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
@@ -105,7 +105,7 @@ impl Retention {
             return Ok(());
         };
         let reader = Arc::clone(&self.reader);
-        let retained = match reader.feature_level() >= LEVEL_5 && !seeded::has(Bug::ClockTrusted) {
+        let retained = match reader.has(Feature::OrderedRetention) && !seeded::has(Bug::ClockTrusted) {
             true => blocking(move || reader.first_retained_row(expired_ms)).await??,
             false => None,
         };

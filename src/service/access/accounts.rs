@@ -12,7 +12,7 @@ use domain::access::{
     ADMINISTRATOR, Account, Actions, Directory, DirectoryError, Edit, NAME_BYTES_MAX, PasswordHash,
 };
 use domain::model::{Page, PageRequest};
-use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, LEVEL_4, LEVEL_5, Outcome, Reader};
+use domain::state::{Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings::{self, Company};
@@ -205,8 +205,10 @@ impl Accounts {
     /// # Errors
     /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
-        self.log
-            .require_level(LEVEL_5, "creating another administrator needs")?;
+        self.log.require(
+            Feature::LocalAdministrators,
+            "creating another administrator needs",
+        )?;
         self.bind_unchecked(ADMINISTRATOR, user, caller).await
     }
 
@@ -364,14 +366,14 @@ impl Accounts {
     }
 
     pub(super) async fn propose(&self, edit: Edit, caller: &Caller) -> Result<Outcome> {
-        self.log.require_level(ACCESS_LEVEL, "users need")?;
+        self.log.require(Feature::AccessControl, "users need")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
     /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
     /// login does not wait for this write.
     pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
-        if self.state.feature_level() < LEVEL_4 {
+        if !self.state.has(Feature::AccountStatus) {
             return;
         }
         let (log, account) = (self.log.clone(), account.clone());
@@ -385,8 +387,10 @@ impl Accounts {
     }
 
     pub(super) fn require_external_accounts_level(&self) -> Result<()> {
-        self.log
-            .require_level(LEVEL_3, "external accounts and user locking need")
+        self.log.require(
+            Feature::ExternalAccounts,
+            "external accounts and user locking need",
+        )
     }
 }
 

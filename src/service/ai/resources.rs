@@ -15,7 +15,7 @@ use domain::ai::resource::{
 };
 use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
-use domain::state::{Event, LEVEL_3, ReadError, Reader};
+use domain::state::{Event, Feature, ReadError, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum total number of prompts and skills. Each uses a few KiB of memory.
@@ -294,7 +294,9 @@ impl Resources {
         if contents.is_empty() && after.as_ref().map_or(expected == 0, |after| after == before) {
             return releases.make(caller, Release::default()).await;
         }
-        self.store.log.require_level(LEVEL_3, "prompts and skills need")?;
+        self.store
+            .log
+            .require(Feature::PromptsAndSkills, "prompts and skills need")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "the limit of {RESOURCES_MAX} prompts and skills is reached"

@@ -9,7 +9,7 @@ use super::caller::Caller;
 use super::log::ReplicatedLog;
 use super::outcome::unexpected;
 use domain::kinds::document::{Document, DocumentSnapshot};
-use domain::state::{Command, LEVEL_4, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
+use domain::state::{Command, Feature, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum number of attempts for one change. An attempt fails only if another writer has succeeded.
@@ -77,7 +77,7 @@ impl Documents {
         let command = Command::Naming(NamingCommand::SwitchPut {
             name: name.into(),
             value: value.into(),
-            expected: (self.state.feature_level() >= LEVEL_4).then(|| seen.md5()),
+            expected: (self.state.has(Feature::CompareAndSet)).then(|| seen.md5()),
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(true),

@@ -10,7 +10,7 @@ use super::routing::ReleaseSeries;
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
 use domain::seeded::{self, Bug};
-use domain::state::{ACCESS_LEVEL, Author, AuthorType, Command, LEVEL_3, LEVEL_5, Outcome, Reader};
+use domain::state::{Author, AuthorType, Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, ProposeError};
 use engine::error::{Error, Result};
@@ -102,7 +102,7 @@ impl ReplicatedLog {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
-        if self.state.feature_level() < LEVEL_5 || seeded::has(Bug::RevokedWrites) {
+        if !self.state.has(Feature::AccessRevisions) || seeded::has(Bug::RevokedWrites) {
             return Ok(None);
         }
         let directory = self.state.access();
@@ -114,14 +114,15 @@ impl ReplicatedLog {
     fn author_of(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
         let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
-        let is_audited =
-            (caller.address.is_some() || is_copy) && level >= ACCESS_LEVEL && command.is_administration();
+        let is_audited = (caller.address.is_some() || is_copy)
+            && Feature::AuditLog.is_enabled_at(level)
+            && command.is_administration();
         let is_proposal = matches!(command, Command::Proposal(_));
         let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
         if !(is_audited || is_proposal || is_guarded) {
             return None;
         }
-        if level >= LEVEL_3 {
+        if Feature::AuditReasons.is_enabled_at(level) {
             return Some(caller.author());
         }
         // Older nodes do not support these fields.
@@ -195,10 +196,11 @@ impl ReplicatedLog {
     }
 
     /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
-    pub(in crate::service) fn require_level(&self, level: u32, what: &str) -> Result<()> {
-        if self.state.feature_level() >= level {
+    pub(in crate::service) fn require(&self, feature: Feature, what: &str) -> Result<()> {
+        if self.state.has(feature) {
             return Ok(());
         }
+        let level = feature.level();
         Err(Error::Unavailable(format!(
             "{what} feature level {level}, which is enabled once every node of the cluster runs this version"
         )))

@@ -12,7 +12,7 @@ use crate::service::base::shared::Shared;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;
-use domain::state::{LEVEL_4, Reader};
+use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -57,7 +57,7 @@ impl Limits {
     /// The limit is invalid, or there are too many; otherwise as for any write.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.require_level(LEVEL_4, "limits need")?;
+        self.log.require(Feature::ClientLimits, "limits need")?;
         for _ in 0..ATTEMPTS_MAX {
             let mut places =
                 (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));

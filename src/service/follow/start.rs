@@ -7,7 +7,7 @@ use super::{Follow, FollowerParts, Report, SyncEdit, SyncTask, claim, is_cluster
 use crate::service::base::caller::Caller;
 use client::Client;
 use domain::follow::{FollowRejection, address_to_store};
-use domain::state::{LEVEL_3, LEVEL_4};
+use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// Options for starting a sync.
@@ -61,12 +61,12 @@ impl Follow {
     /// registry.
     async fn check(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
         self.log
-            .require_level(LEVEL_3, "syncing with another registry needs")?;
+            .require(Feature::Sync, "syncing with another registry needs")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
         if task.requires_level_4() {
             let what = "syncing with multiple addresses or with decryption needs";
-            self.log.require_level(LEVEL_4, what)?;
+            self.log.require(Feature::SyncOptions, what)?;
         }
         // Nothing may be written to the remote registry if this cluster rejects the task.
         self.log.catch_up().await?;
@@ -76,7 +76,7 @@ impl Follow {
             if before.public_url() == *task.url {
                 task.url.clone_from(&before.url);
             }
-            let replaced = before.check_replacement(task, self.state.feature_level() >= LEVEL_4);
+            let replaced = before.check_replacement(task, self.state.has(Feature::SyncOptions));
             replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&before.bases);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Follow, SyncKey, SyncRecord};
 use crate::service::base::outcome::unreadable;
 use domain::follow::{BaseEntry, BaseMd5s, RegistryId};
-use domain::state::{LEVEL_5, ReadError};
+use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};
 
 impl Follow {
@@ -39,7 +39,7 @@ impl Follow {
 
     /// Whether the cluster can store a base.
     pub fn stores_base(&self) -> bool {
-        self.state.feature_level() >= LEVEL_5
+        self.state.has(Feature::SyncBase)
     }
 
     /// The base entry of each of these items, for any registry.
@@ -68,7 +68,7 @@ impl Follow {
     /// # Errors
     /// The feature level is below 5; otherwise as for any write.
     pub async fn store_base(&self, mut entries: Vec<(SyncKey, Option<BaseEntry>)>) -> Result<()> {
-        self.log.require_level(LEVEL_5, "the sync base needs")?;
+        self.log.require(Feature::SyncBase, "the sync base needs")?;
         if let Some((task, _)) = self.task()? {
             entries.retain(|(about, _)| !task.covers(&about.namespace_id()));
         }

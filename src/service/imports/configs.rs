@@ -11,7 +11,7 @@ use crate::service::base::outcome::unreadable;
 use crate::service::config::{Configs, Name, NewConfig, NewGray};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
-use domain::state::{IMPORTED_HISTORY_MAX, LEVEL_3};
+use domain::state::{Feature, IMPORTED_HISTORY_MAX};
 use engine::error::{Error, Result};
 
 /// MD5 that no content has: the config is only written if it does not exist.
@@ -144,7 +144,7 @@ impl Configs {
             it.history.clear();
         }
         let has_history = !it.history.is_empty();
-        if has_history && self.state.feature_level() < LEVEL_3 {
+        if has_history && !self.state.has(Feature::ImportedHistory) {
             notes.push("without its history, which needs feature level 3".to_owned());
             it.history.clear();
         }

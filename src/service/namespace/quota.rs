@@ -13,7 +13,7 @@ use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;
 use domain::kinds::document::{Document, DocumentSnapshot, QUOTA, QUOTAS_MAX};
 use domain::model::{NamespaceId, validate};
-use domain::state::{LEVEL_4, Reader};
+use domain::state::{Feature, Reader};
 use engine::error::{Error, Result};
 
 /// What a quota applies to.
@@ -141,7 +141,7 @@ impl Quotas {
             max_aggr_count: or_old(wanted.max_aggr_count, |old| old.max_aggr_count)?,
             max_aggr_size: or_old(wanted.max_aggr_size, |old| old.max_aggr_size)?,
         };
-        if self.state.feature_level() < LEVEL_4 {
+        if !self.state.has(Feature::CompareAndSet) {
             return Ok(Some(quota));
         }
         if quota == Quota::default() {

@@ -12,7 +12,7 @@ use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
 use domain::namespace::{Colour, KEYS_MAX, Settings};
 use domain::proposal::Rule;
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use domain::syntax;
 use engine::error::{Error, Result};
 
@@ -89,7 +89,7 @@ impl Services {
         self.access.allow(caller, &needs)?;
         self.configs
             .log
-            .require_level(LEVEL_4, "namespace settings need")?;
+            .require(Feature::NamespaceSettings, "namespace settings need")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed

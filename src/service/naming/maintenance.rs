@@ -6,7 +6,7 @@ use super::ServiceRegistry;
 use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::OverridePatch;
-use domain::state::{ACCESS_LEVEL, NAMING_BATCH_MAX};
+use domain::state::{Feature, NAMING_BATCH_MAX};
 use engine::error::Result;
 
 impl ServiceRegistry {
@@ -23,8 +23,10 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<usize> {
         if until_ms.is_some() {
-            self.log
-                .require_level(ACCESS_LEVEL, "taking instances offline for a limited time needs")?;
+            self.log.require(
+                Feature::TimedMaintenance,
+                "taking instances offline for a limited time needs",
+            )?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
         self.discovery.with_registry(|registry, _| {

@@ -14,7 +14,7 @@ use crate::service::base::caller::Caller;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::proposal::{Edit, Proposal};
-use domain::state::{Event, LEVEL_4};
+use domain::state::{Event, Feature};
 use domain::syntax::without_content_excerpt;
 use engine::clock;
 use engine::error::{Error, Result};
@@ -65,7 +65,7 @@ pub async fn clear_old(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, in
     loop {
         sleep(interval).await;
         let may_clear =
-            proposals.log.consensus().status().leads() && proposals.state.feature_level() >= LEVEL_4;
+            proposals.log.consensus().status().leads() && proposals.state.has(Feature::ProposalChecks);
         if may_clear && let Some(now_ms) = wall_clock.stable_ms(interval) {
             clearing.check(proposals.clear_old_at(now_ms).await);
         }

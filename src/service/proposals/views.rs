@@ -13,7 +13,7 @@ use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::review::{ProposalView, ProposedContent};
 use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposedRules, Rule, RulesPreview};
-use domain::state::{LEVEL_4, ReadError, Reader, Record};
+use domain::state::{Feature, ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
 
@@ -133,8 +133,8 @@ impl Proposals {
         let mut meant = rules.clone();
         if let Some(wanted) = wanted {
             self.check_rules(&wanted)?;
-            let is_level_4 = self.state.feature_level() >= LEVEL_4;
-            meant = wanted.rules.iter().map(|rule| rule.stored(is_level_4)).collect();
+            let has_checks = self.state.has(Feature::ProposalChecks);
+            meant = wanted.rules.iter().map(|rule| rule.stored(has_checks)).collect();
         }
         self.read(move |state| {
             Ok(ApprovalRulesView {

@@ -15,7 +15,7 @@ use crate::service::base::node::ThisNode;
 use crate::service::naming::proxied::ProxiedClients;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use engine::clock;
 use engine::discovery::Discovery;
 
@@ -68,7 +68,9 @@ impl Monitor {
                 found.extend(others);
             }
             // A leader of an older version could not read a stored position with this kind.
-            found.retain(|trouble| trouble.kind != Kind::Proxy || webhooks.state.feature_level() >= LEVEL_4);
+            found.retain(|trouble| {
+                trouble.kind != Kind::Proxy || webhooks.state.has(Feature::WebhookLanguages)
+            });
             found.extend(self.lost_services());
             let now_silent = self.unreachable_nodes();
             found.extend(now_silent.intersection(&silent).cloned());

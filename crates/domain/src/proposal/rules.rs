@@ -137,9 +137,9 @@ impl RulesPreview {
 impl Rule {
     /// The stored form of the rule, which depends on whether feature level 4 is active.
     #[must_use]
-    pub fn stored(&self, is_level_4: bool) -> Rule {
+    pub fn stored(&self, has_checks: bool) -> Rule {
         Rule {
-            covers_resources: is_level_4 && Kind::parse(&self.group_name).is_some(),
+            covers_resources: has_checks && Kind::parse(&self.group_name).is_some(),
             ..self.clone()
         }
     }

@@ -22,7 +22,7 @@ use storage::{SecretHash, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
-use super::command::{Author, Command, CommandError, Envelope, LEVEL_3, LEVEL_4, LEVEL_5};
+use super::command::{Author, Command, CommandError, Envelope};
 use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::digest_history::DigestPoint;
@@ -43,6 +43,7 @@ use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, OperationId};
 use crate::namespace::Namespaces;
 use crate::seeded;
+use crate::state::Feature;
 
 /// Milliseconds in a day.
 pub(super) const DAY_MS: i64 = 86_400_000;
@@ -326,7 +327,7 @@ impl State {
                 let author = envelope.author;
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
-                    _ if self.level < LEVEL_4 || !command.is_release() => 0,
+                    _ if !Feature::ReleaseIds.is_enabled_at(self.level) || !command.is_release() => 0,
                     // A release can only start at an earlier entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
@@ -366,13 +367,13 @@ impl State {
                 if approval == Approval::Emergency {
                     record.reason = emergency_reason(author);
                 }
-                if self.level >= LEVEL_5
+                if Feature::LocalAdministrators.is_enabled_at(self.level)
                     && self.rules.any_requires_approval()
                     && creates_administrator(&command)
                 {
                     record.reason = format!("{}{NEW_ADMINISTRATOR_REASON}", audit::EMERGENCY_PREFIX);
                 }
-                if self.level >= LEVEL_4 {
+                if Feature::AuditSubjects.is_enabled_at(self.level) {
                     subject::add_detail(pending, &command, author, &mut record)?;
                 }
                 Some(record)
@@ -452,7 +453,7 @@ impl State {
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: self.level >= LEVEL_3,
+            keeps_all: Feature::FullAttributes.is_enabled_at(self.level),
         };
         let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
             Ok(edit) => edit,
@@ -518,7 +519,7 @@ impl State {
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: self.level >= LEVEL_3,
+            keeps_all: Feature::FullAttributes.is_enabled_at(self.level),
         };
         let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
             return Ok(false);
@@ -689,7 +690,7 @@ impl State {
         let mut access = known.unwrap_or_else(|| self.reader.access().as_ref().clone());
         let outcome = match access.decide(edit, index.0) {
             Ok(mut changes) => {
-                if self.level >= LEVEL_5 && !changes.is_empty() {
+                if Feature::AccessRevisions.is_enabled_at(self.level) && !changes.is_empty() {
                     changes.push(DirectoryChange::Revision(index.0));
                 }
                 for change in changes {
@@ -697,7 +698,7 @@ impl State {
                     pending.write(table, key, row)?;
                     access.take(change);
                 }
-                if self.level >= LEVEL_3 {
+                if Feature::SecretRotation.is_enabled_at(self.level) {
                     record_credential_change(pending, edit, index)?;
                 }
                 pending.done.events.push(Event::AccessChanged { index });

@@ -1,12 +1,12 @@
 //! The audit log: one row for each user change to configs, namespaces, service settings, switches, users or
-//! permissions. Written since feature level [`ACCESS_LEVEL`].
+//! permissions. Written since [`Feature::AuditLog`].
 //!
 //! Rows are numbered without gaps. At most [`ROWS_MAX`] rows are kept; the oldest are removed first, and rows can also
 //! be removed by age.
 
 use storage::TablesBatch;
 
-use super::command::{ACCESS_LEVEL, Author, Command, LEVEL_3, LEVEL_4, NamingCommand};
+use super::command::{Author, Command, NamingCommand};
 use super::outcome::Outcome;
 use super::rows;
 use crate::access::{Edit, Kind, Resource};
@@ -19,6 +19,7 @@ use crate::kinds::{Action, StoredKind, document};
 use crate::model::{Md5, date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
+use crate::state::Feature;
 
 /// Maximum number of rows kept. Part of the log format, as are the limits in `state.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
@@ -147,8 +148,8 @@ pub(super) fn is_recorded(
     grays: &GrayVersions,
     level: u32,
 ) -> bool {
-    if level < LEVEL_4 || edit.noticeable {
-        return level >= ACCESS_LEVEL;
+    if !Feature::AuditSubjects.is_enabled_at(level) || edit.noticeable {
+        return Feature::AuditLog.is_enabled_at(level);
     }
     match &edit.after {
         VersionsAfter::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
@@ -161,7 +162,7 @@ pub(super) fn is_recorded(
 
 /// Builds the row for a config change.
 pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record {
-    let has_all = level >= LEVEL_3;
+    let has_all = Feature::AuditReasons.is_enabled_at(level);
     let md5s = if has_all { md5s } else { Md5Change::default() };
     let action = match change.operation {
         Operation::Insert | Operation::Update => Action::ConfigPublish,
@@ -246,7 +247,9 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)
                 count => format!(" and {} more", count - 1),
             };
             let changes = match level {
-                LEVEL_3.. => format!(" ({})", describe_patch(patch)),
+                level if Feature::AuditReasons.is_enabled_at(level) => {
+                    format!(" ({})", describe_patch(patch))
+                }
                 _ => String::new(),
             };
             let service = Resource::service(service);
@@ -287,7 +290,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
             None => (Action::LimitRemove, number.to_owned()),
         });
     }
-    if level < LEVEL_3 || StoredKind::of_switch(name) != StoredKind::Webhook {
+    if !Feature::Webhooks.is_enabled_at(level) || StoredKind::of_switch(name) != StoredKind::Webhook {
         let value = if value.len() <= VALUE_BYTES_MAX {
             value
         } else {
@@ -391,7 +394,9 @@ fn describe_edit(edit: &Edit, level: u32) -> Option<(Action, String)> {
             user,
             keep_tokens: true,
             ..
-        } if level >= LEVEL_3 => (Action::UserPassword, joined(&[user, "(logins stay valid)"])),
+        } if Feature::SecretRotation.is_enabled_at(level) => {
+            (Action::UserPassword, joined(&[user, "(logins stay valid)"]))
+        }
         Edit::SetPassword { user, .. } => (Action::UserPassword, user.to_string()),
         Edit::DeleteUser(user) => (Action::UserDelete, user.to_string()),
         Edit::Bind { role, user } => (Action::RoleBind, joined(&[role, user])),

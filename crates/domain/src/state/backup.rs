@@ -14,14 +14,15 @@ use raft::{Configuration, LogBase};
 use storage::Table;
 use storage::backup::Row;
 
+use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
 use super::rows::{self, RowError, access, audit, follow, naming, proposal};
-use super::{FEATURE_LEVEL_MIN, LEVEL_3};
 use crate::access::DirectoryChange;
 use crate::config::{EntryWithAuthor, Gray, History};
 use crate::kinds::{BackupInclusion, SecretPart, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
+use crate::state::Feature;
 
 /// What a backup contains besides configs, namespaces and services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,7 +124,7 @@ fn row_for_backup(
         BackupInclusion::WithUsers => scope.users,
         BackupInclusion::None => false,
     };
-    if !is_included || (kind == StoredKind::SigningSecret && level < LEVEL_3) {
+    if !is_included || (kind == StoredKind::SigningSecret && !Feature::SecretRotation.is_enabled_at(level)) {
         return Ok(None);
     }
     match scope.has_secrets() {

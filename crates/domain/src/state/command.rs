@@ -36,25 +36,10 @@ use crate::config::{
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
+use crate::state::Feature;
 
 /// Version of the envelope: the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
-
-/// Feature level of the commands in the first release. Later commands need a higher level; `command.proto` explains
-/// why.
-pub const COMMAND_LEVEL: u32 = 1;
-
-/// Feature level that adds authors to the envelope, and users, roles and permissions.
-pub const ACCESS_LEVEL: u32 = 2;
-
-/// Feature level of all commands, fields and rows that version 0.2 does not know.
-pub const LEVEL_3: u32 = 3;
-
-/// Feature level of all commands, fields, rows and decisions that version 0.3 does not know.
-pub const LEVEL_4: u32 = 4;
-
-/// Feature level of all commands, fields, rows and decisions that version 0.4 does not know.
-pub const LEVEL_5: u32 = 5;
 
 // The limits below are part of the log format, see the note in `state.rs`.
 
@@ -214,7 +199,7 @@ impl Command {
         self.encode_with_author(None, operation, low_watermark)
     }
 
-    /// Like [`Command::encode`], with an author. Needs [`ACCESS_LEVEL`].
+    /// Like [`Command::encode`], with an author. Needs [`Feature::AuditLog`].
     pub fn encode_with_author(
         &self,
         author: Option<&Author>,
@@ -240,7 +225,7 @@ impl Command {
                 counter: operation.counter,
             }),
             low_watermark,
-            level: access_revision.map_or_else(|| self.level(author), |_| LEVEL_5),
+            level: access_revision.map_or_else(|| self.level(author), |_| Feature::AccessRevisions.level()),
             access_revision,
             author: author.map(|author| wire::Author {
                 now_ms: author.now_ms,
@@ -267,55 +252,57 @@ impl Command {
                 Command::TrimHistory {
                     retained: Some(_), ..
                 },
-            ) => LEVEL_5,
-            (_, Command::Follow(edit)) if edit.requires_level_5() => LEVEL_5,
-            (_, Command::Proposal(edit)) if edit.requires_level_4() => LEVEL_4,
-            (_, Command::Follow(edit)) if edit.requires_level_4() => LEVEL_4,
-            (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
+            ) => Feature::OrderedRetention.level(),
+            (_, Command::Follow(edit)) if edit.requires_level_5() => Feature::SyncBase.level(),
+            (_, Command::Proposal(edit)) if edit.requires_level_4() => Feature::ProposalChecks.level(),
+            (_, Command::Follow(edit)) if edit.requires_level_4() => Feature::SyncOptions.level(),
+            (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => {
+                Feature::AccountStatus.level()
+            }
             (
                 _,
                 Command::Naming(NamingCommand::SwitchPut {
                     expected: Some(_), ..
                 }),
-            ) => LEVEL_4,
+            ) => Feature::CompareAndSet.level(),
             (
                 _,
                 Command::Naming(
                     NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
                 ),
-            ) if set.awaits_instances => LEVEL_4,
-            (Some(author), _) if author.release.is_some() => LEVEL_4,
+            ) if set.awaits_instances => Feature::ImportedServiceSettings.level(),
+            (Some(author), _) if author.release.is_some() => Feature::ReleaseIds.level(),
             (
                 _,
                 Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
-            ) => LEVEL_3,
+            ) => Feature::Proposals.level(),
             (Some(author), _) if author.standing != AuthorType::Program || !author.emergency.is_empty() => {
-                LEVEL_3
+                Feature::AuditReasons.level()
             }
-            (_, Command::Access(edit)) if access::requires_level_3(edit) => LEVEL_3,
+            (_, Command::Access(edit)) if access::requires_level_3(edit) => Feature::ExternalAccounts.level(),
             (_, Command::ConfigPut(publish))
                 if publish.has_empty_attribute()
                     || has_label_terms(publish)
                     || !publish.earlier.is_empty() =>
             {
-                LEVEL_3
+                Feature::FullAttributes.level()
             }
             (Some(_), _) | (_, Command::Access(_) | Command::Lock(_) | Command::TrimAudit { .. }) => {
-                ACCESS_LEVEL
+                Feature::AccessControl.level()
             }
             (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
                 if patch.until_ms.is_some() || patch.over_ms.is_some() =>
             {
-                ACCESS_LEVEL
+                Feature::TimedMaintenance.level()
             }
-            (None, _) => COMMAND_LEVEL,
+            (None, _) => Feature::Core.level(),
         }
     }
 
     /// Returns whether the audit log records the author of this command: changes to namespaces, service settings,
     /// switches, users and permissions. Config commands carry their author in [`Authorship`] instead.
     pub fn is_administration(&self) -> bool {
-        super::audit::describe(self, LEVEL_3).is_some()
+        super::audit::describe(self, Feature::AuditReasons.level()).is_some()
     }
 
     /// Returns the namespaces whose configs or persistent instances this command changes, and any namespace that it
@@ -503,13 +490,13 @@ impl Command {
         }
     }
 
-    /// Below [`LEVEL_3`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
+    /// Without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
     /// Replaying an old log must still reject them.
     fn interpreted_at_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
             && let VersionSelector::Gray { rule, .. } = &mut publish.variant
             && rule.kind == RuleKind::LabelTerms
-            && level < LEVEL_3
+            && !Feature::LabelTerms.is_enabled_at(level)
         {
             rule.kind = RuleKind::Other(rule.kind.as_str().into());
         }

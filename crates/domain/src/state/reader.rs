@@ -117,6 +117,11 @@ impl Reader {
         Index(self.applied.load(Ordering::Acquire))
     }
 
+    /// Returns whether the feature level of the cluster enables a feature.
+    pub fn has(&self, feature: super::Feature) -> bool {
+        feature.is_enabled_at(self.feature_level())
+    }
+
     /// The feature level of the cluster.
     pub fn feature_level(&self) -> u32 {
         self.level.load(Ordering::Acquire)

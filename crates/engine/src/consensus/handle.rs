@@ -121,7 +121,7 @@ impl Handle {
         self.propose_by(None, command, deadline).await
     }
 
-    /// Like [`Handle::propose`], and records the author in the log. Authors need [`domain::state::ACCESS_LEVEL`].
+    /// Like [`Handle::propose`], and records the author in the log. Authors need [`domain::state::Feature::AuditLog`].
     ///
     /// # Errors
     /// Same as [`Handle::propose`].

@@ -7,8 +7,8 @@ use raft::Index;
 use super::{ApplyError, PendingChanges};
 use crate::follow::{FollowRejection, RegistryId, SyncEdit, SyncKey, SyncRecord, SyncTask};
 use crate::naming::Replicated;
+use crate::state::Feature;
 use crate::state::State;
-use crate::state::command::{LEVEL_4, LEVEL_5};
 use crate::state::outcome::Outcome;
 use crate::state::rows::{follow as rows, naming};
 
@@ -23,7 +23,9 @@ impl State {
         let before = before.map(rows::read_task).transpose()?;
         if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
-                if let Err(refusal) = before.check_replacement(&task, self.level >= LEVEL_4) {
+                if let Err(refusal) =
+                    before.check_replacement(&task, Feature::SyncOptions.is_enabled_at(self.level))
+                {
                     return Ok(Outcome::FollowRefused(refusal));
                 }
                 task.confirmed = before.confirmed;
@@ -36,7 +38,9 @@ impl State {
                 note.is_none_or(|note| note.registry() != RegistryId::FOLLOWED)
             };
             return match edit {
-                SyncEdit::Note(notes) if self.level >= LEVEL_5 && notes.iter().all(is_base) => {
+                SyncEdit::Note(notes)
+                    if Feature::SyncBase.is_enabled_at(self.level) && notes.iter().all(is_base) =>
+                {
                     put_sync_records(pending, notes)
                 }
                 _ => Ok(Outcome::FollowRefused(FollowRejection::Nothing)),
@@ -68,7 +72,7 @@ impl State {
             }
             SyncEdit::End => {
                 // Since level 5, the sync records outlive the task and serve as the sync base.
-                let notes = (self.level < LEVEL_5).then_some(rows::SYNC_RECORDS);
+                let notes = (!Feature::SyncBase.is_enabled_at(self.level)).then_some(rows::SYNC_RECORDS);
                 for table in notes.into_iter().chain([rows::COPIES]) {
                     if pending.naming.any(&self.tables, table, &[])? {
                         return Ok(Outcome::FollowRefused(FollowRejection::NotEmpty));

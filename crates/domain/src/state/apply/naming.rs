@@ -16,13 +16,12 @@ use crate::naming::{
     ClusterMetadata, InstanceOverride, OverridePatch, Replicated, ServiceMetadata, ServiceRejection,
     StoredInstance,
 };
-use crate::state::command::LEVEL_4;
 use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
 use crate::state::rows::naming as rows;
-use crate::state::{OVERRIDE_METADATA_BYTES_MAX, State};
+use crate::state::{Feature, OVERRIDE_METADATA_BYTES_MAX, State};
 
 /// Naming rows that the current range has written but not yet committed, or has read, so that each row is looked up
 /// only once. `None` for rows that do not exist.
@@ -328,7 +327,10 @@ impl State {
             // An instance that is brought back online reverts to its registered state, so its application can disable
             // it again.
             let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
-            if self.level >= LEVEL_4 && is_put_back && !may_be_stored_disabled(pending, service, &endpoint)? {
+            if Feature::InstanceRelease.is_enabled_at(self.level)
+                && is_put_back
+                && !may_be_stored_disabled(pending, service, &endpoint)?
+            {
                 after.enabled = None;
             }
             if after.text_bytes() > OVERRIDE_METADATA_BYTES_MAX {

@@ -14,10 +14,10 @@ use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Phase, Proposal, ProposalError, ProposedChange,
     ProposedRules, PublishedVersion, Rules,
 };
-use crate::state::command::{Author, AuthorType, Command, LEVEL_4, ProposalEdit};
+use crate::state::command::{Author, AuthorType, Command, ProposalEdit};
 use crate::state::outcome::Outcome;
 use crate::state::rows::proposal as rows;
-use crate::state::{State, audit};
+use crate::state::{Feature, State, audit};
 
 /// Whether a change is allowed without an approved proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +106,7 @@ impl State {
         now_ms: i64,
         question: impl FnOnce(ApprovalContext<'_>) -> Answer,
     ) -> Answer {
-        let has_ids = self.level >= LEVEL_4;
+        let has_ids = Feature::ProposalChecks.is_enabled_at(self.level);
         self.query_directory(pending, |directory| {
             question(ApprovalContext {
                 directory,
@@ -137,7 +137,7 @@ impl State {
             now_ms: author.now_ms,
         };
         let mut configs = edit.proposed();
-        if self.level >= LEVEL_4 && edit.resource.is_none() {
+        if Feature::ProposalChecks.is_enabled_at(self.level) && edit.resource.is_none() {
             for one in &mut configs {
                 one.old_attributes = self.attributes_md5(pending, one);
             }
@@ -243,7 +243,9 @@ impl State {
             pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(texts))?;
         }
         self.store_proposal(pending, &mut proposal, was_open)?;
-        if let Some(due_ms) = due_ms.filter(|_| self.level >= LEVEL_4 && proposal.schedule.is_none()) {
+        if let Some(due_ms) = due_ms
+            .filter(|_| Feature::ProposalChecks.is_enabled_at(self.level) && proposal.schedule.is_none())
+        {
             proposal.configs = timed_configs;
             self.rebase_later_proposals(pending, &proposal, due_ms)?;
         }
@@ -273,11 +275,14 @@ impl State {
         proposal: &mut Proposal,
         was_open: bool,
     ) -> Result<(), ApplyError> {
-        let (key, is_level_4) = (rows::key(proposal.id), self.level >= LEVEL_4);
+        let (key, has_checks) = (
+            rows::key(proposal.id),
+            Feature::ProposalChecks.is_enabled_at(self.level),
+        );
         if proposal.phase == Phase::Open {
             return self.write_proposal(pending, proposal);
         }
-        if is_level_4 && was_open {
+        if has_checks && was_open {
             let texts = pending.read(rows::PROPOSAL_CONTENTS, key.clone())?;
             proposal.kept_bytes = texts.map_or(0, |texts| texts.len() as u64);
         }
@@ -285,8 +290,8 @@ impl State {
         if proposal.kept_bytes == 0 {
             pending.write(rows::PROPOSAL_CONTENTS, key, None)?;
         }
-        if let Some(surplus) = self.proposals.next_to_evict(proposal.id, is_level_4) {
-            if is_level_4 {
+        if let Some(surplus) = self.proposals.next_to_evict(proposal.id, has_checks) {
+            if has_checks {
                 pending.write(rows::PROPOSAL_CONTENTS, rows::key(surplus), None)?;
             }
             self.proposals.remove(surplus);
@@ -441,7 +446,10 @@ impl State {
         wanted: &ProposedRules,
     ) -> Result<Outcome, ApplyError> {
         let namespace = NamespaceId::new(&wanted.namespace_id);
-        let stored = wanted.rules.iter().map(|rule| rule.stored(self.level >= LEVEL_4));
+        let stored = wanted
+            .rules
+            .iter()
+            .map(|rule| rule.stored(Feature::AiProposals.is_enabled_at(self.level)));
         let stored: Vec<_> = stored.collect();
         let row = (!stored.is_empty()).then(|| rows::rules(&stored));
         pending.write(rows::RULES, namespace.as_str().as_bytes().to_vec(), row)?;

@@ -275,7 +275,7 @@ mod tests {
 
     use super::*;
     use crate::model::OperationId;
-    use crate::state::command::{ACCESS_LEVEL, Author, Command, Envelope, LEVEL_3};
+    use crate::state::command::{Author, Command, Envelope};
 
     fn all() -> Vec<Edit> {
         let (user, role, password) = ("ann", "readers", PasswordHash::stored("$2a$10$x"));
@@ -388,7 +388,7 @@ mod tests {
             let command = Command::Access(Box::new(edit));
             let bytes = command.encode_with_author(Some(&author), operation, 1);
             let envelope = Envelope::decode(&bytes).expect("an envelope");
-            assert_eq!(envelope.level, if is_new { LEVEL_3 } else { ACCESS_LEVEL });
+            assert_eq!(envelope.level, if is_new { 3 } else { 2 });
             assert_eq!(
                 (envelope.author.as_ref(), envelope.command),
                 (Some(&author), Ok(command))

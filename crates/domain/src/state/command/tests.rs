@@ -243,7 +243,7 @@ fn commands_round_trip() {
         let expected = Envelope {
             operation: Some(operation()),
             low_watermark: 69_000,
-            level: COMMAND_LEVEL,
+            level: 1,
             author: None,
             access_revision: None,
             command: Ok(command),
@@ -260,7 +260,7 @@ fn empty_string_differs_from_missing_since_level_3() {
         schema: Some(String::new()),
         ..missing.clone()
     };
-    for (publish, level) in [(missing, COMMAND_LEVEL), (empty, LEVEL_3)] {
+    for (publish, level) in [(missing, 1), (empty, 3)] {
         let command = Command::ConfigPut(Box::new(publish));
         let envelope = Envelope::decode(&command.encode(operation(), 0)).expect("an envelope");
         assert_eq!((envelope.level, envelope.command), (level, Ok(command)));
@@ -292,7 +292,7 @@ fn truncation_and_bit_flips_do_not_panic() {
             if let Ok(envelope) = Envelope::decode(&bytes.slice(..end)) {
                 assert_ne!(
                     (envelope.command, envelope.level),
-                    (Ok(command.clone()), COMMAND_LEVEL),
+                    (Ok(command.clone()), 1),
                     "{name} {end}"
                 );
             }
@@ -520,6 +520,6 @@ fn nacos_3_2_rules_are_unknown_in_old_log() {
         }
     };
     assert_eq!(at_level(None), Ok(()));
-    assert_eq!(at_level(Some(LEVEL_3)), Ok(()));
-    assert_eq!(at_level(Some(ACCESS_LEVEL)), Err(GrayError::RuleKind));
+    assert_eq!(at_level(Some(3)), Ok(()));
+    assert_eq!(at_level(Some(2)), Err(GrayError::RuleKind));
 }

@@ -18,7 +18,7 @@ use crate::proposal::{
     ProposedChange, PublishedVersion, Rules,
 };
 use crate::state::rows::{proposal as rows, resource};
-use crate::state::{Author, AuthorType, LEVEL_4, ProposalEdit};
+use crate::state::{Author, AuthorType, Feature, ProposalEdit};
 
 impl Reader {
     /// All proposals, oldest first.
@@ -56,7 +56,7 @@ impl Reader {
         ApprovalContext {
             directory,
             now_ms,
-            has_ids: self.feature_level() >= LEVEL_4,
+            has_ids: self.has(Feature::ProposalChecks),
         }
     }
 
@@ -164,10 +164,10 @@ impl Reader {
         one: &'a ProposedChange,
         timed: &'a [Proposal],
     ) -> impl Iterator<Item = (u64, &'a ProposedChange)> + use<'a> {
-        let is_level_4 = self.feature_level() >= LEVEL_4;
+        let has_checks = self.has(Feature::ProposalChecks);
         let before = timed
             .iter()
-            .filter(move |other| is_level_4 && other.is_before(proposal));
+            .filter(move |other| has_checks && other.is_before(proposal));
         let changes = before.flat_map(|other| other.configs.iter().map(move |change| (other.id, change)));
         changes.filter(move |(_, change)| one.builds_on(change))
     }

@@ -13,8 +13,8 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::namespace::NamespaceData;
 use crate::naming::{Metadata, MetadataPatch, OverridePatch};
 use crate::state::audit::describe;
-use crate::state::command::{LEVEL_3, NamingCommand};
-use crate::state::{ACCESS_LEVEL, Author, Command, Outcome};
+use crate::state::command::NamingCommand;
+use crate::state::{Author, Command, Outcome};
 
 /// Time, user, action and target of every row, newest first.
 fn rows(node: &Node) -> Vec<(i64, String, String, String)> {
@@ -45,7 +45,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     let (mut node, mut log) = Node::with_session();
     let _early = run(&mut node, &mut log, put("a", "1", 1));
     assert_eq!(rows(&node), [], "older versions write no such rows");
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(ACCESS_LEVEL));
+    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(2));
 
     let _put = run(&mut node, &mut log, put("a", "2", 2));
     let removal = Removal {
@@ -119,25 +119,25 @@ fn instance_audit_row_describes_change() {
         until_ms,
         ..OverridePatch::default()
     };
-    assert_eq!(target(LEVEL_3, enable(false, None)), " (taken out)");
-    assert_eq!(target(LEVEL_3, enable(true, None)), " (put back)");
-    let until = target(LEVEL_3, enable(false, Some(86_400_000)));
+    assert_eq!(target(3, enable(false, None)), " (taken out)");
+    assert_eq!(target(3, enable(true, None)), " (put back)");
+    let until = target(3, enable(false, Some(86_400_000)));
     assert_eq!(until, " (taken out until 1970-01-02 00:00:00 UTC)");
     let other = OverridePatch {
         weight: Some(0.5),
         metadata: MetadataPatch::Set(Metadata::default()),
         ..OverridePatch::default()
     };
-    assert_eq!(target(LEVEL_3, other), " (weight 0.5, metadata)");
+    assert_eq!(target(3, other), " (weight 0.5, metadata)");
     // Nodes of earlier versions write the same row.
-    assert_eq!(target(ACCESS_LEVEL, enable(false, None)), "");
+    assert_eq!(target(2, enable(false, None)), "");
 }
 
 /// Only the state knows the targets of these commands.
 #[test]
 fn rows_name_webhooks_and_synced_registry() {
     let (mut node, mut log) = Node::with_session();
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(LEVEL_3));
+    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let set = |value: &str| {
         Command::Naming(NamingCommand::SwitchPut {
             name: "webhook:3".into(),

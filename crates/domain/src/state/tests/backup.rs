@@ -6,8 +6,8 @@ use super::support::{Node, key, put};
 use super::{page, run};
 use crate::access::{ApiToken, Edit, PasswordHash, TokenHash};
 use crate::follow::{SyncEdit as FollowEdit, SyncTask};
+use crate::state::Command;
 use crate::state::backup::{BackupScope, has_secret};
-use crate::state::{ACCESS_LEVEL, Command, LEVEL_3};
 
 #[test]
 fn backups_include_token_secret_since_level_3() {
@@ -26,7 +26,7 @@ fn backups_include_token_secret_since_level_3() {
         let rows = backup.rows().expect("rows").map(|row| row.expect("a row"));
         rows.filter(|(_, key, _)| &key[..] == b"secret").count()
     };
-    for (level, expected) in [(ACCESS_LEVEL, 0), (LEVEL_3, 1)] {
+    for (level, expected) in [(2, 0), (3, 1)] {
         let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(level));
         let keep = Edit::KeepSecret("a secret".into());
         let _kept = run(&mut node, &mut log, Command::Access(Box::new(keep)));
@@ -62,8 +62,8 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
         },
     };
     for command in [
-        Command::RaiseFeatureLevel(ACCESS_LEVEL),
-        Command::RaiseFeatureLevel(LEVEL_3),
+        Command::RaiseFeatureLevel(2),
+        Command::RaiseFeatureLevel(3),
         Command::Follow(Box::new(FollowEdit::Begin(task))),
         Command::Access(Box::new(administrator)),
         Command::Access(Box::new(api_token)),

@@ -6,7 +6,7 @@ use super::support::{Log, Node, authorship, key, put};
 use super::{page, run};
 use crate::config::{Authorship, HistoryId, ImportedChange, Operation, Publish, Removal, VersionSelector};
 use crate::model::Attributes;
-use crate::state::{Command, InvalidCommand, LEVEL_3, Outcome};
+use crate::state::{Command, InvalidCommand, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -285,7 +285,7 @@ fn new_config_imports_history_from_another_registry() {
         run(&mut node, &mut log, import("three", 40 * DAY_MS)),
         Outcome::Refused(InvalidCommand::FeatureLevel)
     );
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(LEVEL_3));
+    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let _inserted = run(&mut node, &mut log, import("three", 40 * DAY_MS));
     let _updated = run(&mut node, &mut log, import("four", 41 * DAY_MS));
     let expected = [

@@ -4,7 +4,7 @@ use super::run;
 use super::support::{Log, Node, put};
 use crate::access::Edit;
 use crate::model::{Md5, NamespaceId};
-use crate::state::{Command, InvalidCommand, LEVEL_3, LEVEL_4, NamingCommand, Outcome};
+use crate::state::{Command, InvalidCommand, NamingCommand, Outcome};
 use crate::syntax::{Mode, Rules};
 
 const WARN: &str = r#"{"mode":"warn"}"#;
@@ -32,7 +32,7 @@ fn mode(node: &Node) -> Option<Mode> {
 
 #[test]
 fn document_write_requires_expected_md5() {
-    let (mut node, mut log) = at_level(LEVEL_4);
+    let (mut node, mut log) = at_level(4);
     for (value, expected, outcome, after) in [
         (WARN, "", Outcome::NamingDone, Some(Mode::Warn)),
         (REFUSE, "", Outcome::CasMismatch, Some(Mode::Warn)),
@@ -53,7 +53,7 @@ fn document_write_requires_expected_md5() {
 
 #[test]
 fn level_3_documents_are_unconditional_and_keep_rows() {
-    let (mut node, mut log) = at_level(LEVEL_3);
+    let (mut node, mut log) = at_level(3);
     let refused = run(&mut node, &mut log, write("syntax:dev", WARN, Some("")));
     assert_eq!(refused, Outcome::Refused(InvalidCommand::FeatureLevel));
     for (value, after) in [(WARN, Some(Mode::Warn)), ("", None)] {
@@ -71,7 +71,7 @@ fn level_3_documents_are_unconditional_and_keep_rows() {
 
 #[test]
 fn noop_publish_is_not_audited_since_level_4() {
-    for (level, expected) in [(LEVEL_3, [1, 2, 3, 4]), (LEVEL_4, [1, 1, 2, 3])] {
+    for (level, expected) in [(3, [1, 2, 3, 4]), (4, [1, 1, 2, 3])] {
         let (mut node, mut log) = at_level(level);
         let mut described = put("a", "1", 3);
         if let Command::ConfigPut(publish) = &mut described {

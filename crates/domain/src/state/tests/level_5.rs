@@ -5,7 +5,7 @@ use raft::EntryKind;
 use super::support::{Log, Node, key, put};
 use super::{page, run};
 use crate::access::{Edit, PasswordHash};
-use crate::state::{Command, LEVEL_4, LEVEL_5, Outcome};
+use crate::state::{Command, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -31,7 +31,7 @@ fn checked_put(log: &mut Log, revision: u64) -> raft::Entry {
 
 #[test]
 fn stale_access_revision_is_rejected() {
-    let (mut node, mut log) = at_level(LEVEL_5);
+    let (mut node, mut log) = at_level(5);
     let before = node.reader().access_revision();
     // Use one batch, so that the user change is not yet visible to readers.
     let entries = [log.command(create_user("ann")), checked_put(&mut log, before)];
@@ -51,14 +51,14 @@ fn stale_access_revision_is_rejected() {
 
 #[test]
 fn access_revision_is_not_stored_below_level_5() {
-    let (mut node, mut log) = at_level(LEVEL_4);
+    let (mut node, mut log) = at_level(4);
     let _created = run(&mut node, &mut log, create_user("ann"));
     assert_eq!(node.reader().access_revision(), 0);
 }
 
 #[test]
 fn retention_keeps_later_row_with_old_timestamp() {
-    let (mut node, mut log) = at_level(LEVEL_5);
+    let (mut node, mut log) = at_level(5);
     for (name, day) in [("expired", 10), ("recent", 400), ("wrong-clock", 5)] {
         let _published = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
     }

@@ -13,9 +13,7 @@ use crate::naming::{
     Registry, Replicated, ServiceMetadata, ServiceRejection, StampClock, StoredInstance, View,
 };
 use crate::state::reader::OverrideInfo;
-use crate::state::{
-    Applied, Command, Event, LEVEL_4, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome, ReadError,
-};
+use crate::state::{Applied, Command, Event, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome, ReadError};
 
 fn service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new("dev"), "g", name)
@@ -386,7 +384,7 @@ fn random_commands_match_model_and_registry() {
     for seed in 200..212 {
         let (mut node, mut log) = Node::with_session();
         let (mut model, mut random) = (Model::default(), Random(seed));
-        let raised = log.command(Command::RaiseFeatureLevel(LEVEL_4));
+        let raised = log.command(Command::RaiseFeatureLevel(4));
         node.state_mut().apply(&[raised]).map(drop).expect("applies");
         let mut following = registry();
         for round in 0..30 {

@@ -15,7 +15,7 @@ use crate::config::{Publish, Removal};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::review::ProposalView;
 use crate::proposal::{EXTERNAL_ROLES_TTL_MS, Edit, PROPOSAL_RETENTION_MS, ProposalError, ScheduledTime};
-use crate::state::{Author, Command, LEVEL_3, LEVEL_4, Outcome, ProposalEdit};
+use crate::state::{Author, Command, Outcome, ProposalEdit};
 
 struct Cluster(Node, Log);
 
@@ -118,18 +118,14 @@ fn emergency() -> Author {
 
 #[test]
 fn recreated_account_inherits_nothing() {
-    for (level, counts) in [(LEVEL_3, (1, 1)), (LEVEL_4, (2, 0))] {
+    for (level, counts) in [(3, (1, 1)), (4, (2, 0))] {
         let mut cluster = Cluster::at(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         cluster.recreate_user("ann");
         cluster.recreate_user("bob");
         assert_eq!(approvals_of(&cluster.0, id), counts);
         // The same applies to this proposal once the level is raised.
-        let _raised = run(
-            &mut cluster.0,
-            &mut cluster.1,
-            Command::RaiseFeatureLevel(LEVEL_4),
-        );
+        let _raised = run(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
         assert_eq!(approvals_of(&cluster.0, id), (2, 0));
         let reader = cluster.0.reader();
         assert!(
@@ -139,7 +135,7 @@ fn recreated_account_inherits_nothing() {
                 .is_opened_by("ann", reader.people(&reader.access(), 9))
         );
     }
-    let mut cluster = Cluster::at(LEVEL_4);
+    let mut cluster = Cluster::at(4);
     let id = cluster.approved_proposal("ann", publish("two"), Some(50));
     cluster.run_edit_ok("cat", Edit::Approve { id, revision: id });
     cluster.recreate_user("ann");
@@ -151,7 +147,7 @@ fn recreated_account_inherits_nothing() {
 
 #[test]
 fn level_3_proposal_has_no_new_fields_and_publishes_after_upgrade() {
-    let mut cluster = Cluster::at(LEVEL_3);
+    let mut cluster = Cluster::at(3);
     let id = cluster.approved_proposal("ann", publish("two"), Some(50));
     let row = serde_json::to_string(&cluster.proposal_view(id).proposal).expect("JSON");
     for field in [
@@ -164,18 +160,14 @@ fn level_3_proposal_has_no_new_fields_and_publishes_after_upgrade() {
     ] {
         assert!(!row.contains(field), "{field} in {row}");
     }
-    let _raised = run(
-        &mut cluster.0,
-        &mut cluster.1,
-        Command::RaiseFeatureLevel(LEVEL_4),
-    );
+    let _raised = run(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
     assert_eq!(cluster.publish_at(id, 50), Outcome::ProposalDone(id));
     assert_eq!(current_content(&cluster.0), "two");
 }
 
 #[test]
 fn ended_proposal_keeps_contents_until_dropped() {
-    for (level, kept) in [(LEVEL_3, 0), (LEVEL_4, 1)] {
+    for (level, kept) in [(3, 0), (4, 1)] {
         let mut cluster = Cluster::at(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         cluster.run_edit_ok("ann", publish_edit(id, false));
@@ -187,7 +179,7 @@ fn ended_proposal_keeps_contents_until_dropped() {
                 .expect("reads")
         };
         assert_eq!(review(&cluster).len(), kept);
-        if level == LEVEL_4 {
+        if level == 4 {
             let one = review(&cluster).remove(0);
             assert_eq!(
                 (one.base.as_deref(), one.content.as_deref()),
@@ -214,7 +206,7 @@ fn ended_proposal_keeps_contents_until_dropped() {
 
 #[test]
 fn attributes_are_protected_like_content() {
-    for (level, is_guarded) in [(LEVEL_3, false), (LEVEL_4, true)] {
+    for (level, is_guarded) in [(3, false), (4, true)] {
         let mut cluster = Cluster::at(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         let described = Publish {
@@ -239,7 +231,7 @@ fn attributes_are_protected_like_content() {
 
 #[test]
 fn author_is_limited_to_50_open_proposals() {
-    for (level, is_limited) in [(LEVEL_3, false), (LEVEL_4, true)] {
+    for (level, is_limited) in [(3, false), (4, true)] {
         let Cluster(mut node, mut log) = Cluster::at(level);
         let ids: Vec<_> = (0..50)
             .map(|_| open_proposal(&mut node, &mut log, "ann", "two"))
@@ -256,14 +248,14 @@ fn author_is_limited_to_50_open_proposals() {
             revision: ids[0],
         };
         let closed = edit(&mut node, &mut log, &Author::default(), close, Vec::new());
-        assert_eq!(closed == Outcome::ProposalDone(ids[0]), level == LEVEL_4);
+        assert_eq!(closed == Outcome::ProposalDone(ids[0]), level == 4);
         open_proposal(&mut node, &mut log, "ann", "two");
     }
 }
 
 #[test]
 fn scheduled_changes_chain_regardless_of_creation_order() {
-    let mut cluster = Cluster::at(LEVEL_4);
+    let mut cluster = Cluster::at(4);
     let described = Publish {
         description: Some("sale".to_owned()),
         ..publish("at 20")
@@ -285,7 +277,7 @@ fn scheduled_changes_chain_regardless_of_creation_order() {
 
 #[test]
 fn later_schedule_does_not_publish_withdrawn_content() {
-    let mut cluster = Cluster::at(LEVEL_4);
+    let mut cluster = Cluster::at(4);
     let older = cluster.approved_proposal("ann", publish("older"), Some(30));
     let first = cluster.approved_proposal("ann", publish("one, two"), Some(10));
     let second = cluster.approved_proposal("ann", publish("one, two, three"), Some(20));
@@ -319,7 +311,7 @@ fn external_roles_expire_after_30_days_or_on_departure() {
         account: account.clone(),
         login_ms,
     };
-    let (mut cluster, at_ms) = (Cluster::at(LEVEL_4), EXTERNAL_ROLES_TTL_MS + 100);
+    let (mut cluster, at_ms) = (Cluster::at(4), EXTERNAL_ROLES_TTL_MS + 100);
     cluster.access(AccessEdit::Begin {
         user: "nacos".into(),
         password: PasswordHash::stored("$2a$10$first"),
@@ -367,13 +359,9 @@ fn rule_applies_to_named_prompts_at_level_4() {
     let mut named = rules(1);
     named.rules.push(named.rules[0].clone());
     named.rules[1].group_name = "prompt".to_owned();
-    let mut cluster = Cluster::at(LEVEL_3);
+    let mut cluster = Cluster::at(3);
     cluster.run_edit_ok("ann", Edit::SetRules(named.clone()));
-    let _raised = run(
-        &mut cluster.0,
-        &mut cluster.1,
-        Command::RaiseFeatureLevel(LEVEL_4),
-    );
+    let _raised = run(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
     let put = |cluster: &mut Cluster, author: Author, expected| {
         run_as(
             &mut cluster.0,
@@ -479,7 +467,7 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
 
 #[test]
 fn cleanup_closes_outdated_and_drops_ended_contents_after_30_days() {
-    let mut cluster = Cluster::at(LEVEL_4);
+    let mut cluster = Cluster::at(4);
     let [published, outdated] =
         ["two", "three"].map(|text| cluster.approved_proposal("ann", publish(text), None));
     cluster.run_edit_ok("ann", publish_edit(published, false));

@@ -24,13 +24,13 @@ use crate::config::ConfigId;
 use crate::model::ConfigKey;
 use crate::proposal::{Phase, Proposal};
 use crate::state::command::Envelope;
-use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, LEVEL_3, LEVEL_4, Outcome};
+use crate::state::{Command, Outcome};
 
 /// Number of kinds of commands up to a feature level.
 fn command_kind_count(level: u32) -> usize {
     match level {
-        COMMAND_LEVEL => 19,
-        ACCESS_LEVEL => 22,
+        1 => 19,
+        2 => 22,
         _ => 26,
     }
 }
@@ -58,7 +58,7 @@ fn replaying_released_log_reproduces_tables() {
         levels.insert(all.level);
     }
     assert!(
-        levels.is_superset(&(COMMAND_LEVEL..=LEVEL_4).collect()),
+        levels.is_superset(&(1..=4).collect()),
         "there are only archives of the levels {levels:?}"
     );
 }
@@ -166,9 +166,9 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
             Command::ConfigPut(publish) => Some(publish.key.clone()),
             _ => None,
         };
-        let entry = if level >= LEVEL_3 && number > RAISED_AT && number % 5 < 2 {
+        let entry = if level >= 3 && number > RAISED_AT && number % 5 < 2 {
             level_3::entry(&mut workload.random, &node, &mut log)
-        } else if level >= ACCESS_LEVEL && number % 2 == 1 {
+        } else if level >= 2 && number % 2 == 1 {
             level_2::entry(&mut workload.random, &mut log, command)
         } else {
             log.command(command)
@@ -178,7 +178,7 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
             ids.push((key, id));
         }
     }
-    if level >= LEVEL_3 {
+    if level >= 3 {
         let proposals = node.reader().proposals().expect("reads");
         let is_approved =
             |proposal: &Proposal| proposal.phase == Phase::Published && !proposal.approvals.is_empty();

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 use crate::config::{Authorship, Publish};
 use crate::model::{ConfigKey, NamespaceId, OperationId};
-use crate::state::{COMMAND_LEVEL, Command, ENVELOPE_VERSION, Outcome, Reader, State};
+use crate::state::{Command, ENVELOPE_VERSION, Outcome, Reader, State};
 
 /// Returns a membership with these IDs. The incarnation of each member is ten times its ID.
 pub(super) fn members(ids: &[u64]) -> Configuration {
@@ -140,7 +140,7 @@ impl Log {
         self.session.counter += 1;
         let bytes = put("raw", "raw", 1).encode(self.session, self.low_watermark);
         let mut envelope = wire::Envelope::decode(bytes.slice(1..)).expect("an envelope");
-        assert_eq!(envelope.level, COMMAND_LEVEL);
+        assert_eq!(envelope.level, 1);
         change(&mut envelope);
         let mut payload = BytesMut::new();
         payload.put_u8(ENVELOPE_VERSION);

@@ -1,0 +1,81 @@
+//! The features that depend on the feature level of the cluster.
+//!
+//! The level is raised once every member supports the next one, so no node has to apply a command that it does not
+//! know. A feature covers commands, fields, rows and decisions alike; its level never changes after a release.
+
+use std::fmt::Write as _;
+
+macro_rules! features {
+    ($($name:ident = $level:literal, $description:literal;)*) => {
+        /// Behaviour that all members of a cluster must support before it is used.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Feature {
+            $(#[doc = $description] $name,)*
+        }
+
+        impl Feature {
+            const DESCRIPTIONS: &[(Feature, &str)] = &[$((Feature::$name, $description),)*];
+
+            /// The feature level that enables this feature.
+            pub const fn level(self) -> u32 {
+                match self {
+                    $(Feature::$name => $level,)*
+                }
+            }
+        }
+    };
+}
+
+features! {
+    Core = 1, "Configs, namespaces and the service registry";
+    AccessControl = 2, "Users, roles, permissions and API tokens";
+    AuditLog = 2, "The audit log, and authors of commands";
+    Locks = 2, "Distributed locks";
+    LabelGrayReleases = 2, "Gray releases by label";
+    TimedMaintenance = 2, "Taking instances offline for a limited time";
+    Proposals = 3, "Approval rules and proposals";
+    ConfigBatches = 3, "Atomic releases of several configs";
+    Webhooks = 3, "Webhooks";
+    SyntaxCheck = 3, "The syntax check";
+    Sync = 3, "Live migration and read-only replicas";
+    PromptsAndSkills = 3, "Prompts and skills";
+    ExternalAccounts = 3, "SSO and LDAP accounts, and locked users";
+    SecretRotation = 3, "Rotation of token secrets; logins that stay valid after a restore";
+    FullAttributes = 3, "Empty attributes, and all attributes in gray versions and the history";
+    LabelTerms = 3, "Gray releases of type `tagv2`";
+    ImportedHistory = 3, "The history of imported configs";
+    AuditReasons = 3, "Reasons, MD5s and the type of the author in the audit log";
+    ReleaseIds = 4, "Release IDs, and `undo` by ID";
+    ProposalChecks = 4, "Additional checks and limits for proposals; several scheduled changes to one config";
+    AiProposals = 4, "Dry runs and proposals in the AI registry";
+    AccountStatus = 4, "Checks whether the external account of an approver still exists";
+    AuditSubjects = 4, "Details of changed objects in the audit log; no row for a publish that changes nothing";
+    CompareAndSet = 4, "Concurrent changes to webhooks, syntax rules and quotas do not overwrite each other";
+    NamespaceSettings = 4, "Namespace colours and environment-specific keys";
+    WebhookLanguages = 4, "Webhooks in Chinese, and notifications about untrusted proxies";
+    ClientLimits = 4, "Rate limits for clients";
+    SyncOptions = 4, "Sync with `--decrypt`, or with several or changed addresses";
+    ImportedServiceSettings = 4, "Imported settings of a service are kept until its first instance registers";
+    InstanceRelease = 4, "An instance that is brought online follows its application again";
+    AccessRevisions = 5, "No write succeeds with a revoked permission, even on a stale node";
+    OrderedRetention = 5, "History expires in write order, regardless of wrong clocks";
+    SyncBase = 5, "The sync base of migrations";
+    LocalAdministrators = 5, "Additional local administrators";
+}
+
+impl Feature {
+    /// Returns whether a cluster at this feature level has the feature.
+    pub const fn is_enabled_at(self, level: u32) -> bool {
+        level >= self.level()
+    }
+
+    /// The table of features for the manual.
+    pub fn markdown() -> String {
+        let mut table = "| Level | Since version | Feature |\n|---|---|---|\n".to_owned();
+        for (feature, description) in Feature::DESCRIPTIONS {
+            let level = feature.level();
+            writeln!(table, "| {level} | 0.{level} | {description} |").expect("a string can be written");
+        }
+        table
+    }
+}
