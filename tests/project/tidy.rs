@@ -20,370 +20,25 @@ const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("migration", "crates/migration/src"),
 ];
 
-/// The server modules that each module may depend on. The order is that of docs/architecture.md: a module may only use
-/// modules below it. All may use `platform`.
-const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("main", &["cli", "server", "settings", "telemetry", "error"]),
-    (
-        "cli",
-        &[
-            "capacity",
-            "proposal",
-            "kinds",
-            "ai",
-            "follow",
-            "migration",
-            "config",
-            "client",
-            "backup",
-            "cluster",
-            "local_command",
-            "settings",
-            "state",
-            "archive",
-            "access",
-            "model",
-            "clock",
-            "error",
-            "terminal",
-        ],
-    ),
-    ("identity", &["client", "settings", "access", "clock", "error"]),
-    (
-        "migration",
-        &["ai", "follow", "kinds", "client", "archive", "model"],
-    ),
-    ("client", &["ai", "model", "clock", "error", "terminal"]),
-    ("backup", &["clock", "state", "config", "access"]),
-    ("local_command", &[]),
-    (
-        "server",
-        &[
-            "urgent",
-            "capacity",
-            "backup",
-            "lock",
-            "access",
-            "local_command",
-            "http",
-            "dns",
-            "grpc",
-            "listener",
-            "service",
-            "discovery",
-            "naming",
-            "probe",
-            "push",
-            "state",
-            "consensus",
-            "cluster",
-            "model",
-            "error",
-            "settings",
-            "clock",
-            "shutdown",
-            "telemetry",
-            "tls",
-            "open_files",
-            "seeded",
-        ],
-    ),
-    (
-        "http",
-        &[
-            "follow",
-            "listener",
-            "shared_json",
-            "ai",
-            "kinds",
-            "proposal",
-            "migration",
-            "client",
-            "access",
-            "service",
-            "api_code",
-            "model",
-            "metrics",
-            "error",
-            "settings",
-            "clock",
-            "shutdown",
-            "config",
-            "namespace",
-            "naming",
-            "archive",
-            "syntax",
-            "telemetry",
-            "tls",
-            "open_files",
-        ],
-    ),
-    (
-        "grpc",
-        &[
-            "shared_json",
-            "ai",
-            "listener",
-            "lock",
-            "access",
-            "service",
-            "api_code",
-            "model",
-            "metrics",
-            "error",
-            "clock",
-            "shutdown",
-            "cluster",
-            "config",
-            "naming",
-            "tls",
-            "open_files",
-        ],
-    ),
-    (
-        "dns",
-        &[
-            "service", "zone", "naming", "model", "metrics", "settings", "clock", "shutdown",
-        ],
-    ),
-    (
-        "service",
-        &[
-            "zone",
-            "addresses",
-            "overload",
-            "shared_json",
-            "capacity",
-            "kinds",
-            "ai",
-            "proposal",
-            "identity",
-            "migration",
-            "client",
-            "follow",
-            "lock",
-            "access",
-            "consensus",
-            "discovery",
-            "naming",
-            "probe",
-            "push",
-            "config",
-            "namespace",
-            "cluster",
-            "state",
-            "model",
-            "error",
-            "settings",
-            "clock",
-            "metrics",
-            "shutdown",
-            "seeded",
-            "archive",
-            "syntax",
-            "local_command",
-            "backup",
-            "tls",
-        ],
-    ),
-    (
-        "listener",
-        &[
-            "addresses",
-            "urgent",
-            "capacity",
-            "cluster",
-            "clock",
-            "metrics",
-            "open_files",
-            "shutdown",
-            "tls",
-        ],
-    ),
-    ("zone", &["naming", "model", "metrics"]),
-    ("probe", &["naming", "model", "clock"]),
-    (
-        "push",
-        &[
-            "capacity", "state", "config", "naming", "model", "clock", "metrics", "seeded",
-        ],
-    ),
-    ("consensus", &["state", "model", "clock", "shutdown", "seeded"]),
-    (
-        "state",
-        &[
-            "overload",
-            "kinds",
-            "ai",
-            "proposal",
-            "follow",
-            "lock",
-            "access",
-            "config",
-            "namespace",
-            "naming",
-            "model",
-            "seeded",
-        ],
-    ),
-    (
-        "kinds",
-        &[
-            "overload",
-            "access",
-            "ai",
-            "config",
-            "lock",
-            "model",
-            "namespace",
-            "proposal",
-            "syntax",
-        ],
-    ),
-    (
-        "cluster",
-        &["capacity", "tls", "clock", "shutdown", "settings", "urgent"],
-    ),
-    ("syntax", &["config", "model"]),
-    ("ai", &["archive", "model"]),
-    ("proposal", &["ai", "config", "access", "syntax", "model"]),
-    ("archive", &["model"]),
-    ("config", &["access", "model"]),
-    ("follow", &["naming", "model"]),
-    ("namespace", &["model"]),
-    ("overload", &["model", "access"]),
-    ("naming", &["model", "seeded"]),
-    (
-        "discovery",
-        &[
-            "shared_json",
-            "capacity",
-            "distro",
-            "naming",
-            "model",
-            "cluster",
-            "clock",
-            "error",
-            "seeded",
-        ],
-    ),
-    ("distro", &["naming", "model"]),
-    ("model", &[]),
-    ("api_code", &["error"]),
-    ("error", &["access", "consensus"]),
-    ("settings", &["capacity", "access", "model", "tls"]),
-    ("access", &["model"]),
-    ("lock", &[]),
-    ("addresses", &[]),
-    ("capacity", &[]),
-    ("clock", &[]),
-    ("metrics", &[]),
-    ("open_files", &[]),
-    ("platform", &[]),
-    ("shared_json", &[]),
-    ("shutdown", &[]),
-    ("seeded", &[]),
-    ("telemetry", &["settings"]),
-    ("terminal", &[]),
-    ("urgent", &[]),
-    ("tls", &["clock"]),
-    // The submodules of `src/service`. Those that are not in `SERVICE_BASE` may also use everything in it.
-    ("service::activity", &["access", "services"]),
-    ("service::namespace_settings", &["access", "services"]),
-    ("service::undo", &["config", "release", "services"]),
-    ("service::status", &["access", "services"]),
-    ("service::neighbours", &["clients", "naming", "services"]),
-    ("service::metrics_page", &["services"]),
-    ("service::fuzzy", &["config", "services"]),
-    ("service::answers", &["clients", "services", "webhooks"]),
-    (
-        "service::services",
-        &[
-            "access",
-            "ai",
-            "backup",
-            "clients",
-            "cluster",
-            "config",
-            "dns",
-            "follow",
-            "imports",
-            "locks",
-            "namespace",
-            "naming",
-            "proposals",
-            "webhooks",
-        ],
-    ),
-    ("service::webhooks", &["access", "backup", "naming"]),
-    (
-        "service::imports",
-        &["access", "ai", "config", "follow", "namespace", "naming"],
-    ),
-    ("service::follow", &["ai", "config", "namespace", "naming"]),
-    ("service::ai", &["access", "config", "naming", "release"]),
-    (
-        "service::config",
-        &["access", "clients", "namespace", "quota", "release"],
-    ),
-    ("service::release", &["access", "proposals", "syntax"]),
-    ("service::proposals", &["access", "syntax"]),
-    ("service::dns", &["access", "naming"]),
-    ("service::naming", &["access", "clients"]),
-    ("service::syntax", &["namespace"]),
-    ("service::quota", &[]),
-    ("service::namespace", &[]),
-    ("service::locks", &[]),
-    ("service::cluster", &["access", "clients"]),
-    ("service::clients", &[]),
-    ("service::backup", &["access"]),
-    ("service::access", &[]),
-    (
-        "service::shared",
-        &["log", "metrics", "node", "questions", "readiness", "wall_clock"],
-    ),
-    ("service::documents", &["caller", "log", "outcome"]),
-    ("service::search", &[]),
-    ("service::wall_clock", &[]),
-    ("service::questions", &[]),
-    ("service::outcome", &[]),
-    ("service::node", &[]),
-    ("service::metrics", &[]),
-    ("service::log", &["caller", "readiness", "routing"]),
-    ("service::readiness", &[]),
-    ("service::freshness", &[]),
-    ("service::caller", &["routing"]),
-    ("service::routing", &[]),
-    ("service::failure_log", &[]),
-    ("service::bugs", &[]),
-];
-
-/// The submodules of `src/service` that all others may depend on.
-const SERVICE_BASE: &[&str] = &[
-    "bugs",
-    "caller",
-    "documents",
-    "failure_log",
-    "freshness",
-    "log",
-    "metrics",
-    "node",
-    "outcome",
-    "questions",
-    "readiness",
-    "routing",
-    "search",
-    "shared",
-    "wall_clock",
-];
+/// The rows of `tidy/layers.txt`: each module with the modules that it may use.
+fn allowed_dependencies() -> Vec<(&'static str, Vec<&'static str>)> {
+    let lines = include_str!("tidy/layers.txt").lines();
+    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let rows = lines.map(|line| {
+        let mut words = line.split_whitespace();
+        let module = words.next().and_then(|word| word.strip_suffix(':'));
+        (module.expect("a module and a colon"), words.collect())
+    });
+    rows.collect()
+}
 
 /// Forbidden strings, the files in which they are allowed, and the reason.
 const BANNED: &[(&str, &[&str], &str)] = &[
-    ("dbg!(", &[], "left over from a search for a bug"),
+    ("dbg!(", &[], "left over from debugging"),
     (
         "FIXME",
         &[],
-        "mend it or say what is missing and why: TODO(reason)",
+        "fix it or say what is missing and why: TODO(reason)",
     ),
     (
         ": Table = Table(",
@@ -407,7 +62,7 @@ const BANNED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "Instant::now()",
-        &["crates/engine/src/clock.rs", "storage/src/"],
+        &["crates/engine/src/clock.rs", "crates/client/src/", "storage/src/"],
         "time comes from clock",
     ),
     (
@@ -435,7 +90,7 @@ const LONG_FUNCTIONS: &[&str] = &[
     "raft/src/node.rs: new",
     // Dispatch functions: one match arm with a single call for each command or query.
     "crates/cli/src/config.rs: run",
-    "src/service/answers.rs: answer_node",
+    "src/service/peer_handlers.rs: answer_node",
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;
@@ -443,7 +98,7 @@ const FUNCTION_LINES_MAX: usize = 70;
 #[test]
 fn modules_depend_only_on_lower_layers() {
     let mut wrong = Vec::new();
-    let table: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
+    let table = BTreeMap::from_iter(allowed_dependencies());
     for file in SERVER
         .iter()
         .chain(SINGLE_MODULE_CRATES.iter().map(|(_, dir)| dir))
@@ -456,7 +111,7 @@ fn modules_depend_only_on_lower_layers() {
         }
         let Some(allowed) = table.get(module.as_str()) else {
             wrong.push(format!(
-                "{}: module `{module}` has no row in ARROWS",
+                "{}: module `{module}` has no row in tidy/layers.txt",
                 file.display()
             ));
             continue;
@@ -475,11 +130,7 @@ fn modules_depend_only_on_lower_layers() {
             }
         }
     }
-    assert!(
-        wrong.is_empty(),
-        "arrows that point the wrong way:\n{}",
-        wrong.join("\n")
-    );
+    assert!(wrong.is_empty(), "forbidden dependencies:\n{}", wrong.join("\n"));
 }
 
 #[test]

@@ -147,7 +147,7 @@ impl Client {
         self.grpc_failure = connection
             .as_ref()
             .err()
-            .map(|error| (Instant::now(), error.clone()));
+            .map(|error| (tokio::time::Instant::now(), error.clone()));
         connection
     }
 }

@@ -8,7 +8,7 @@ use super::configs::{modern, old};
 use super::{Client, ClientError, Key, Result};
 
 /// The clients that listen to a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Listeners {
     /// MD5 of the latest stable version; empty if there is none.
@@ -24,7 +24,7 @@ pub struct Listeners {
 }
 
 /// A client that listens to a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Listener {
     /// Whether the client has the latest version.

@@ -3,13 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ALLOWED_DEPENDENCIES, SERVICE_BASE, is_test, production_lines, rust_files};
+use super::{allowed_dependencies, is_test, production_lines, rust_files};
 
 /// Maximum number of files in an import cycle. Such files can only be understood together.
 const HTTP_CYCLE_MAX: usize = 4;
 /// Maximum number of files in an import cycle in `src/service`, where a submodule and the files that implement its
 /// methods import each other.
 const SERVICE_CYCLE_MAX: usize = 10;
+
+/// The submodules of `src/service` that all others may use, in addition to `base`.
+const SERVICE_BASE: &[&str] = &["metrics", "peer_queries", "search"];
 
 /// Source code by module name.
 type Code = BTreeMap<String, String>;
@@ -28,34 +31,36 @@ fn service_has_no_large_import_cycle() {
 
 #[test]
 fn service_submodules_depend_only_on_lower_layers() {
-    let rows = ALLOWED_DEPENDENCIES.iter();
+    let rows = allowed_dependencies().into_iter();
     let rows: Vec<_> = rows
-        .filter_map(|(name, uses)| Some((name.strip_prefix("service::")?, *uses)))
+        .filter_map(|(name, uses)| Some((name.strip_prefix("service::")?, uses)))
         .collect();
     let position = |topic: &str| rows.iter().position(|(name, _)| *name == topic);
-    let topic_of = |module: &str| module.split("::").nth(2).map(str::to_owned);
+    // The files of `base` and `namespace` have rows of their own.
+    let topic_of = |module: &str| {
+        let path: Vec<_> = module.split("::").skip(2).take(2).collect();
+        let file = Some(path.join("::")).filter(|file| position(file).is_some());
+        file.or(path.first().map(|name| (*name).to_owned()))
+    };
+    let is_shared = |topic: &str| topic.starts_with("base") || SERVICE_BASE.contains(&topic);
     let mut wrong = Vec::new();
     for (module, imported) in imports_below("src/service") {
         let Some(topic) = topic_of(&module) else { continue };
         let Some(row) = position(&topic) else {
-            wrong.push(format!("`service::{topic}` has no row in ARROWS"));
+            wrong.push(format!("`service::{topic}` has no row in tidy/layers.txt"));
             continue;
         };
         for other in imported {
-            // `mod.rs` exposes `Services` to the adapters, and is layered above all submodules.
+            // `service.rs` exposes `Services` to the adapters, and is layered above all submodules.
             let used = topic_of(&other).unwrap_or_default();
-            let is_base = SERVICE_BASE.contains(&&*used) && !SERVICE_BASE.contains(&&*topic);
+            let is_base = is_shared(&used) && !is_shared(&topic);
             let is_allowed = (is_base || rows[row].1.contains(&&*used)) && position(&used) > Some(row);
             if used != topic && !is_allowed {
                 wrong.push(format!("`{module}` may not use `{other}`"));
             }
         }
     }
-    assert!(
-        wrong.is_empty(),
-        "arrows that point the wrong way:\n{}",
-        wrong.join("\n")
-    );
+    assert!(wrong.is_empty(), "forbidden dependencies:\n{}", wrong.join("\n"));
 }
 
 /// Builds the import graph of a directory. A file imports another one if a path in it, in `use` or elsewhere, starts
