@@ -329,14 +329,14 @@ fn release_is_promoted_and_machine_taken_offline() {
     }
     // Another machine whose address has the same prefix.
     run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
-    assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("took 1 instance offline"));
+    assert!(run(folder, &["machine", "offline", "10.0.0.1"]).contains("took 1 instance offline"));
     assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("offline"));
-    let told = refused(folder, &["machine", "take-out", "10.0.0.2"]);
+    let told = refused(folder, &["machine", "offline", "10.0.0.2"]);
     assert!(told.contains("shop has no other available instance"), "{told}");
-    run(folder, &["machine", "put-back", "10.0.0.1"]);
-    let told = run(folder, &["machine", "take-out", "10.0.0.1", "--for", "30m"]);
+    run(folder, &["machine", "online", "10.0.0.1"]);
+    let told = run(folder, &["machine", "offline", "10.0.0.1", "--for", "30m"]);
     assert!(told.contains("offline for 30 minutes"), "{told}");
-    run(folder, &["machine", "put-back", "10.0.0.1"]);
+    run(folder, &["machine", "online", "10.0.0.1"]);
     let there = run(folder, &["service", "get", "shop"]);
     assert_eq!(there.matches("healthy").count(), 2, "{there}");
     assert_eq!(there.matches("zone").count(), 2, "{there}");

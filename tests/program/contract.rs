@@ -53,6 +53,22 @@ const NEW_JSON: &[&str] = &[
     "config history a.yaml $VERSION",
 ];
 
+/// Commands that were renamed after version 0.4, with the names under which their cases are recorded.
+const RENAMED: &[(&str, &str)] = &[
+    ("config compare", "config stages"),
+    ("machine offline", "machine take-out"),
+    ("machine online", "machine put-back"),
+    ("recover unquarantine", "recover put-back"),
+];
+
+/// Commands that version 0.4 does not have.
+const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
+
+fn released_name(command: &str) -> &str {
+    let renamed = RENAMED.iter().find(|(name, _)| *name == command);
+    renamed.map_or(command, |(_, old)| old)
+}
+
 /// Commands that print no data.
 const WITHOUT_JSON: &[&str] = &["completions", "man"];
 
@@ -80,6 +96,7 @@ fn observe(program: &Path) -> String {
     });
     let mut observed = plain + &json;
     for (command, help) in help_of_all_commands(program) {
+        let command = released_name(&command);
         for (flag, default) in observe::defaults(&help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
@@ -131,8 +148,11 @@ fn every_command_has_case_and_accepts_json() {
         }
         let has_case = CASES
             .lines()
-            .any(|case| format!("{case} ").starts_with(&format!("{command} ")));
-        assert!(has_case, "add `{command}` to contract/cases.txt");
+            .any(|case| format!("{case} ").starts_with(&format!("{} ", released_name(&command))));
+        assert!(
+            has_case || NEW_COMMANDS.contains(&&*command),
+            "add `{command}` to contract/cases.txt"
+        );
         assert!(
             help.contains("--json") || WITHOUT_JSON.contains(&&*command),
             "{command} lacks --json"

@@ -105,8 +105,11 @@ fn logged_console_url_is_browsable() {
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
             .collect();
-        let told = Node::start(&settings).wait_for_log(" and enter the code ");
-        assert!(told.contains(&format!("Open {scheme}://127.0.0.1:")), "{told}");
+        let mut node = Node::start(&settings);
+        let address = node.wait_for_log(" console:    ");
+        assert!(address.contains(&format!(" {scheme}://127.0.0.1:")), "{address}");
+        node.wait_for_log(" setup code: ");
+        node.wait_for_log(" logins:     required for the console, not required for applications");
     }
 }
 

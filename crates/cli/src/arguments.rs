@@ -12,6 +12,7 @@ pub(crate) mod limit;
 pub(crate) mod naming;
 pub(crate) mod route;
 pub(crate) mod server;
+pub(crate) mod summary;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -142,6 +143,12 @@ pub(crate) enum Command {
     },
     /// Print the manual page.
     Man,
+    /// Print the version.
+    Version {
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
 }
 
 /// A command that works through a data directory.
@@ -275,7 +282,13 @@ where
     A: Into<OsString> + Clone,
 {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    let parse = |grammar: clap::Command| {
+    let wants_summary = arguments.iter().any(|argument| argument == "-h");
+    let parse = |mut grammar: clap::Command| {
+        // This only affects the help of the program itself, not that of a command.
+        if wants_summary {
+            let help = summary::short_help(&grammar);
+            grammar = grammar.override_help(help);
+        }
         grammar
             .try_get_matches_from(&arguments)
             .map_err(Refusal::CommandLine)
@@ -370,7 +383,7 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
 
 /// The commands, and one flag for each setting. Commands accept all settings, but their help only shows the relevant ones.
 pub(crate) fn grammar() -> clap::Command {
-    let server = Arguments::command().args(SETTINGS.iter().map(flag));
+    let server = with_synonyms(Arguments::command()).args(SETTINGS.iter().map(flag));
     let names = server
         .get_subcommands()
         .map(|command| command.get_name().to_owned());
@@ -388,6 +401,25 @@ pub(crate) fn grammar() -> clap::Command {
                 .after_help("This command also accepts the server settings as flags; see `rnacos --help`.")
         })
     })
+}
+
+/// Command names that are interchangeable.
+const SYNONYMS: [&[&str]; 3] = [&["ls", "list"], &["rm", "remove", "delete"], &["add", "create"]];
+
+/// Adds the synonyms of each command's name as hidden aliases.
+fn with_synonyms(command: clap::Command) -> clap::Command {
+    let synonyms = SYNONYMS
+        .into_iter()
+        .find(|names| names.contains(&command.get_name()));
+    let is_new =
+        |name: &&str| *name != command.get_name() && !command.get_all_aliases().any(|alias| alias == *name);
+    let aliases: Vec<_> = synonyms
+        .unwrap_or_default()
+        .iter()
+        .copied()
+        .filter(is_new)
+        .collect();
+    command.aliases(aliases).mut_subcommands(with_synonyms)
 }
 
 /// The same without the settings that a command hides. With all of them, a script for completion has several megabytes.

@@ -129,7 +129,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             namespace,
             server,
         } => search(read(server).await?, part, &text(namespace)).await,
-        ConfigCommand::Stages {
+        ConfigCommand::Compare {
             namespaces,
             name,
             all,
@@ -141,6 +141,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             existence,
             server,
         } => history(read(server).await?, name, *version, existence.must_exist).await,
+        ConfigCommand::Listeners { name, server } => delivery::list(read(server).await?, name).await,
         ConfigCommand::Rollback {
             name,
             version,
@@ -148,9 +149,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             route,
             server,
         } => {
-            let message = message
-                .clone()
-                .unwrap_or_else(|| format!("back to version {version}"));
+            let message = message.clone().unwrap_or_else(|| match version {
+                Some(version) => format!("roll back to version {version}"),
+                None => "roll back to the previous version".to_owned(),
+            });
             rollback(
                 open(server).await?,
                 name,

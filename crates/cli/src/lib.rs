@@ -43,6 +43,7 @@ mod webhook;
 use std::path::Path;
 use std::process::ExitCode;
 
+pub use self::arguments::summary::commands_markdown;
 use self::arguments::{Action, Command, Refusal};
 use self::context::Context;
 pub use self::dev::{Dev, ShutdownTriggers};
@@ -168,7 +169,11 @@ fn select(command: &mut Command, settings: &mut Settings, selection: &Selection)
         }
         Command::Backup(backup) if backup.query.is_some() => {}
         // `health` selects its server for each attempt.
-        Command::Cluster(_) | Command::Health(_) | Command::Completions { .. } | Command::Man => {}
+        Command::Cluster(_)
+        | Command::Health(_)
+        | Command::Completions { .. }
+        | Command::Man
+        | Command::Version { .. } => {}
         _ => selection.select_server(settings)?,
     }
     Ok(())
@@ -202,6 +207,7 @@ async fn execute(command: Command, settings: &Settings, selection: &Selection) -
         Command::Completions { shell } => Ok(manual::completions(shell)),
         Command::Dev(_) => unreachable!("`dev` is handled as a separate action"),
         Command::Man => manual::page(),
+        Command::Version { json } => Ok(manual::version(json)),
     }
 }
 

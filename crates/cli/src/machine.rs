@@ -22,7 +22,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 .with_note(note)
                 .not_done_if(found.is_empty()))
         }
-        MachineCommand::TakeOut {
+        MachineCommand::Offline {
             address,
             time,
             yes,
@@ -40,7 +40,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             }
             set(context, address, found, false, *time).await
         }
-        MachineCommand::PutBack { address, server } => {
+        MachineCommand::Online { address, server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write(&format!("bring {address} online"))?;
             let found = context.client.instances_at(address).await?;

@@ -1,4 +1,4 @@
-//! `rnacos completions` and `rnacos man`: output generated from the command-line definition.
+//! `rnacos completions`, `man` and `version`: output generated from the command-line definition.
 
 use crate::arguments::{grammar, shown_grammar};
 use crate::{CommandResult, Failure, Output};
@@ -17,4 +17,13 @@ pub(crate) fn page() -> CommandResult {
         .render(&mut text)
         .map_err(|error| Failure::NotDone(error.to_string()))?;
     Ok(Output::text(text))
+}
+
+/// The version of this program, as `--version` prints it.
+pub(crate) fn version(json: bool) -> Output {
+    let program = grammar();
+    match json {
+        true => Output::json(&serde_json::json!({"version": program.get_version()})),
+        false => Output::text(program.render_version()),
+    }
 }

@@ -40,10 +40,11 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
         RecoverCommand::Inspect => return Ok(Output::text(format!("{inspection}\n"))),
         RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS_WARNING, *yes),
         RecoverCommand::ForceSingle { yes, .. } => (FORCE_SINGLE_WARNING, *yes),
-        RecoverCommand::PutBack { yes, .. } => (RESTORE_QUARANTINED_WARNING, *yes),
+        RecoverCommand::Unquarantine { yes, .. } => (RESTORE_QUARANTINED_WARNING, *yes),
     };
     show(&format!("{inspection}\n"))?;
-    if !matches!(command, RecoverCommand::PutBack { .. }) && matches!(verify_startup(dir), Ok(Index(0))) {
+    if !matches!(command, RecoverCommand::Unquarantine { .. }) && matches!(verify_startup(dir), Ok(Index(0)))
+    {
         return Err(Failure::NotDone(format!(
             "nothing was changed: {EMPTY_NODE_WARNING}"
         )));
@@ -89,7 +90,9 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
                 recover::force_single(dir, new_cluster_id(), LAYOUT)?
             ))
         }
-        RecoverCommand::PutBack { names, .. } => Ok(recover::unquarantine(dir, &names, LAYOUT)?.to_string()),
+        RecoverCommand::Unquarantine { names, .. } => {
+            Ok(recover::unquarantine(dir, &names, LAYOUT)?.to_string())
+        }
         RecoverCommand::AcceptLoss { .. } | RecoverCommand::Inspect => {
             Ok(recover::accept_loss(dir, LAYOUT)?.to_string())
         }

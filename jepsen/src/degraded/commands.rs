@@ -70,8 +70,8 @@ impl Case {
     async fn enable(self, trial: &Trial, admin: &Session, is_enabled: bool) -> anyhow::Result<()> {
         let address = self.address();
         let output = match is_enabled {
-            true => admin.run(&["machine", "put-back", &address]).await?,
-            false => admin.run(&["machine", "take-out", &address, "--yes"]).await?,
+            true => admin.run(&["machine", "online", &address]).await?,
+            false => admin.run(&["machine", "offline", &address, "--yes"]).await?,
         };
         trial.ledger.record(
             Item::Service(self.name()),

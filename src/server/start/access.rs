@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::service::access::Access;
+use crate::service::access::{Access, Area};
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::node::ThisNode;
 use crate::service::base::wall_clock::WallClock;
@@ -58,6 +58,7 @@ async fn begin(
         warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
+    let is_first_start = reader.access().secret().is_none();
     loop {
         let directory = reader.access();
         let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
@@ -90,17 +91,34 @@ async fn begin(
             }
         }
     }
-    if let Some(code) = access.setup_code() {
-        let url = node.url();
-        // Without authentication, the console does not ask for the code.
-        if access.needs_first_administrator() {
-            tracing::info!("Open {url} and enter the code {code}");
-        }
+    if is_first_start || access.setup_code().is_some() {
+        log_first_steps(access, &node.url());
+    }
+}
+
+/// Logs what a new user needs: the console address, the setup code, and whether logins are required.
+fn log_first_steps(access: &Access, url: &str) {
+    let code = access.setup_code();
+    if let Some(code) = &code {
         tracing::info!(
-            "there is no administrator yet; to create one, run: curl -X POST '{url}/nacos/v1/auth/users/admin' -d \
-             'setupCode={code}' -d 'password=...'"
+            "there is no administrator yet; create one in the console, or run: curl -X POST \
+             '{url}/nacos/v1/auth/users/admin' -d 'setupCode={code}' -d 'password=...'"
         );
     }
+    let applications = match access.requires_auth(Area::Applications) {
+        true => "required for applications",
+        false => "not required for applications",
+    };
+    let console = match access.requires_auth(Area::Access) {
+        true => "required for the console",
+        false => "not required for the console",
+    };
+    tracing::info!("console:    {url}");
+    // Without authentication, the console does not ask for the code.
+    if let Some(code) = code.filter(|_| access.needs_first_administrator()) {
+        tracing::info!("setup code: {code}");
+    }
+    tracing::info!("logins:     {console}, {applications}");
 }
 
 /// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.

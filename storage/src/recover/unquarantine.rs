@@ -1,4 +1,4 @@
-//! `rnacos recover put-back`: restores a quarantined log and state from `aside/`.
+//! `rnacos recover unquarantine`: restores a quarantined log and state from `aside/`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

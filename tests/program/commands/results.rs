@@ -58,6 +58,55 @@ fn rollback_removes_newer_description() {
 }
 
 #[test]
+fn rollback_defaults_to_previous_version() {
+    let server = TestServer::start();
+    server.run("config rollback a").assert_exit(1, "not found");
+    server.ok("config put a one");
+    server
+        .run("config rollback a")
+        .assert_exit(1, "has no previous version");
+    let rolled_back = || {
+        server.ok("config rollback a");
+        server.ok("config get a")
+    };
+    let first = server.ok("config get a");
+    server.ok("config put a two");
+    let second = server.ok("config get a");
+    assert_eq!([rolled_back(), rolled_back()], [&*first, &*second]);
+    server.ok("config delete a");
+    assert_eq!(rolled_back(), second);
+    server.ok("config remove a");
+    server.ok("config put a one");
+    assert_eq!(rolled_back(), second);
+}
+
+#[test]
+fn listeners_shows_watching_client() {
+    let server = TestServer::start();
+    server.run("config listeners a").assert_exit(1, "not found");
+    server.ok("config put a one");
+    server
+        .run("config listeners a")
+        .assert_exit(0, "has no listeners");
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.ok("config watch a --count 2"));
+        while server.json("config listeners a")["current"] != 1 {
+            std::thread::sleep(std::time::Duration::from_millis(50));
+        }
+        let table = server.ok("config listeners a");
+        server.ok("config put a two");
+        assert!(table.contains("127.0.0.1") && table.contains("latest"), "{table}");
+    });
+}
+
+#[test]
+fn version_prints_same_as_flag() {
+    let server = TestServer::start();
+    assert_eq!(server.ok("version"), server.ok("--version"));
+    assert_eq!(server.json("version")["version"], env!("CARGO_PKG_VERSION"));
+}
+
+#[test]
 fn approvals_reports_resulting_rules() {
     let server = TestServer::start();
     assert!(
@@ -78,12 +127,12 @@ fn partial_results_are_marked_partial() {
         server.ok(&format!("service register db 10.0.0.7:80 -n {namespace}"));
         server.ok(&format!("config put {namespace}.txt one -n {namespace}"));
     }
-    let done = server.run(&format!("machine take-out 10.0.0.7 --yes --json --token {token}"));
+    let done = server.run(&format!("machine offline 10.0.0.7 --yes --json --token {token}"));
     assert!(
         done.assert_exit(0, "other namespaces")
             .contains("other namespaces")
     );
-    assert_eq!(server.run("machine take-out 10.0.0.7 --yes").stderr, "");
+    assert_eq!(server.run("machine offline 10.0.0.7 --yes").stderr, "");
     assert_eq!(
         server
             .run("changes --limit 2")

@@ -79,7 +79,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config publish 9", "proposal"),
     ("config diff nosuch text", "nosuch"),
     ("config rm nosuch", "nosuch"),
-    ("config stages nosuch public", "nosuch"),
+    ("config compare nosuch public", "nosuch"),
     ("config history nosuch --must-exist", "nosuch"),
     ("config rollback nosuch 1", "version 1 not found"),
     ("config promote nosuch public --yes", "nosuch"),
@@ -147,7 +147,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("cluster transfer 9", "node 9"),
     ("recover inspect --data-dir nosuch", "nosuch"),
     ("recover accept-loss --data-dir nosuch", "nosuch"),
-    ("recover put-back --data-dir nosuch", "nosuch"),
+    ("recover unquarantine --data-dir nosuch", "nosuch"),
     ("recover force-single --data-dir nosuch", "nosuch"),
 ];
 
@@ -341,8 +341,8 @@ fn instance_brought_online_has_registered_state() {
         )
     };
     let is_called = || run(folder, &["machine", "get", "10.0.0.1"]).contains("healthy");
-    let take_out = || run(folder, &["machine", "take-out", "10.0.0.1", "--yes"]);
-    let put_back = || run(folder, &["machine", "put-back", "10.0.0.1"]);
+    let take_out = || run(folder, &["machine", "offline", "10.0.0.1", "--yes"]);
+    let put_back = || run(folder, &["machine", "online", "10.0.0.1"]);
     for undo in [
         &(|| drop(put_back())) as &dyn Fn(),
         &|| send("PUT", true),

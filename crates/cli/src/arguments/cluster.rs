@@ -60,7 +60,8 @@ pub(crate) enum RecoverCommand {
         yes: bool,
     },
     /// Put a log and a state from the folder aside/ back in their places.
-    PutBack {
+    #[command(alias = "put-back")]
+    Unquarantine {
         /// Their names in aside/, such as 000001-wal. By default, the newest log and the newest state.
         #[arg(value_name = "NAME", num_args = 0..=2)]
         names: Vec<String>,

@@ -205,7 +205,8 @@ pub(crate) enum ConfigCommand {
         server: Server,
     },
     /// List the configs that differ between namespaces, such as test and production.
-    Stages {
+    #[command(alias = "stages")]
+    Compare {
         /// IDs of the namespaces.
         #[arg(required = true, num_args = 2.., value_name = "NAMESPACE")]
         namespaces: Vec<String>,
@@ -229,12 +230,19 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Publish an older version of a config again.
+    /// List the clients that listen to a config, and whether they have the latest version.
+    Listeners {
+        #[command(flatten)]
+        name: ConfigName,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// Roll a config back to an earlier version.
     Rollback {
         #[command(flatten)]
         name: ConfigName,
-        /// Number of the version, from `rnacos config history`.
-        version: u64,
+        /// Number of the version, from `rnacos config history` [default: the previous version].
+        version: Option<u64>,
         /// Reason for the change, for the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
@@ -281,13 +289,14 @@ impl ConfigCommand {
             | Self::Watch { name, .. }
             | Self::Rm { name, .. }
             | Self::History { name, .. }
+            | Self::Listeners { name, .. }
             | Self::Rollback { name, .. } => vec![&name.place.namespace],
             Self::Diff { name, with, .. } => [&name.place.namespace].into_iter().chain(with).collect(),
             Self::Ls { namespace, .. } => vec![namespace],
             Self::Search { namespace, .. } | Self::Undo(UndoCommand { namespace, .. }) => {
                 namespace.iter().collect()
             }
-            Self::Stages { namespaces, .. } => namespaces.iter().collect(),
+            Self::Compare { namespaces, .. } => namespaces.iter().collect(),
             Self::Promote(command) => vec![&command.from, &command.to],
             Self::Pull { options, .. } | Self::Push { options, .. } => vec![&options.namespace],
             Self::Proposals { .. }

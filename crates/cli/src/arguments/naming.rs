@@ -125,7 +125,8 @@ pub(crate) enum MachineCommand {
         server: Server,
     },
     /// Take all instances of a machine out of traffic. They stay registered.
-    TakeOut {
+    #[command(alias = "take-out")]
+    Offline {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         /// Put them back after this time, for example 30m or 2h.
@@ -138,7 +139,8 @@ pub(crate) enum MachineCommand {
         server: Server,
     },
     /// Put all instances of a machine back into traffic.
-    PutBack {
+    #[command(alias = "put-back")]
+    Online {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         #[command(flatten)]

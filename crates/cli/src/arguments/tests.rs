@@ -180,3 +180,65 @@ fn the_server_knows_the_variables_of_the_commands() {
         );
     }
 }
+
+fn help_output(arguments: &[&str]) -> String {
+    let arguments = ["rnacos"].iter().chain(arguments).copied();
+    match read(
+        arguments,
+        BTreeMap::new(),
+        |_| Err(io::ErrorKind::NotFound.into()),
+    ) {
+        Err(Refusal::CommandLine(error)) if !error.use_stderr() => error.to_string(),
+        other => panic!("no help: {other:?}"),
+    }
+}
+
+#[test]
+fn short_help_lists_every_command_in_60_lines() {
+    let (short, program) = (help_output(&["-h"]), grammar());
+    assert!(short.lines().count() <= 60, "{short}");
+    for command in program.get_subcommands() {
+        let name = command.get_name();
+        assert!(
+            short.contains(&format!("\n  {name} ")),
+            "add {name} to summary::GROUPS"
+        );
+    }
+    let long = help_output(&["--help"]);
+    for flag in short.split_whitespace().filter(|word| word.starts_with("--")) {
+        assert!(
+            long.contains(flag.trim_end_matches('`')),
+            "there is no flag {flag}"
+        );
+    }
+    assert!(SETTINGS.iter().all(|setting| long.contains(setting.name)));
+    assert!(help_output(&["config", "put", "-h"]).contains("Usage: rnacos config put"));
+}
+
+#[test]
+fn synonyms_and_old_names_select_same_command() {
+    let program = grammar();
+    for group in program.get_subcommands() {
+        for names in SYNONYMS {
+            let found = names
+                .iter()
+                .map(|name| group.find_subcommand(name).map(clap::Command::get_name));
+            let found: Vec<_> = found.collect();
+            assert!(
+                found.iter().all(|one| *one == found[0]),
+                "{}: {found:?}",
+                group.get_name()
+            );
+        }
+    }
+    for (group, alias, name) in [
+        ("config", "list", "ls"),
+        ("user", "rm", "delete"),
+        ("machine", "take-out", "offline"),
+        ("machine", "put-back", "online"),
+        ("recover", "put-back", "unquarantine"),
+        ("config", "stages", "compare"),
+    ] {
+        assert!(help_output(&[group, alias, "-h"]).contains(&format!("Usage: rnacos {group} {name}")));
+    }
+}

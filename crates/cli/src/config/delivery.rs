@@ -1,8 +1,12 @@
-//! `rnacos config put --wait`: waits until all listeners of a config have the new version.
+//! The listeners of a config: `rnacos config listeners`, and `rnacos config put --wait`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::{full_name, key};
+use crate::arguments::config::ConfigName;
+use crate::hints::missing_config_message;
+use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Output};
 use client::{Key, Listener, Listeners};
@@ -11,6 +15,32 @@ use engine::clock;
 
 /// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
+pub(super) async fn list(mut context: Context, name: &ConfigName) -> CommandResult {
+    let found = context.client.listeners(key(name)).await?;
+    let is_missing = context.client.config(key(name)).await?.is_none();
+    if is_missing {
+        warn(missing_config_message(&mut context.client, key(name)).await);
+    }
+    for node in &found.silent {
+        warn(format!(
+            "the list is incomplete: node {node} did not report its listeners"
+        ));
+    }
+    let row = |client: &Listener| {
+        let connection = if client.id.is_empty() { "-" } else { &client.id };
+        let version = if client.is_current { "latest" } else { "outdated" };
+        [client.ip.as_str(), connection, version].map(str::to_owned)
+    };
+    let rows: Vec<_> = found.clients.iter().map(row).collect();
+    let note = match found.listening {
+        0 => Some(format!("{} has no listeners", full_name(name))),
+        all => (rows.len() < all).then(|| format!("showing {} of {all} listeners", rows.len())),
+    };
+    let output = Output::table(context.json, &found, ["ADDRESS", "CONNECTION", "VERSION"], &rows);
+    Ok(output.with_note(note).not_done_if(is_missing && rows.is_empty()))
+}
 
 /// Waits until every listener has the content, and lists those that do not get it in time. `before` are the listeners
 /// from before the publish; one that has since stopped listening counts as not updated.

@@ -1,4 +1,4 @@
-//! `rnacos config stages`: the configs of several namespaces side by side.
+//! `rnacos config compare`: the configs of several namespaces side by side.
 
 use http::Method;
 use serde_json::Value;

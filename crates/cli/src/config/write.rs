@@ -153,10 +153,13 @@ pub(super) async fn propose_file(
 pub(super) async fn rollback(
     mut context: Context,
     name: &ConfigName,
-    version: u64,
+    version: Option<u64>,
     how: ChangeOptions<'_>,
 ) -> CommandResult {
-    let (content, attributes) = context.client.version(key(name), version).await?;
+    let (content, attributes) = match version {
+        Some(version) => context.client.version(key(name), version).await?,
+        None => previous_version(&mut context, name).await?,
+    };
     let new = NewContent {
         content: &content,
         // Nacos before 2.5 keeps neither the type nor the description in its history.
@@ -165,6 +168,22 @@ pub(super) async fn rollback(
         ..NewContent::default()
     };
     put(&mut context, name, &new, how).await
+}
+
+/// The stable version before the latest change. For a deleted config, that is its last content.
+async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
+    let history = context.client.history(key(name)).await?;
+    // A change that created the config replaced nothing, so the deletion before it has the previous version.
+    for change in history.iter().filter(|change| !change.is_variant).take(2) {
+        if let Some(version) = context.client.replaced(key(name), change).await? {
+            return Ok(version);
+        }
+    }
+    super::find(context, name).await?;
+    Err(Failure::NotDone(format!(
+        "{} has no previous version in its history",
+        full_name(name)
+    )))
 }
 
 pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {

@@ -1,0 +1,79 @@
+//! Overviews of the commands: the short help of `rnacos -h`, and the table in the manual.
+
+use std::fmt::Write as _;
+
+use clap::Command;
+
+/// The groups of the short help, with their commands.
+pub(super) const GROUPS: [(&str, &[&str]); 6] = [
+    (
+        "Configs and services",
+        &["config", "service", "machine", "namespace", "changes", "webhook"],
+    ),
+    ("AI registry", &["mcp", "agent", "prompt", "skill"]),
+    ("Access control", &["user", "role", "permission"]),
+    (
+        "Operations",
+        &[
+            "health", "cluster", "clients", "limit", "backup", "restore", "recover",
+        ],
+    ),
+    ("Migration", &["import", "export", "follow"]),
+    ("Other", &["dev", "completions", "man", "version"]),
+];
+
+const HEADER: &str = "\
+Usage: rnacos [FLAGS]    run the server
+       rnacos COMMAND    run a command
+";
+
+const FOOTER: &str = "
+Common flags:
+      --http-port <PORT>      HTTP port; gRPC uses this port + 1000 [default: 8848]
+      --data-dir <DIR>        Data directory [default: nacos_db]
+      --raft-node-id <ID>     ID of this node in its cluster [default: 1]
+      --raft-members <LIST>   gRPC addresses of the members of a new cluster
+  -e, --env-file <FILE>       File with settings, as lines NAME=VALUE [default: .env]
+      --print-settings        Print the effective settings and their sources
+
+Examples:
+  rnacos                                 run a single node with its console on port 8848
+  rnacos config put app.yaml app.yaml    publish a config from a file
+  rnacos cluster status                  show the state of each node
+
+`rnacos COMMAND -h` describes a command, and `rnacos --help` lists all settings.";
+
+/// The first paragraph of a command's help.
+fn about(command: &Command) -> String {
+    command.get_about().map(ToString::to_string).unwrap_or_default()
+}
+
+/// The help that fits on one screen.
+pub(super) fn short_help(program: &Command) -> String {
+    let mut lines = vec![about(program), String::new(), HEADER.trim_end().to_owned()];
+    for (title, names) in GROUPS {
+        lines.push(format!("\n{title}:"));
+        let commands = names.iter().filter_map(|name| program.find_subcommand(name));
+        lines.extend(commands.map(|command| format!("  {:<13}{}", command.get_name(), about(command))));
+    }
+    lines.push(FOOTER.to_owned());
+    lines.join("\n")
+}
+
+/// The table of all commands for the manual.
+pub fn commands_markdown() -> String {
+    let mut table = "| Command | Description |\n|---|---|\n".to_owned();
+    let program = super::grammar();
+    let names = GROUPS.iter().flat_map(|(_, names)| *names);
+    for command in names.filter_map(|name| program.find_subcommand(name)) {
+        let name = command.get_name();
+        let own = (!command.is_subcommand_required_set()).then(|| (name.to_owned(), command));
+        let below = command
+            .get_subcommands()
+            .map(|below| (format!("{name} {}", below.get_name()), below));
+        for (name, command) in own.into_iter().chain(below) {
+            writeln!(table, "| `rnacos {name}` | {} |", about(command)).expect("a string can be written");
+        }
+    }
+    table
+}
