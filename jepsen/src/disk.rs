@@ -79,7 +79,7 @@ impl Disk {
         self.mount()
     }
 
-    /// Fills the disk until at most `remaining_bytes` can be written.
+    /// Fills the disk until at most `left_bytes` can be written.
     pub fn fill(&self, left_bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.mount_point).map_err(io::Error::from)?;
         let free_bytes = stat.f_bavail.saturating_mul(stat.f_frsize);

@@ -80,7 +80,7 @@ impl Disks {
         Ok(())
     }
 
-    /// Fills the disks of these nodes until only `remaining_bytes` are free. Skips disks that have no power.
+    /// Fills the disks of these nodes until only `left_bytes` are free. Skips disks that have no power.
     pub fn fill(&self, places: &[usize], left_bytes: u64) -> anyhow::Result<()> {
         places
             .iter()

@@ -54,7 +54,7 @@ impl SdkProbe {
         Ok(SdkProbe { sdk })
     }
 
-    /// Publishes and reads configs with the client `judge` while `is_running` returns true.
+    /// Publishes and reads configs with the client `judge` while `goes_on` returns true.
     pub(super) async fn work(&self, mut goes_on: impl FnMut(u64) -> bool) -> ProbeResults {
         let (mut seen, first) = (ProbeResults::default(), Instant::now());
         for round in (0..).take_while(|round| goes_on(*round)) {

@@ -73,7 +73,7 @@ requests! { "config";
         group_key_pattern: Text<'a> = "groupKeyPattern",
         /// Keys of matching configs that the client already knows: `dataId+group+namespace`.
         received_group_keys: Vec<Text<'a>> = "receivedGroupKeys",
-        /// `PERIODIC_CHECK_INTERVAL` or `CANCEL_WATCH`.
+        /// `WATCH` or `CANCEL_WATCH`.
         watch_type: Text<'a> = "watchType",
         /// True for the first request after the client has connected.
         initializing: bool = "initializing",

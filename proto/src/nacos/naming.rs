@@ -110,7 +110,7 @@ requests! { "naming";
         group_key_pattern: Text<'a> = "groupKeyPattern",
         /// Keys of matching services that the client already knows: `namespace@@group@@service`.
         received_group_keys: Vec<Text<'a>> = "receivedGroupKeys",
-        /// `PERIODIC_CHECK_INTERVAL` or `CANCEL_WATCH`.
+        /// `WATCH` or `CANCEL_WATCH`.
         watch_type: Text<'a> = "watchType",
         /// True for the first request after the client has connected.
         initializing: bool = "initializing",

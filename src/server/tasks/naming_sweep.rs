@@ -59,7 +59,7 @@ impl<T: Clone + Eq + Hash> Idle<T> {
     }
 }
 
-/// Removes unused settings. Runs until its task is stopped. With `reconcile_services`, only instance overrides are removed.
+/// Removes unused settings. Runs until its task is stopped. With `keep_services`, only instance overrides are removed.
 pub(crate) async fn sweep(
     handle: Handle,
     reader: Arc<Reader>,

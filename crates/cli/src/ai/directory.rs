@@ -91,7 +91,7 @@ pub(super) fn skills_in(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failu
     ))
 }
 
-/// Reads a skill directory. Returns its files and the skipped paths. With `matches_all`, only `.git` is skipped.
+/// Reads a skill directory. Returns its files and the skipped paths. With `takes_all`, only `.git` is skipped.
 pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), Failure> {
     let found = walk(dir, |path| {
         if takes_all {

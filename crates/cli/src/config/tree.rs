@@ -100,7 +100,7 @@ impl Tree {
 }
 
 /// The names in a directory on a case-insensitive file system, where `App.yaml` would overwrite `app.yaml`, and a
-/// config of group `CopyFixture` would end up in the directory of `shop`.
+/// config of group `Shop` would end up in the directory of `shop`.
 #[derive(Debug, Default)]
 pub(super) struct CaseInsensitiveNames {
     /// Each GROUP and GROUP/DATA_ID, keyed by its lowercase form.

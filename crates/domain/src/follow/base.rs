@@ -71,7 +71,7 @@ impl BaseMd5s {
     }
 }
 
-/// Selects the IDs in a sync base that refer to the registry at `addresses`. `remote_md5` returns the MD5s of that
+/// Selects the IDs in a sync base that refer to the registry at `addresses`. `md5_there` returns the MD5s of that
 /// registry's configs.
 ///
 /// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So

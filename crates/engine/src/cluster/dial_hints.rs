@@ -46,7 +46,7 @@ impl DialHints {
         });
     }
 
-    /// Records that the connection failed, either before TLS was established or (`tls_settings`) afterwards. Returns whether
+    /// Records that the connection failed, either before TLS was established or (`in_tls`) afterwards. Returns whether
     /// to fall back to plaintext.
     pub(super) fn record_failure(&self, address: &str, in_tls: bool) -> bool {
         let mut may = false;
