@@ -112,7 +112,7 @@ enum Scenario {
         /// Number of clients that write continuously.
         #[arg(long, default_value_t = 4)]
         writers: usize,
-        /// Writes per second and client.
+        /// Writes per second per client.
         #[arg(long, default_value_t = 50.0)]
         rate: f64,
     },
@@ -168,10 +168,10 @@ struct LeaderKill {
     /// Number of clients that write continuously.
     #[arg(long, default_value_t = 8)]
     writers: usize,
-    /// Writes per second and client.
+    /// Writes per second per client.
     #[arg(long, default_value_t = 50.0)]
     rate: f64,
-    /// Seed of the pauses between the kills.
+    /// Seed for the delays between kills.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
@@ -184,7 +184,7 @@ struct Upgrade {
     /// Number of clients that write continuously.
     #[arg(long, default_value_t = 4)]
     writers: usize,
-    /// Writes per second and client.
+    /// Writes per second per client.
     #[arg(long, default_value_t = 50.0)]
     rate: f64,
     /// Number of gRPC clients that keep an instance registered and subscribe to its service.

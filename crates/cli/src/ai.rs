@@ -13,7 +13,9 @@ use http::Method;
 use serde_json::Value;
 
 use self::publishing::{Change, NewVersion, Published, outcome_message};
-use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
+use crate::arguments::ai::{
+    ChangeFlags, DeleteOptions, DocumentCommand, NamespaceTarget, PromptCommand, SkillCommand,
+};
 use crate::config::text_file::read_text;
 use crate::output::{counted, field};
 use crate::{CommandResult, Context, Failure, Output, release};
@@ -77,7 +79,7 @@ impl Kind {
     }
 }
 
-impl Place {
+impl NamespaceTarget {
     async fn open(&self, settings: &Settings) -> Result<Context, Failure> {
         Context::open(&self.server, settings)?
             .in_namespaces(&[&self.namespace])
@@ -91,7 +93,7 @@ impl Place {
     }
 }
 
-async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> CommandResult {
+async fn list(kind: Kind, pattern: &str, place: &NamespaceTarget, settings: &Settings) -> CommandResult {
     let mut context = place.read_only(settings).await?;
     let params = [
         ("namespaceId", place.namespace.as_str()),
@@ -129,7 +131,7 @@ async fn latest(
     context: &mut Context,
     kind: Kind,
     name: &str,
-    place: &Place,
+    place: &NamespaceTarget,
 ) -> Result<Option<String>, Failure> {
     let params = [
         ("namespaceId", place.namespace.as_str()),
@@ -158,7 +160,7 @@ async fn not_found_message(
     kind: Kind,
     name: &str,
     version: Option<&str>,
-    place: &Place,
+    place: &NamespaceTarget,
 ) -> Result<Option<String>, ClientError> {
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
@@ -190,9 +192,9 @@ fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) ->
 async fn remove(
     kind: Kind,
     name: &str,
-    deleted: &Deleted,
-    way: &Way,
-    place: &Place,
+    deleted: &DeleteOptions,
+    way: &ChangeFlags,
+    place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
     let (mut context, route) = (place.open(settings).await?, way.route.route());
@@ -272,7 +274,7 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
             way,
             place,
         } => {
-            let deleted = Deleted {
+            let deleted = DeleteOptions {
                 release: release.clone(),
                 keep: None,
                 existence: *existence,
@@ -326,8 +328,8 @@ async fn put_prompt(
     name: &str,
     file: &Path,
     number: Option<&str>,
-    way: &Way,
-    place: &Place,
+    way: &ChangeFlags,
+    place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
     let template = read_text(file)?.text;
@@ -367,7 +369,7 @@ async fn variables(
     context: &mut Context,
     name: &str,
     template: &str,
-    place: &Place,
+    place: &NamespaceTarget,
 ) -> Result<Option<String>, ClientError> {
     let (client, named) = (
         &mut context.client,
@@ -403,8 +405,8 @@ async fn publish(
     name: &str,
     params: Vec<(&str, &str)>,
     file: Option<&[u8]>,
-    way: &Way,
-    place: &Place,
+    way: &ChangeFlags,
+    place: &NamespaceTarget,
 ) -> Result<Published, Failure> {
     let (route, noun) = (
         way.route.route(),

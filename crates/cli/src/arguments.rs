@@ -43,7 +43,7 @@ use crate::profile;
 use crate::selection::Selection;
 use engine::settings::{self, Loaded, Mistakes, SETTINGS, Setting, interval};
 
-/// The command line besides the settings.
+/// The command-line arguments, other than the settings.
 #[derive(Clone, Debug, Parser)]
 #[command(
     name = "rnacos",
@@ -53,10 +53,10 @@ use engine::settings::{self, Loaded, Mistakes, SETTINGS, Setting, interval};
     after_help = EXAMPLES
 )]
 struct Arguments {
-    /// File with settings, as lines NAME=VALUE [default: .env, if it exists].
+    /// Settings file with NAME=VALUE lines [default: .env, if it exists].
     #[arg(short = 'e', long, value_name = "FILE", global = true, display_order = 900)]
     env_file: Option<PathBuf>,
-    /// Print the settings in effect and where each one comes from, and exit.
+    /// Print the effective settings and their sources, then exit.
     #[arg(long)]
     print_settings: bool,
     #[command(subcommand)]
@@ -65,23 +65,26 @@ struct Arguments {
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum Command {
-    /// Run a throw-away server for development and tests.
+    /// Run a temporary server for development and testing.
     ///
-    /// It listens on loopback, needs no logins, and deletes its data at the end. It takes settings only from flags.
+    /// The server listens on loopback, requires no authentication, and deletes its data on exit. It reads settings only
+    /// from flags.
     Dev(DevCommand),
     /// Read, publish, compare and search configs.
     #[command(subcommand)]
     Config(Box<ConfigCommand>),
-    /// Show services, and register persistent instances.
+    /// Inspect services and register persistent instances.
     #[command(subcommand)]
     Service(ServiceCommand),
-    /// Take all instances of a machine out of traffic for maintenance, and put them back.
+    /// Take the instances of a machine offline, or bring them back online.
+    ///
+    /// Use this command to stop traffic to all instances of a machine during maintenance.
     #[command(subcommand)]
     Machine(MachineCommand),
     /// List, create and delete namespaces.
     #[command(subcommand)]
     Namespace(NamespaceCommand),
-    /// Manage MCP servers, which offer tools to language models.
+    /// Manage MCP servers, which provide tools to language models.
     #[command(subcommand)]
     Mcp(DocumentCommand),
     /// Manage A2A agents.
@@ -90,55 +93,66 @@ pub(crate) enum Command {
     /// Manage prompts.
     #[command(subcommand)]
     Prompt(PromptCommand),
-    /// Manage skills: folders with instructions for language models.
+    /// Manage skills (directories of instructions for language models).
     #[command(subcommand)]
     Skill(SkillCommand),
-    /// Follow another registry: keep both equal while applications move here, or copy namespaces of another site.
+    /// Sync with another registry for live migration or replication.
+    ///
+    /// Keep both registries in sync while applications migrate to this cluster, or replicate namespaces from another
+    /// site.
     #[command(subcommand)]
     Follow(FollowCommand),
-    /// Tell other systems of changes and troubles.
+    /// Manage webhooks, which notify other systems of changes and alerts.
     #[command(subcommand)]
     Webhook(Box<WebhookCommand>),
     /// Show who changed what, newest first.
     Changes(ChangesCommand),
-    /// Show the clients that cause the most work, and those that are delayed.
+    /// Show the clients that cause the most load, and those that are throttled.
     Clients(ClientsCommand),
-    /// Limit the requests or connections of some clients.
+    /// Manage request rate limits and connection limits for clients.
     #[command(subcommand)]
     Limit(Box<LimitCommand>),
-    /// Check whether a server is healthy, for containers and scripts. If it is not, the exit code is 1.
-    Health(HealthCommand),
-    /// Back up a running cluster to a file, or look into a backup.
-    Backup(BackupCommand),
-    /// Create a data folder from a backup, or publish single configs of it on a running server.
-    Restore(RestoreCommand),
-    /// Take over what Nacos or r-nacos holds.
+    /// Check the health of a server.
     ///
-    /// It can be repeated: what is equal is skipped.
+    /// Exits with code 1 if the server is unhealthy. Intended for containers and scripts.
+    Health(HealthCommand),
+    /// Back up a running cluster to a file, or inspect a backup.
+    Backup(BackupCommand),
+    /// Restore a data directory or individual configs from a backup.
+    ///
+    /// Creates a data directory from the backup. With --configs-of, publishes configs from the backup to a running
+    /// server instead.
+    Restore(RestoreCommand),
+    /// Import data from Nacos or r-nacos.
+    ///
+    /// An import can be repeated: identical items are skipped.
     #[command(subcommand)]
     Import(Box<ImportCommand>),
-    /// Write what the server holds to a file, or into Nacos or r-nacos.
+    /// Export data to a file, or to Nacos or r-nacos.
     #[command(subcommand)]
     Export(Box<ExportCommand>),
-    /// Manage users, and reset their passwords.
+    /// Manage users and reset their passwords.
     ///
-    /// This works on the machine of a running node, and needs write access to its data folder instead of a login.
+    /// Run this command on the machine of a running node. It requires write access to the data directory instead of
+    /// credentials.
     User(Local<UserCommand>),
     /// Manage roles and their users.
     ///
-    /// This works on the machine of a running node, and needs write access to its data folder instead of a login.
+    /// Run this command on the machine of a running node. It requires write access to the data directory instead of
+    /// credentials.
     Role(Local<RoleCommand>),
     /// Manage the permissions of roles.
     ///
-    /// This works on the machine of a running node, and needs write access to its data folder instead of a login.
+    /// Run this command on the machine of a running node. It requires write access to the data directory instead of
+    /// credentials.
     Permission(Local<PermissionCommand>),
     /// Show or change the members of a running cluster.
     Cluster(ClusterCommand),
-    /// Inspect or repair the data folder of a stopped node.
+    /// Inspect or repair the data directory of a stopped node.
     Recover(Local<RecoverCommand>),
-    /// Print a completion script for a shell.
+    /// Print a shell completion script.
     Completions {
-        /// The shell.
+        /// Shell to generate the script for.
         shell: clap_complete::Shell,
     },
     /// Print the manual page.
@@ -151,7 +165,7 @@ pub(crate) enum Command {
     },
 }
 
-/// A command that works through a data directory.
+/// A command that operates on a data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct Local<C: Subcommand> {
@@ -162,26 +176,26 @@ pub(crate) struct Local<C: Subcommand> {
     pub(crate) json: bool,
 }
 
-/// The flag of commands for which a missing object is no failure.
+/// The flag of commands that do not treat a missing object as an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Existence {
-    /// Exit with code 1 if it does not exist. Otherwise there is only a warning.
+    /// Exit with code 1 if the object does not exist, instead of printing a warning.
     #[arg(long)]
     pub(crate) must_exist: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct ChangesCommand {
-    /// Only changes within this time, for example 90m, 6h or 2d.
+    /// Show only changes newer than this duration, for example 90m, 6h or 2d.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = interval)]
     pub(crate) since: Duration,
-    /// Only changes to configs, services, users and so on whose name contains this text.
+    /// Show only changes to objects (configs, services, users and so on) whose name contains this string.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub(crate) of: String,
-    /// Only changes by this user.
+    /// Show only changes by this user.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub(crate) by: String,
-    /// Show at most this number of changes.
+    /// Maximum number of changes to show.
     #[arg(long, value_name = "NUMBER", default_value_t = 5_000)]
     pub(crate) limit: usize,
     #[command(flatten)]
@@ -190,8 +204,8 @@ pub(crate) struct ChangesCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct ClientsCommand {
-    /// Instead, show requests of the last 24 hours that were refused because a login or a permission was missing. If logins
-    /// are not required yet, show the requests that would be refused once they are.
+    /// Instead, show the requests of the last 24 hours that were rejected for missing credentials or permissions. If
+    /// authentication is not required yet, show the requests that would be rejected once it is.
     #[arg(long)]
     pub(crate) refused: bool,
     #[command(flatten)]
@@ -200,11 +214,11 @@ pub(crate) struct ClientsCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct HealthCommand {
-    /// Wait up to this time for the server to become healthy.
+    /// Maximum time to wait for the server to become healthy.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     pub(crate) wait: u64,
-    /// Check only whether the server should get new clients, as a readiness probe of Kubernetes does. Low disk space and a
-    /// lost majority do not count then.
+    /// Check only whether the server is ready for new clients, like a Kubernetes readiness probe. Low disk space and
+    /// loss of quorum are ignored.
     #[arg(long)]
     pub(crate) ready: bool,
     #[command(flatten)]
@@ -212,23 +226,23 @@ pub(crate) struct HealthCommand {
 }
 
 const EXAMPLES: &str = "\
-Without a command, this program is the server. Each setting can be a flag, an environment variable (RNACOS_...) or a
+Without a command, rnacos runs the server. Each setting can be a flag, an environment variable (RNACOS_...) or a
 line in the settings file. Flags take precedence over variables, and variables over the file.
 
 Examples:
-  rnacos                                     one node, HTTP on port 8848, data in ./nacos_db
-  rnacos dev --load configs                  a temporary server with the configs from a directory
-  rnacos -e env01                            a node with the settings in the file env01
+  rnacos                                     run a single node with HTTP on port 8848, data in ./nacos_db
+  rnacos dev --load configs                  run a temporary server with the configs from a directory
+  rnacos -e env01                            run a node with the settings in the file env01
   rnacos --http-port 8849 --raft-node-id 2 --data-dir db02 \\
          --raft-node-addr 127.0.0.1:9849 --raft-join-addr 127.0.0.1:9848
-                                             a second node that joins the first
-  rnacos -e env01 --print-settings           the settings of a node, and where they come from
-  rnacos config edit app.yaml -n dev         change a config of a running server
+                                             run a second node that joins the first
+  rnacos -e env01 --print-settings           print the settings of a node and their sources
+  rnacos config edit app.yaml -n dev         edit a config on a running server
   rnacos backup cluster.backup               back up a running cluster
   rnacos restore cluster.backup --data-dir db01
                                              create a new cluster from the backup
-  rnacos -e env01 user reset-password        a new password for the administrator nacos
-  rnacos -e env01 cluster status             the state of each member of a cluster
+  rnacos -e env01 user reset-password        reset the password of the administrator nacos
+  rnacos -e env01 cluster status             show the status of each cluster member
   rnacos cluster remove 3 --at 10.0.0.1:9848 remove node 3 from its cluster
   rnacos recover inspect --data-dir db01     inspect the data directory of a stopped node";
 
@@ -238,11 +252,11 @@ Examples:
 pub(crate) enum Action {
     /// Run the server.
     Serve,
-    /// Run a throw-away server with these settings.
+    /// Run a temporary server with these settings.
     Dev(DevCommand, crate::dev::Flags),
     /// Print the settings in effect.
     PrintSettings,
-    /// Carry out a command.
+    /// Run a command.
     Run(Command),
 }
 
@@ -256,7 +270,7 @@ pub(crate) struct Parsed {
     pub(crate) json: bool,
 }
 
-/// Reason why the command line or the settings were refused.
+/// Reason why the command line or the settings were rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
     /// An invalid command line. `--help` and `--version` are reported in the same way.
@@ -272,7 +286,7 @@ pub(crate) fn from_process() -> Result<Parsed, Refusal> {
     read(std::env::args_os(), settings::environment(), settings::read_file)
 }
 
-/// Reads the arguments (the first one is the name of the program), and the settings from them, the environment and files.
+/// Parses the arguments (the first is the program name), and loads the settings from flags, the environment and files.
 pub(crate) fn read<A>(
     arguments: impl IntoIterator<Item = A>,
     environment: BTreeMap<String, String>,
@@ -358,7 +372,7 @@ fn with_default_namespace(command: clap::Command, namespace: &'static str) -> cl
     command.mut_subcommands(|command| with_default_namespace(command, namespace))
 }
 
-/// A test must get the same server on every machine, so neither the environment nor a file has a say.
+/// Ignores the environment and settings files, so that a test gets the same server on every machine.
 fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) -> Result<Parsed, Refusal> {
     let conflict = |why: &str| {
         let kind = clap::error::ErrorKind::ArgumentConflict;
@@ -381,7 +395,7 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
     })
 }
 
-/// The commands, and one flag for each setting. Commands accept all settings, but their help only shows the relevant ones.
+/// The commands, and one flag per setting. Commands accept all settings, but their help shows only the relevant ones.
 pub(crate) fn grammar() -> clap::Command {
     let server = with_synonyms(Arguments::command()).args(SETTINGS.iter().map(flag));
     let names = server
@@ -422,7 +436,7 @@ fn with_synonyms(command: clap::Command) -> clap::Command {
     command.aliases(aliases).mut_subcommands(with_synonyms)
 }
 
-/// The same without the settings that a command hides. With all of them, a script for completion has several megabytes.
+/// The grammar without the settings that a command hides. With all settings, a completion script is several megabytes.
 pub(crate) fn shown_grammar() -> clap::Command {
     let server = Arguments::command().args(SETTINGS.iter().map(|setting| flag(setting).global(false)));
     server.mut_subcommands(|command| {

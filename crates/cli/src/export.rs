@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::target::Target;
-use crate::arguments::import::{ExportCommand, How, Policy, Remote};
+use crate::arguments::import::{ExportCommand, MigrationOptions, Policy, Remote};
 use crate::import::report::output;
 use crate::import::sources::{login, route};
 use crate::import::{config_md5s, finish_report, ignore_stopped};
@@ -130,7 +130,7 @@ async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<SkippedI
 
 async fn export_to_registry(
     remote: &Remote,
-    how: &How,
+    how: &MigrationOptions,
     kind: Kind,
     prunes: bool,
     settings: &Settings,
@@ -185,7 +185,7 @@ async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure
 async fn copy_items(
     own: &mut Client,
     target: &mut Target,
-    how: &How,
+    how: &MigrationOptions,
     prunes: bool,
     dry_run: bool,
 ) -> Result<Report, Failure> {
@@ -226,7 +226,7 @@ async fn write_items(
     mut found: Receiver<SourceEvent>,
     target: &mut Target,
     ours: &mut LocalItems,
-    how: &How,
+    how: &MigrationOptions,
     dry_run: bool,
 ) -> Result<Report, Failure> {
     let progress = Progress::new(None, Unit::Items);

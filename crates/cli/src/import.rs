@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::output;
 use self::sources::Origin;
-use crate::arguments::import::{How, ImportCommand, Policy};
+use crate::arguments::import::{ImportCommand, MigrationOptions, Policy};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
@@ -86,7 +86,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
 }
 
 /// Extracts the source, the options and the item filter from the command.
-fn source_and_options(command: ImportCommand) -> Result<(Origin, How, ImportFilter), Failure> {
+fn source_and_options(command: ImportCommand) -> Result<(Origin, MigrationOptions, ImportFilter), Failure> {
     let (origin, how, namespaces, decrypts) = match command {
         ImportCommand::Nacos {
             remote,
@@ -143,7 +143,7 @@ struct Results {
 
 impl Import {
     /// Imports from a registry, and adopts any sync base that was stored under its other addresses.
-    async fn pass_with_base(&mut self, origin: &Origin, how: &How) -> Result<Report, Failure> {
+    async fn pass_with_base(&mut self, origin: &Origin, how: &MigrationOptions) -> Result<Report, Failure> {
         let before = crate::sync_base::read(&mut self.client)
             .await?
             .unwrap_or_default();
@@ -168,7 +168,12 @@ impl Import {
     }
 
     /// Runs one import pass over the entire source.
-    async fn pass(&mut self, origin: &Origin, how: &How, dry_run: bool) -> Result<Report, Failure> {
+    async fn pass(
+        &mut self,
+        origin: &Origin,
+        how: &MigrationOptions,
+        dry_run: bool,
+    ) -> Result<Report, Failure> {
         let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         let wanted = self.wanted.clone();
         let taking = self.import_items(receiver, how.policy, dry_run);

@@ -4,7 +4,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::advice::replace_propose_hint;
-use crate::arguments::naming::{MoreOfRules, NamespaceCommand};
+use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
 use crate::output::{counted, field, warn};
 use crate::{CommandResult, Context, Failure, Output};
@@ -145,7 +145,7 @@ async fn set_approvals(
     id: &str,
     count: u32,
     (group, name): (&str, &str),
-    more: &MoreOfRules,
+    more: &ApprovalRuleOptions,
 ) -> CommandResult {
     let params = [("namespaceId", id)];
     let found = context.client.own(Method::GET, APPROVALS, &params).await?;

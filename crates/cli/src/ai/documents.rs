@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::mcp_file::{self, InvalidDocument, SERVER, invalid_document};
 use super::publishing::{Change, outcome_message};
 use super::{Kind, confirm, latest, not_found_message, still_latest_note};
-use crate::arguments::ai::{Place, Way};
+use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
 use crate::config::text_file::read_text;
 use crate::output::warn;
 use crate::{CommandResult, Failure, release};
@@ -121,8 +121,8 @@ pub(super) async fn put(
     kind: Kind,
     file: &Path,
     as_latest: bool,
-    way: &Way,
-    place: &Place,
+    way: &ChangeFlags,
+    place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
     let mut document = Document::read(kind, file, &place.namespace)?;

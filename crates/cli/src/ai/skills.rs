@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{directory, publish};
-use crate::arguments::ai::{Place, Pushed};
+use crate::arguments::ai::{NamespaceTarget, SkillPushCommand};
 use crate::output::counted;
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::ReleaseResult;
@@ -14,7 +14,7 @@ use engine::settings::Settings;
 use engine::terminal::print_error;
 
 /// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.
-pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult {
+pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> CommandResult {
     let (folders, others) = directory::skills_in(&pushed.dir)?;
     let mut context = pushed.place.open(settings).await?;
     let (mut lines, mut all, mut names) = (Vec::new(), ReleaseResult::default(), BTreeSet::new());
@@ -58,7 +58,7 @@ pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult 
 async fn push_one(
     context: &mut Context,
     dir: &Path,
-    pushed: &Pushed,
+    pushed: &SkillPushCommand,
     names: &mut BTreeSet<String>,
 ) -> Result<(String, ReleaseResult), Failure> {
     let refused = |error: InvalidSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
@@ -108,7 +108,7 @@ pub(super) async fn get(
     name: &str,
     chosen: &[(&str, &str)],
     dir: &Path,
-    place: &Place,
+    place: &NamespaceTarget,
 ) -> CommandResult {
     let params = [
         &[("namespaceId", place.namespace.as_str()), ("name", name)],

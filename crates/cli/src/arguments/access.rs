@@ -20,9 +20,9 @@ pub(crate) enum UserCommand {
     /// List all users.
     #[command(visible_alias = "ls")]
     List,
-    /// Set a new password for a user, for example for an administrator who has lost it.
+    /// Reset the password of a user, for example a lost administrator password.
     ///
-    /// This ends all logins of the user, also those of running applications.
+    /// This invalidates all sessions of the user, including those of running applications.
     ResetPassword {
         /// Name of the user.
         #[arg(default_value = "nacos")]
@@ -30,8 +30,8 @@ pub(crate) enum UserCommand {
         /// Read the password from standard input, instead of generating and printing one.
         #[arg(long)]
         password_stdin: bool,
-        /// Keep the logins of the user until they expire. Give applications the new password before that. SDKs that send
-        /// the password with each request need it at once.
+        /// Keep the sessions of the user valid until they expire. Update the password in applications before then. SDKs
+        /// that send the password with each request need the new one immediately.
         #[arg(long)]
         keep_logins: bool,
     },
@@ -39,14 +39,16 @@ pub(crate) enum UserCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum RoleCommand {
-    /// Give a role to a user. The first user creates the role. ROLE_ADMIN makes the user an administrator.
+    /// Assign a role to a user.
+    ///
+    /// The role is created when it is first assigned. ROLE_ADMIN makes the user an administrator.
     Add {
         /// Name of the role.
         role: String,
         /// Name of the user.
         user: String,
     },
-    /// Take a role from a user. Without a user, delete the role and its permissions.
+    /// Remove a role from a user or, if no user is specified, delete the role and its permissions.
     Remove {
         /// Name of the role.
         role: String,
@@ -66,19 +68,19 @@ pub(crate) enum PermissionCommand {
     Grant {
         /// Name of the role.
         role: String,
-        /// NAMESPACE:GROUP:TYPE/NAME, for example `dev:shop:config/*`. `*` matches any text.
-        /// TYPE is config, naming, lock or ai.
+        /// Resource as NAMESPACE:GROUP:TYPE/NAME, for example `dev:shop:config/*`. `*` matches any string. TYPE is
+        /// config, naming, lock or ai.
         resource: String,
-        /// `r` to read, `w` to write, or `rw`.
+        /// Actions to allow: `r` (read), `w` (write) or `rw`.
         actions: String,
     },
-    /// Revoke a permission of a role.
+    /// Revoke a permission from a role.
     Revoke {
         /// Name of the role.
         role: String,
-        /// The resource, exactly as `rnacos permission list` shows it.
+        /// Resource, exactly as shown by `rnacos permission list`.
         resource: String,
-        /// The actions, exactly as `rnacos permission list` shows them.
+        /// Actions, exactly as shown by `rnacos permission list`.
         actions: String,
         #[command(flatten)]
         existence: super::Existence,

@@ -8,9 +8,9 @@ use clap::{Args, Subcommand, ValueHint};
 use super::route::RouteFlags;
 use super::server::Server;
 
-/// A namespace, and the server that has it.
+/// The target namespace and server.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Place {
+pub(crate) struct NamespaceTarget {
     /// ID of the namespace.
     #[arg(
         short,
@@ -24,9 +24,9 @@ pub(crate) struct Place {
     pub(crate) server: Server,
 }
 
-/// The reason and the route of a change.
+/// The description and release options of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Way {
+pub(crate) struct ChangeFlags {
     /// Reason for the change.
     #[arg(
         short,
@@ -40,58 +40,59 @@ pub(crate) struct Way {
     pub(crate) route: RouteFlags,
 }
 
-/// The versions of a prompt or skill that are deleted. Without a flag it is all of them.
+/// The versions of a prompt or skill to delete. Without a flag, all versions are deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Deleted {
+pub(crate) struct DeleteOptions {
     /// Delete only this version.
     #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) release: Option<String>,
-    /// Delete only old versions: keep this number of the newest, the latest, those with a label, and the draft.
+    /// Delete only old versions. Keeps this many of the newest versions, the version marked as latest, labelled
+    /// versions and the draft.
     #[arg(long, value_name = "COUNT", conflicts_with = "release")]
     pub(crate) keep: Option<usize>,
     #[command(flatten)]
     pub(crate) existence: super::Existence,
 }
 
-/// What MCP servers and agents have in common.
+/// The subcommands shared by MCP servers and agents.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum DocumentCommand {
-    /// List them.
+    /// List MCP servers or agents.
     Ls {
-        /// Only names that contain this text.
+        /// List only names that contain this string.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
-    /// Print one as JSON, with its addresses.
+    /// Print an MCP server or agent as JSON, including its endpoints.
     Get {
         /// Name of the MCP server or agent.
         name: String,
-        /// Version [default: the latest].
+        /// Version to get [default: the latest].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
     /// Release a version from a JSON file.
     ///
-    /// For an MCP server the file is a server.json of the MCP Registry, is what `get` has printed, or has the fields
-    /// serverSpecification, toolSpecification, resourceSpecification and endpointSpecification. For an agent it is the
-    /// agent card. The version becomes the latest, unless that is a greater one.
+    /// For an MCP server, the file is an MCP Registry server.json, the output of `get`, or an object with the fields
+    /// serverSpecification, toolSpecification, resourceSpecification and endpointSpecification. For an agent, it is the
+    /// agent card. The version is marked as latest, unless the current latest version is higher.
     Put {
-        /// The file; `-` for standard input.
+        /// JSON file; `-` for standard input.
         #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
         file: PathBuf,
-        /// Make it the latest version, even in place of a greater one.
+        /// Mark this version as latest, even if the current latest version is higher.
         #[arg(long)]
         latest: bool,
         #[command(flatten)]
-        way: Way,
+        way: ChangeFlags,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
-    /// Delete one.
+    /// Delete an MCP server or agent.
     Rm {
         /// Name of the MCP server or agent.
         name: String,
@@ -101,9 +102,9 @@ pub(crate) enum DocumentCommand {
         #[command(flatten)]
         existence: super::Existence,
         #[command(flatten)]
-        way: Way,
+        way: ChangeFlags,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
 }
 
@@ -111,50 +112,50 @@ pub(crate) enum DocumentCommand {
 pub(crate) enum PromptCommand {
     /// List prompts.
     Ls {
-        /// Only names that contain this text.
+        /// List only names that contain this string.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
     /// Print the template of a prompt.
     Get {
         /// Name of the prompt.
         name: String,
-        /// Version [default: the latest].
+        /// Version to get [default: the latest].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
-        /// The version with this label.
+        /// Get the version that has this label.
         #[arg(long, value_name = "LABEL", conflicts_with = "release")]
         label: Option<String>,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
-    /// Publish a new version of a prompt. It keeps the variables of the latest one.
+    /// Publish a new version of a prompt, keeping the variables of the latest version.
     Put {
         /// Name of the prompt.
         name: String,
-        /// File with the template; `-` for standard input.
+        /// Template file; `-` for standard input.
         #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
         file: PathBuf,
-        /// Number of the version [default: the next one].
+        /// Version number [default: the next one].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
         #[command(flatten)]
-        way: Way,
+        way: ChangeFlags,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
     /// Delete a prompt, or some of its versions.
     Rm {
         /// Name of the prompt.
         name: String,
         #[command(flatten)]
-        deleted: Deleted,
+        deleted: DeleteOptions,
         #[command(flatten)]
-        way: Way,
+        way: ChangeFlags,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
 }
 
@@ -162,59 +163,59 @@ pub(crate) enum PromptCommand {
 pub(crate) enum SkillCommand {
     /// List skills.
     Ls {
-        /// Only names that contain this text.
+        /// List only names that contain this string.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
-    /// Write the files of a skill to a folder.
+    /// Download the files of a skill to a directory.
     Get {
         /// Name of the skill.
         name: String,
-        /// The folder, in which the skill gets a folder of its own.
+        /// Parent directory; the skill is written to its own subdirectory.
         #[arg(default_value = ".", value_hint = ValueHint::DirPath)]
         dir: PathBuf,
-        /// Version [default: the latest].
+        /// Version to get [default: the latest].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
-        /// The version with this label.
+        /// Get the version that has this label.
         #[arg(long, value_name = "LABEL", conflicts_with = "release")]
         label: Option<String>,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
-    /// Publish the skill in a folder, or all skills below it.
-    Push(Pushed),
+    /// Publish the skill in a directory, or all skills in its subdirectories.
+    Push(SkillPushCommand),
     /// Delete a skill, or some of its versions.
     Rm {
         /// Name of the skill.
         name: String,
         #[command(flatten)]
-        deleted: Deleted,
+        deleted: DeleteOptions,
         #[command(flatten)]
-        way: Way,
+        way: ChangeFlags,
         #[command(flatten)]
-        place: Place,
+        place: NamespaceTarget,
     },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct Pushed {
-    /// The folder with SKILL.md, or with the folders of several skills.
+pub(crate) struct SkillPushCommand {
+    /// Directory that contains SKILL.md, or the directories of several skills.
     #[arg(value_hint = ValueHint::DirPath)]
     pub(crate) dir: PathBuf,
-    /// Number of the version [default: the one in SKILL.md, or else the next one].
+    /// Version number [default: the one in SKILL.md, or else the next one].
     #[arg(long, value_name = "VERSION")]
     pub(crate) release: Option<String>,
-    /// Also publish hidden files, which may hold secrets, and what tools have made. Only .git is left out then.
+    /// Also publish hidden files, which may contain secrets, and generated files. Only .git is excluded.
     #[arg(long)]
     pub(crate) all: bool,
     #[command(flatten)]
-    pub(crate) way: Way,
-    /// Let strangers read the skill, where the server allows that.
+    pub(crate) way: ChangeFlags,
+    /// Allow anonymous read access to the skill, if the server permits it.
     #[arg(long)]
     pub(crate) public: bool,
     #[command(flatten)]
-    pub(crate) place: Place,
+    pub(crate) place: NamespaceTarget,
 }

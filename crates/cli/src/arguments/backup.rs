@@ -13,26 +13,26 @@ use super::server::Server;
 pub(crate) struct BackupCommand {
     #[command(subcommand)]
     pub(crate) query: Option<BackupQuery>,
-    /// File for the backup; `-` for standard output. An existing file is replaced once the backup is complete.
+    /// Output file; `-` for standard output. An existing file is replaced once the backup is complete.
     #[arg(value_hint = ValueHint::FilePath, required = true)]
     pub(crate) file: Option<PathBuf>,
-    /// Leave out users, roles, permissions, the audit log, and all that --without-secrets leaves out.
+    /// Exclude users, roles, permissions, the audit log, and everything that --without-secrets excludes.
     #[arg(long)]
     pub(crate) without_users: bool,
-    /// Leave out password hashes, API tokens, the secrets that sign login tokens, webhooks, and the password for a followed
-    /// registry. After a restore, each user needs a new password.
+    /// Exclude password hashes, API tokens, the signing secrets for login tokens, webhooks, and the password of the
+    /// remote registry used by `follow`. After a restore, each user needs a new password.
     #[arg(long)]
     pub(crate) without_secrets: bool,
     #[command(flatten)]
     pub(crate) server: Server,
 }
 
-/// Commands that read a backup. They need no server.
+/// Commands that read a backup file. They do not need a server.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum BackupQuery {
-    /// Check that a backup is complete and undamaged, and show what it contains.
+    /// Verify that a backup is complete and intact, and show its contents.
     Verify {
-        /// The backup.
+        /// Backup file.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// Print JSON.
@@ -41,7 +41,7 @@ pub(crate) enum BackupQuery {
     },
     /// List the configs in a backup.
     Ls {
-        /// The backup.
+        /// Backup file.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// Print JSON.
@@ -50,7 +50,7 @@ pub(crate) enum BackupQuery {
     },
     /// Print a config from a backup.
     Cat {
-        /// The backup.
+        /// Backup file.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         #[command(flatten)]
@@ -63,24 +63,24 @@ pub(crate) enum BackupQuery {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct RestoreCommand {
-    /// The backup.
+    /// Backup file.
     #[arg(value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
-    /// Publish the configs of this namespace on a running server, instead of creating a data folder.
+    /// Publish the configs of this namespace to a running server, instead of creating a data directory.
     #[arg(long, value_name = "NAMESPACE")]
     pub(crate) configs_of: Option<String>,
-    /// Only configs of this group.
+    /// Restore only configs in this group.
     #[arg(short, long, value_name = "GROUP", requires = "configs_of")]
     pub(crate) group: Option<String>,
-    /// Only configs with this data ID.
+    /// Restore only configs with this Data ID.
     #[arg(long, value_name = "DATA_ID", requires = "configs_of")]
     pub(crate) data_id: Option<String>,
-    /// Publish them in this namespace instead of the original one.
+    /// Publish the configs to this namespace instead of the original one.
     #[arg(long = "as", value_name = "NAMESPACE", requires = "configs_of")]
     pub(crate) into: Option<String>,
     #[command(flatten)]
     pub(crate) approval: ApprovalFlags,
-    /// Only show what would change.
+    /// Show what would change, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Do not ask for confirmation.

@@ -7,7 +7,7 @@ use engine::settings::host_port;
 /// `rnacos cluster …`
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct ClusterCommand {
-    /// What to show or change.
+    /// The action to perform.
     #[command(subcommand)]
     pub action: ClusterAction,
     /// gRPC address (HTTP port + 1000) of any member [default: RNACOS_RAFT_NODE_ADDR, then RNACOS_RAFT_JOIN_ADDR].
@@ -18,15 +18,16 @@ pub struct ClusterCommand {
     pub json: bool,
 }
 
-/// What `rnacos cluster` can show or change.
+/// The subcommands of `rnacos cluster`.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum ClusterAction {
-    /// Show the state of each member, and what to do about each problem.
+    /// Show the status of each member, and how to fix any problems.
     Status,
-    /// Explain how a node joins the cluster, or change the address of a member.
+    /// Show how to add a node to the cluster, or change the address of a member.
     ///
-    /// Nodes join by themselves, with the setting RNACOS_RAFT_JOIN_ADDR. If ID is not a member yet, this command shows how
-    /// to start the node. If it is a member, this command checks that the node answers at ADDRESS, and stores the address.
+    /// Nodes join automatically when RNACOS_RAFT_JOIN_ADDR is set. If ID is not a member yet, this command shows how to
+    /// start the node. If it is a member, this command checks that the node responds at ADDRESS, and stores the
+    /// address.
     Add {
         /// ID of the node.
         #[arg(value_parser = clap::value_parser!(u64).range(1..))]
@@ -35,13 +36,15 @@ pub enum ClusterAction {
         #[arg(value_parser = host_port)]
         address: String,
     },
-    /// Remove a node, even a dead one or the leader. To join again, it needs an empty data folder.
+    /// Remove a node from the cluster, even if it is down or is the leader.
+    ///
+    /// To rejoin, the node needs an empty data directory.
     Remove {
         /// ID of the node.
         #[arg(value_parser = clap::value_parser!(u64).range(1..))]
         id: u64,
     },
-    /// Make another member the leader.
+    /// Transfer leadership to another member.
     Transfer {
         /// ID of the new leader [default: the other member with the most complete log].
         #[arg(value_parser = clap::value_parser!(u64).range(1..))]
@@ -51,28 +54,31 @@ pub enum ClusterAction {
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum RecoverCommand {
-    /// Verify every file of the data folder, and show what is wrong. This changes nothing.
+    /// Verify every file in the data directory and report problems, without modifying anything.
     Inspect,
-    /// Let the node start without the data that can no longer be read.
+    /// Allow the node to start without the data that is no longer readable.
     AcceptLoss {
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },
-    /// Put a log and a state from the folder aside/ back in their places.
+    /// Restore a quarantined log and state from the aside/ directory.
     #[command(alias = "put-back")]
     Unquarantine {
-        /// Their names in aside/, such as 000001-wal. By default, the newest log and the newest state.
+        /// Names of the log and state in aside/, such as 000001-wal. Defaults to the newest log and the newest state.
         #[arg(value_name = "NAME", num_args = 0..=2)]
         names: Vec<String>,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },
-    /// Make this node the only member of a new cluster. Use this only if a majority of the nodes is lost for good.
-    /// The other nodes then need empty data folders to join.
+    /// Force a new cluster with this node as its only member.
+    ///
+    /// Use this command only if a majority of the nodes is permanently lost. The other nodes then need empty data
+    /// directories to join.
     ForceSingle {
-        /// First append the newer entries of this log: a copy of aside/NNNNNN-wal from a member whose state was damaged.
+        /// First append the newer entries of this log: a copy of aside/NNNNNN-wal from a member whose state was
+        /// corrupt.
         #[arg(long, value_name = "DIR")]
         with_log: Option<std::path::PathBuf>,
         /// Do not ask for confirmation.

@@ -29,7 +29,7 @@ pub(crate) struct NamespacedGroup {
         default_value = "public"
     )]
     pub(crate) namespace: String,
-    /// The group.
+    /// Name of the group.
     #[arg(short, long, value_name = "GROUP", default_value = "DEFAULT_GROUP")]
     pub(crate) group: String,
 }
@@ -45,11 +45,13 @@ pub(crate) enum ConfigCommand {
     },
     /// Publish a file or standard input as a config.
     Put(PutCommand),
-    /// Propose a file or standard input as the new text of a config. Others look at it before it is published.
+    /// Propose a file or standard input as the new content of a config.
+    ///
+    /// Other users review the proposal before it is published.
     Propose {
         #[command(flatten)]
         name: ConfigName,
-        /// File with the content; `-` for standard input.
+        /// Content file; `-` for standard input.
         #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// Reason for the change.
@@ -61,27 +63,27 @@ pub(crate) enum ConfigCommand {
             hide_default_value = true
         )]
         message: String,
-        /// Propose to delete the config instead.
+        /// Propose deleting the config instead.
         #[arg(long, conflicts_with = "file")]
         delete: bool,
-        /// Publish it at this time once it is approved, for example 2027-01-01T02:00+08:00.
+        /// Schedule the proposal to be published at this time if approved, for example 2027-01-01T02:00+08:00.
         #[arg(long, value_name = "TIME", value_parser = super::time::parse_time)]
         at: Option<i64>,
         #[command(flatten)]
         server: Server,
     },
-    /// List the open proposals, or show the differences that one of them would make.
+    /// List the open proposals, or show the diff of one proposal.
     Proposals {
-        /// The number of a proposal.
+        /// Number of the proposal to show.
         number: Option<u64>,
         #[command(flatten)]
         server: Server,
     },
-    /// Approve a proposal of another user.
+    /// Approve another user's proposal.
     Approve {
         /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
-        /// The revision that you have read. `rnacos config proposals NUMBER` shows it.
+        /// Revision that you reviewed, as shown by `rnacos config proposals NUMBER`.
         #[arg(long)]
         revision: u64,
         #[command(flatten)]
@@ -91,7 +93,7 @@ pub(crate) enum ConfigCommand {
     Reject {
         /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
-        /// The reason.
+        /// Reason for the rejection.
         #[arg(
             short,
             long,
@@ -103,29 +105,32 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Take back a proposal.
+    /// Withdraw a proposal.
     Withdraw {
         /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
         #[command(flatten)]
         server: Server,
     },
-    /// Publish a proposal that enough others have approved.
+    /// Publish an approved proposal.
     Publish {
         /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
-        /// The revision that you have read. Without it, a terminal shows the proposal and asks. A script then publishes only
-        /// a proposal that is approved, or that nobody else has changed since it was opened.
+        /// Revision that you reviewed. If omitted in a terminal, the command shows the proposal and asks for
+        /// confirmation. If omitted in a script, the proposal is published only if it is approved, or if no other user
+        /// has changed it since it was created.
         #[arg(long)]
         revision: Option<u64>,
         #[command(flatten)]
         server: Server,
     },
-    /// Open a config in $EDITOR, and publish the result. Changes that others publish meanwhile are merged.
+    /// Edit a config in $EDITOR and publish the result.
+    ///
+    /// Changes that other users publish in the meantime are merged.
     Edit {
         #[command(flatten)]
         name: ConfigName,
-        /// Reason for the change, for the history.
+        /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
@@ -133,7 +138,9 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Compare a config with a file, or with the config of another namespace. If they differ, the exit code is 1.
+    /// Compare a config with a file, or with the same config in another namespace.
+    ///
+    /// Exits with code 1 if they differ.
     Diff {
         #[command(flatten)]
         name: ConfigName,
@@ -146,11 +153,11 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Print each change of a config as it happens.
+    /// Watch a config and print each change.
     Watch {
         #[command(flatten)]
         name: ConfigName,
-        /// End after this number of changes.
+        /// Exit after this many changes.
         #[arg(long, value_name = "NUMBER")]
         count: Option<u64>,
         #[command(flatten)]
@@ -160,7 +167,7 @@ pub(crate) enum ConfigCommand {
     Rm {
         #[command(flatten)]
         name: ConfigName,
-        /// Reason for the change, for the history.
+        /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
@@ -170,7 +177,7 @@ pub(crate) enum ConfigCommand {
     },
     /// List the configs of a namespace.
     Ls {
-        /// Only data IDs that contain this text, or match this pattern with `*`.
+        /// List only Data IDs that contain this string or match this `*` pattern.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
         /// ID of the namespace.
@@ -182,7 +189,7 @@ pub(crate) enum ConfigCommand {
             default_value = "public"
         )]
         namespace: String,
-        /// Only groups that contain this text, or match this pattern with `*`.
+        /// List only groups that contain this string or match this `*` pattern.
         #[arg(
             short,
             long,
@@ -194,9 +201,9 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Find configs that contain a text.
+    /// Search the content of configs for a string.
     Search {
-        /// Text to find.
+        /// String to search for.
         text: String,
         /// ID of the namespace to search [default: all namespaces].
         #[arg(short, long, value_name = "ID")]
@@ -210,10 +217,10 @@ pub(crate) enum ConfigCommand {
         /// IDs of the namespaces.
         #[arg(required = true, num_args = 2.., value_name = "NAMESPACE")]
         namespaces: Vec<String>,
-        /// Only data IDs or groups that contain this text.
+        /// Compare only configs whose Data ID or group contains this string.
         #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
         name: String,
-        /// Also list the configs that are the same in all of them.
+        /// Also list the configs that are identical in all of the namespaces.
         #[arg(short, long)]
         all: bool,
         #[command(flatten)]
@@ -223,14 +230,14 @@ pub(crate) enum ConfigCommand {
     History {
         #[command(flatten)]
         name: ConfigName,
-        /// Number of the version to print, from the list.
+        /// Number of the version to print, as shown in the list.
         version: Option<u64>,
         #[command(flatten)]
         existence: super::Existence,
         #[command(flatten)]
         server: Server,
     },
-    /// List the clients that listen to a config, and whether they have the latest version.
+    /// List the listeners of a config, and whether they have the latest version.
     Listeners {
         #[command(flatten)]
         name: ConfigName,
@@ -243,7 +250,7 @@ pub(crate) enum ConfigCommand {
         name: ConfigName,
         /// Number of the version, from `rnacos config history` [default: the previous version].
         version: Option<u64>,
-        /// Reason for the change, for the history.
+        /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
@@ -251,35 +258,35 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Copy configs from one namespace to another. Only those that differ are published.
+    /// Copy configs from one namespace to another, publishing only those that differ.
     Promote(PromoteCommand),
-    /// Take back a release: all that one command or one proposal has changed.
+    /// Revert a release: all changes from one command or one proposal.
     Undo(UndoCommand),
-    /// Write the configs of a namespace to a folder, as files GROUP/DATA_ID.
+    /// Download the configs of a namespace to a directory, as GROUP/DATA_ID files.
     Pull {
-        /// The folder, for example in a Git repository.
+        /// Target directory, for example in a Git repository.
         #[arg(value_hint = ValueHint::DirPath)]
         dir: PathBuf,
         #[command(flatten)]
-        options: FolderOptions,
+        options: DirectoryOptions,
     },
-    /// Publish the configs of a folder that `pull` has written. Only those that differ are published.
+    /// Publish the configs in a directory written by `pull`, skipping those that are unchanged.
     Push {
-        /// The folder.
+        /// Source directory.
         #[arg(value_hint = ValueHint::DirPath)]
         dir: PathBuf,
-        /// Reason for the change, for the history.
+        /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
         approval: ApprovalFlags,
         #[command(flatten)]
-        options: FolderOptions,
+        options: DirectoryOptions,
     },
 }
 
 impl ConfigCommand {
-    /// The IDs of the namespaces that the command is about.
+    /// The IDs of the namespaces that the command operates on.
     pub(crate) fn namespaces(&self) -> Vec<&str> {
         let ids = match self {
             Self::Get { name, .. }
@@ -313,20 +320,20 @@ impl ConfigCommand {
 pub(crate) struct PutCommand {
     #[command(flatten)]
     pub(crate) name: ConfigName,
-    /// File with the content; `-` for standard input.
+    /// Content file; `-` for standard input.
     #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
-    /// Type of the config, for example yaml [default: the current type; for a new config, the extension of the data ID].
+    /// Config type, for example yaml [default: the current type; for a new config, the extension of the data ID].
     #[arg(long = "type", value_name = "TYPE")]
     pub(crate) kind: Option<String>,
-    /// Reason for the change, for the history.
+    /// Reason for the change, recorded in the history.
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,
     /// Publish only if the current content has this MD5.
     #[arg(long, value_name = "MD5")]
     pub(crate) if_md5: Option<String>,
-    /// Wait until all clients that listen to the config have the new version. If some do not have it after this time (30
-    /// seconds if none is given), the exit code is 1.
+    /// Wait until all listeners of the config have the new version. Exit with code 1 if any listener does not have it
+    /// within this timeout (30 seconds if no value is specified).
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30", conflicts_with_all = ["propose", "at", "dry_run"])]
     pub(crate) wait: Option<u64>,
     #[command(flatten)]
@@ -337,14 +344,14 @@ pub(crate) struct PutCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct PromoteCommand {
-    /// ID of the namespace to copy from.
+    /// ID of the source namespace.
     pub(crate) from: String,
-    /// ID of the namespace to copy to.
+    /// ID of the target namespace.
     pub(crate) to: String,
-    /// Only data IDs that contain this text, or match this pattern with `*`.
+    /// Promote only Data IDs that contain this string or match this `*` pattern.
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) pattern: String,
-    /// Reason for the change, for the history.
+    /// Reason for the change, recorded in the history.
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,
     #[command(flatten)]
@@ -361,7 +368,7 @@ pub(crate) struct UndoCommand {
     /// ID of the namespace [default with --release: all].
     #[arg(required_unless_present = "release")]
     pub(crate) namespace: Option<String>,
-    /// Take back the last release with this message.
+    /// Revert the most recent release that has this message.
     #[arg(short, long, value_name = "TEXT", required_unless_present = "release")]
     pub(crate) message: Option<String>,
     /// ID of the release, from `rnacos config history`.
@@ -378,7 +385,7 @@ pub(crate) struct UndoCommand {
 
 /// Options of `pull` and `push`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct FolderOptions {
+pub(crate) struct DirectoryOptions {
     /// ID of the namespace.
     #[arg(
         short,
@@ -388,12 +395,13 @@ pub(crate) struct FolderOptions {
         default_value = "public"
     )]
     pub(crate) namespace: String,
-    /// Also delete: `pull` deletes files that the namespace lacks, `push` deletes configs that the folder lacks.
+    /// With `pull`, delete files that are not in the namespace. With `push`, delete configs that are not in the
+    /// directory.
     #[arg(long)]
     pub(crate) prune: bool,
     #[command(flatten)]
     pub(crate) excluded: Excluded,
-    /// Only show what would change.
+    /// Show what would change, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Do not ask for confirmation.
@@ -406,7 +414,7 @@ pub(crate) struct FolderOptions {
 /// Configs that a command neither reads nor changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct Excluded {
-    /// Skip the configs whose data ID or GROUP/DATA_ID matches this pattern; `*` matches any text. Can be repeated.
+    /// Skip configs whose Data ID or GROUP/DATA_ID matches this pattern; `*` matches any string. Can be repeated.
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 }

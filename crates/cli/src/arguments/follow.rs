@@ -1,4 +1,4 @@
-//! The commands that follow another registry.
+//! `rnacos follow …`
 
 use clap::{Args, Subcommand, ValueEnum};
 
@@ -6,62 +6,67 @@ use super::server::Server;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum FollowCommand {
-    /// Keep this cluster and a running Nacos or r-nacos equal, while applications move from there to here.
+    /// Sync this cluster with a running Nacos or r-nacos in both directions, while applications migrate to it.
     Nacos {
         #[command(flatten)]
         remote: Remote,
-        /// Side whose content wins if a config was changed on both.
+        /// Side that wins if a config was changed on both sides.
         #[arg(long, value_enum, default_value_t = Winner::Theirs)]
         configs: Winner,
-        /// Only these namespaces, separated by commas [default: all].
+        /// Sync only these namespaces, separated by commas [default: all].
         #[arg(long, value_name = "IDS", default_value = "", hide_default_value = true)]
         namespaces: String,
-        /// Follow it even if another cluster does. That one stops.
+        /// Start even if another cluster is already syncing with the remote registry. That cluster stops syncing.
         #[arg(long)]
         take_over: bool,
-        /// Store encrypted configs as plain text, where Nacos can decrypt them.
+        /// Store encrypted configs as plaintext if Nacos can decrypt them.
         #[arg(long)]
         decrypt: bool,
-        /// Do not use the sync base of earlier imports and exports: everything that only one side has counts as new.
+        /// Ignore the sync base of earlier imports and exports: treat everything that exists on only one side as new.
         #[arg(long)]
         ignore_base: bool,
         #[command(flatten)]
         server: Server,
     },
-    /// Copy namespaces from another rnacos cluster, such as one at another site. They cannot be changed here.
+    /// Replicate namespaces from another rnacos cluster, for example at another site.
+    ///
+    /// The replicated namespaces are read-only in this cluster.
     Rnacos {
         #[command(flatten)]
         remote: Remote,
-        /// The namespaces, separated by commas.
+        /// Namespaces to replicate, separated by commas.
         #[arg(long, value_name = "IDS")]
         namespaces: String,
         #[command(flatten)]
         server: Server,
     },
-    /// Show how far it is, and what needs attention.
+    /// Show the sync progress and any problems that need attention.
     Status {
-        /// Take configs off the list whose content has lost against the other side. It stays in their history.
+        /// Clear the list of configs that were overwritten in a conflict. The overwritten versions remain in the
+        /// history.
         #[arg(long)]
         dismiss: bool,
         #[command(flatten)]
         server: Server,
     },
-    /// Copy nothing until it is resumed. Existing copies stay.
+    /// Pause the sync until it is resumed. Data that is already synced is kept.
     Pause {
         #[command(flatten)]
         server: Server,
     },
-    /// Go on after a pause, or after a restore from a backup.
+    /// Resume the sync after a pause or a restore from a backup.
     Resume {
-        /// Also carry out the removals that wait for an operator.
+        /// Also apply the deletions that are waiting for confirmation by an operator.
         #[arg(long)]
         remove: bool,
         #[command(flatten)]
         server: Server,
     },
-    /// Withdraw the copies and end. If anyone still uses the other registry, or the sides differ, name that instead.
+    /// Stop the sync and remove the synced copies of ephemeral instances.
+    ///
+    /// If clients still use the remote registry, or the two sides differ, the command reports this and changes nothing.
     Finish {
-        /// End in any case, even if the other registry does not answer.
+        /// Stop the sync unconditionally, even if the remote registry does not respond.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -69,14 +74,14 @@ pub(crate) enum FollowCommand {
     },
 }
 
-/// The followed registry.
+/// The remote registry to sync with.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Remote {
-    /// Address of the other registry, as the nodes of this cluster reach it, such as http://10.0.0.1:8848. Separate
-    /// those of several nodes by commas.
+    /// URL of the remote registry as reachable from the nodes of this cluster, such as http://10.0.0.1:8848. Separate
+    /// the URLs of multiple nodes with commas.
     #[arg(value_name = "URL")]
     pub(crate) registry: String,
-    /// Name of the user to log in as there.
+    /// Username for the remote registry.
     #[arg(
         long,
         env = "RNACOS_REMOTE_USER",
@@ -85,7 +90,7 @@ pub(crate) struct Remote {
         hide_default_value = true
     )]
     pub(crate) remote_user: String,
-    /// Password of that user. The process list shows flags to others, so prefer the variable.
+    /// Password for the remote registry. Prefer the environment variable: flags are visible in the process list.
     #[arg(
         long,
         env = "RNACOS_REMOTE_PASSWORD",
@@ -95,22 +100,22 @@ pub(crate) struct Remote {
         hide_default_value = true
     )]
     pub(crate) remote_password: String,
-    /// Only list what the first comparison would write.
+    /// List what the initial sync would write, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
 }
 
-/// A side of a comparison.
+/// The side that wins a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Winner {
-    /// The other registry.
+    /// The remote registry.
     Theirs,
     /// This cluster.
     Ours,
 }
 
 impl Winner {
-    /// As the API names it.
+    /// The name used in the API.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Winner::Theirs => "theirs",

@@ -8,30 +8,31 @@ use super::server::Server;
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum ImportCommand {
-    /// Take over what a running Nacos 1, 2 or 3 holds: configs, namespaces, persistent instances, users.
+    /// Import configs, namespaces, persistent instances and users from a running Nacos 1, 2 or 3.
     ///
-    /// Begin with --dry-run, which ends with what you must know before applications move.
+    /// Run with --dry-run first: its output ends with what you need to know before you migrate applications.
     Nacos {
         #[command(flatten)]
         remote: Remote,
-        /// Take over only this namespace, also if nobody has created it there; can be repeated [default: all].
+        /// Import only this namespace, even if it was never created in Nacos. Can be repeated [default: all].
         #[arg(short, long = "namespace", value_name = "ID")]
         namespaces: Vec<String>,
-        /// Store encrypted configs in plain text, as Nacos decrypts them. Otherwise they stay encrypted, or are left out.
+        /// Store encrypted configs as plaintext, as decrypted by Nacos. Otherwise, they remain encrypted or are
+        /// skipped.
         #[arg(long)]
         decrypt: bool,
         #[command(flatten)]
-        how: How,
+        how: MigrationOptions,
     },
-    /// Take over what is in the MySQL database of a Nacos 1, 2 or 3: also the history, and all users and variants.
+    /// Import from the MySQL database of Nacos 1, 2 or 3, including the history, all users and all gray versions.
     Mysql {
         /// URL of the database, such as mysql://nacos@10.0.0.1:3306/nacos.
         #[arg(value_name = "URL")]
         database: String,
-        /// Name of the user to log in as there.
+        /// Username for the database.
         #[arg(long, env = "RNACOS_REMOTE_USER", value_name = "NAME")]
         remote_user: Option<String>,
-        /// Password of that user. The process list shows flags to others, so prefer the variable.
+        /// Password for the database. Prefer the environment variable: flags are visible in the process list.
         #[arg(
             long,
             env = "RNACOS_REMOTE_PASSWORD",
@@ -39,30 +40,30 @@ pub(crate) enum ImportCommand {
             hide_env_values = true
         )]
         remote_password: Option<String>,
-        /// Time zone in which Nacos writes its database: serverTimezone in its JDBC URL, such as Asia/Shanghai or +08:00
+        /// Time zone that Nacos uses for its database (serverTimezone in its JDBC URL), such as Asia/Shanghai or +08:00
         /// [default: the zone of the database server].
         #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
         timezone: Option<String>,
         #[command(flatten)]
-        how: How,
+        how: MigrationOptions,
     },
-    /// Take over what r-nacos holds: from its URL, its transfer file, its SQLite file, or the data folder of a stopped node.
+    /// Import from r-nacos: a URL, a transfer file, a SQLite file, or the data directory of a stopped node.
     ///
-    /// From a URL, only namespaces, configs and persistent instances come along. With --remote-token, which is the
-    /// RNACOS_BACKUP_TOKEN there, also their history, and users.
+    /// From a URL, only namespaces, configs and persistent instances are imported. With --remote-token (the
+    /// RNACOS_BACKUP_TOKEN of r-nacos), the config history and users are also imported.
     #[command(name = "r-nacos")]
     RNacos {
         #[command(flatten)]
         remote: Remote,
         #[command(flatten)]
-        how: How,
+        how: MigrationOptions,
     },
-    /// Publish the configs of a zip file from the console of Nacos, r-nacos or rnacos.
+    /// Import configs from a zip file exported by the Nacos, r-nacos or rnacos console.
     Zip {
-        /// The file.
+        /// Zip file to import.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
-        /// ID of the namespace for the configs.
+        /// ID of the target namespace.
         #[arg(
             short,
             long,
@@ -71,19 +72,19 @@ pub(crate) enum ImportCommand {
             default_value = "public"
         )]
         namespace: String,
-        /// Store configs named `cipher-…` that have no key in the file. Nacos writes them in plain text.
+        /// Import configs named `cipher-…` that have no key in the file. Nacos exports them as plaintext.
         #[arg(long)]
         decrypt: bool,
         #[command(flatten)]
-        how: How,
+        how: MigrationOptions,
     },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum ExportCommand {
-    /// Write the configs of a namespace to a zip file that the consoles of Nacos, r-nacos and rnacos import.
+    /// Export the configs of a namespace to a zip file that the Nacos, r-nacos and rnacos consoles can import.
     Zip {
-        /// The file.
+        /// Output file.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// ID of the namespace.
@@ -98,35 +99,38 @@ pub(crate) enum ExportCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Write everything into a running Nacos 1, 2 or 3, and name what it cannot hold.
+    /// Export all data to a running Nacos 1, 2 or 3, and report what Nacos cannot store.
     Nacos {
         #[command(flatten)]
         remote: Remote,
-        /// Delete there the configs, beta variants and persistent instances that were deleted here. Otherwise they are only named.
+        /// Delete the configs, beta versions and persistent instances from Nacos that were deleted locally. Otherwise,
+        /// they are only reported.
         #[arg(long)]
         prune: bool,
         #[command(flatten)]
-        how: How,
+        how: MigrationOptions,
     },
-    /// Write everything into a transfer file for the console of r-nacos, and name what it cannot hold.
+    /// Export all data to a transfer file for the r-nacos console, and report what r-nacos cannot store.
     ///
-    /// With a URL instead of a file, only namespaces, configs, services and persistent instances arrive there, without their history.
+    /// With a URL instead of a file, only namespaces, configs, services and persistent instances are exported, without
+    /// their history.
     #[command(name = "r-nacos")]
     RNacos {
         #[command(flatten)]
         remote: Remote,
         #[command(flatten)]
-        how: How,
+        how: MigrationOptions,
     },
 }
 
-/// Another registry, and the login there.
+/// A remote registry and its credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Remote {
-    /// URL of the server, such as http://10.0.0.1:8848. For r-nacos also a file, and for `import r-nacos` its data folder.
+    /// URL of the remote registry, such as http://10.0.0.1:8848. For r-nacos, this can also be a file, and for
+    /// `import r-nacos`, a data directory.
     #[arg(value_name = "REGISTRY", value_hint = ValueHint::AnyPath)]
     pub(crate) at: String,
-    /// Name of the user to log in as there.
+    /// Username for the remote registry.
     #[arg(
         long,
         env = "RNACOS_REMOTE_USER",
@@ -134,7 +138,7 @@ pub(crate) struct Remote {
         help_heading = "Remote registry"
     )]
     pub(crate) remote_user: Option<String>,
-    /// Password of that user. The process list shows flags to others, so prefer the variable.
+    /// Password for the remote registry. Prefer the environment variable: flags are visible in the process list.
     #[arg(
         long,
         env = "RNACOS_REMOTE_PASSWORD",
@@ -143,7 +147,7 @@ pub(crate) struct Remote {
         help_heading = "Remote registry"
     )]
     pub(crate) remote_password: Option<String>,
-    /// Access token there, instead of a user and a password.
+    /// Access token for the remote registry, instead of a username and password.
     #[arg(
         long,
         env = "RNACOS_REMOTE_TOKEN",
@@ -152,27 +156,27 @@ pub(crate) struct Remote {
         help_heading = "Remote registry"
     )]
     pub(crate) remote_token: Option<String>,
-    /// PEM file with the authorities of its certificate [default: those that this machine trusts].
+    /// CA certificates (PEM) for verifying the remote registry [default: those that this machine trusts].
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Remote registry")]
     pub(crate) remote_ca_file: Option<PathBuf>,
-    /// HTTP proxy through which it is reached.
+    /// HTTP proxy for connections to the remote registry.
     #[arg(long, value_name = "URL", value_hint = ValueHint::Url, help_heading = "Remote registry")]
     pub(crate) remote_proxy: Option<String>,
 }
 
-/// The server of rnacos, and how existing things are treated.
+/// Options shared by imports and exports: the rnacos server, and how existing items are handled.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct How {
-    /// Only show what would be created, changed and left out.
+pub(crate) struct MigrationOptions {
+    /// Show what would be created, changed and skipped, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// What happens if something exists in the target and differs.
+    /// Action to take if an item already exists in the target and differs.
     #[arg(long, value_enum, default_value_t)]
     pub(crate) policy: Policy,
-    /// Also undo what only the target has changed or deleted since the last import, `follow` or export.
+    /// Also revert changes and deletions that occurred only in the target since the last import, `follow` or export.
     #[arg(long)]
     pub(crate) ignore_base: bool,
-    /// Leave out users, roles and permissions.
+    /// Exclude users, roles and permissions.
     #[arg(long)]
     pub(crate) without_users: bool,
     #[command(flatten)]
@@ -181,11 +185,11 @@ pub(crate) struct How {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Policy {
-    /// Nothing at all is written.
+    /// Abort without writing anything.
     Abort,
-    /// It stays as it is.
+    /// Keep the existing item.
     #[default]
     Skip,
-    /// It is replaced.
+    /// Replace the existing item.
     Overwrite,
 }

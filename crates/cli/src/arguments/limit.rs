@@ -14,7 +14,9 @@ pub(crate) enum LimitCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Add a limit. Its figures hold for each address on each node. Ten times a rate may come at once.
+    /// Add a limit.
+    ///
+    /// Limits apply per client address and per node. Bursts of up to ten times the rate are allowed.
     Add {
         #[command(flatten)]
         limit: NewLimit,
@@ -30,30 +32,30 @@ pub(crate) enum LimitCommand {
     },
 }
 
-/// Whom a limit holds for, and what it allows.
+/// The clients that a limit applies to, and what it allows.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(group = ArgGroup::new("whom").required(true).multiple(true))]
 #[command(group = ArgGroup::new("figures").required(true).multiple(true))]
 pub(crate) struct NewLimit {
-    /// Address of the clients, or a network such as 10.0.7.0/24.
+    /// Client IP address, or a CIDR range such as 10.0.7.0/24.
     #[arg(long, value_name = "NETWORK", group = "whom")]
     pub(crate) address: Option<String>,
-    /// User of the clients, or the name of their API token.
+    /// Username of the clients, or the name of their API token.
     #[arg(long, value_name = "NAME", group = "whom")]
     pub(crate) of_user: Option<String>,
-    /// Requests a second.
+    /// Maximum number of requests per second.
     #[arg(long, value_name = "NUMBER", group = "figures")]
     pub(crate) requests: Option<u32>,
-    /// Writes a second.
+    /// Maximum number of writes per second.
     #[arg(long, value_name = "NUMBER", group = "figures")]
     pub(crate) writes: Option<u32>,
-    /// Open connections.
+    /// Maximum number of open connections.
     #[arg(long, value_name = "NUMBER", group = "figures", conflicts_with = "of_user")]
     pub(crate) connections: Option<u32>,
-    /// End the limit after this time, for example 30m or 2h.
+    /// Remove the limit after this duration, for example 30m or 2h.
     #[arg(long = "for", value_name = "TIME", value_parser = interval)]
     pub(crate) time: Option<Duration>,
-    /// Only count what exceeds the limit. `rnacos clients` shows it.
+    /// Count what exceeds the limit, without enforcing it. `rnacos clients` shows the counts.
     #[arg(long)]
     pub(crate) observe: bool,
 }

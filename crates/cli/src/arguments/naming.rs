@@ -21,7 +21,7 @@ pub(crate) struct ServiceName {
 pub(crate) enum ServiceCommand {
     /// List the services of a namespace.
     Ls {
-        /// Only names that contain this text, or match this pattern with `*`.
+        /// List only names that contain this string or match this `*` pattern.
         #[arg(default_value = "", hide_default_value = true)]
         pattern: String,
         /// ID of the namespace.
@@ -43,7 +43,7 @@ pub(crate) enum ServiceCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Show who calls a service, what its instances call themselves, and which configs they read.
+    /// Show the callers of a service, and the services and configs that its instances use.
     Callers {
         #[command(flatten)]
         name: ServiceName,
@@ -52,35 +52,35 @@ pub(crate) enum ServiceCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// List the services that have lost their last instance during the last day without deregistering it.
+    /// List the services that lost their last instance in the past 24 hours without a deregistration.
     Lost {
-        /// Instead, remove the instances that are kept because their proxy has failed.
+        /// Instead, remove the instances that are being kept because their proxy failed.
         #[arg(long)]
         drop: bool,
         #[command(flatten)]
         server: Server,
     },
-    /// Print each change of the instances of a service as it happens.
+    /// Watch the instances of a service and print each change.
     Watch {
         #[command(flatten)]
         name: ServiceName,
-        /// End after this number of changes.
+        /// Exit after this many changes.
         #[arg(long, value_name = "NUMBER")]
         count: Option<u64>,
         #[command(flatten)]
         server: Server,
     },
-    /// Register a persistent instance, which stays until it is deregistered.
+    /// Register a persistent instance, which remains until it is deregistered.
     Register {
         #[command(flatten)]
         name: ServiceName,
         /// Address of the instance.
         #[arg(value_name = "IP:PORT", value_parser = host_port)]
         address: String,
-        /// Share of the requests, relative to the weights of the other instances.
+        /// Load-balancing weight, relative to the other instances.
         #[arg(long, default_value = "1")]
         weight: String,
-        /// Metadata of the instance. The flag can be repeated.
+        /// Metadata of the instance. Can be repeated.
         #[arg(long = "metadata", value_name = "KEY=VALUE")]
         metadata: Vec<String>,
         #[command(flatten)]
@@ -101,7 +101,7 @@ pub(crate) enum ServiceCommand {
 }
 
 impl ServiceCommand {
-    /// The ID of the namespace that the command is about.
+    /// The ID of the namespace that the command operates on.
     pub(crate) fn namespace(&self) -> Option<&str> {
         match self {
             Self::Ls { namespace, .. } => Some(namespace),
@@ -124,12 +124,12 @@ pub(crate) enum MachineCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Take all instances of a machine out of traffic. They stay registered.
+    /// Take all instances of a machine offline. They remain registered, but receive no traffic.
     #[command(alias = "take-out")]
     Offline {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
-        /// Put them back after this time, for example 30m or 2h.
+        /// Bring the instances back online after this duration, for example 30m or 2h.
         #[arg(long = "for", value_name = "TIME", value_parser = interval)]
         time: Option<Duration>,
         /// Do not ask for confirmation, even if a service has no other instance.
@@ -138,7 +138,7 @@ pub(crate) enum MachineCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Put all instances of a machine back into traffic.
+    /// Bring all instances of a machine back online.
     #[command(alias = "put-back")]
     Online {
         /// IP address of the machine, or IP:PORT of an instance.
@@ -157,44 +157,48 @@ pub(crate) enum NamespaceCommand {
     },
     /// Create a namespace.
     Add {
-        /// ID of the namespace, which clients use.
+        /// ID of the namespace, as used by clients.
         id: String,
-        /// Name shown to users [default: the ID].
+        /// Display name [default: the ID].
         #[arg(long)]
         name: Option<String>,
-        /// Purpose of the namespace.
+        /// Description of the namespace.
         #[arg(long, default_value = "", hide_default_value = true)]
         description: String,
         #[command(flatten)]
         server: Server,
     },
-    /// Show or set what happens to configs with a syntax error: JSON, YAML, TOML, XML and properties are checked.
+    /// Show or set how configs with syntax errors are handled.
+    ///
+    /// The syntax check covers JSON, YAML, TOML, XML and properties.
     Syntax {
         /// ID of the namespace.
         id: String,
-        /// `off`: nothing is checked. `warn`: they are published with a warning. `refuse`: they are not published.
+        /// `off`: do not check. `warn`: publish invalid configs with a warning. `refuse`: reject invalid configs.
         #[arg(value_parser = ["off", "warn", "refuse"])]
         mode: Option<String>,
-        /// Another mode for some data IDs, for example `*.xml=off`. Can be repeated; the first one that matches counts.
+        /// Override the mode for matching Data IDs, for example `*.xml=off`. Can be repeated; the first match applies.
         #[arg(long, value_name = "PATTERN=MODE", requires = "mode")]
         except: Vec<String>,
         #[command(flatten)]
         server: Server,
     },
-    /// Show or set how many others must approve changes of configs. To lower it later, others must approve, too.
+    /// Show or set the number of approvals required for config changes.
+    ///
+    /// Lowering the number later also requires approval from other users.
     Approvals {
         /// ID of the namespace.
         id: String,
-        /// How many others must approve.
+        /// Number of approvals required from other users.
         count: Option<u32>,
-        /// Only configs of this group; `*` matches any text. `prompt` and `skill` stand for prompts and skills.
+        /// Apply only to configs in this group; `*` matches any string. Use `prompt` or `skill` for prompts or skills.
         #[arg(long, value_name = "GROUP", default_value = "", hide_default_value = true)]
         of_group: String,
-        /// Only configs with this data ID; `*` matches any text.
+        /// Apply only to configs with this Data ID; `*` matches any string.
         #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
         of_name: String,
         #[command(flatten)]
-        more: MoreOfRules,
+        more: ApprovalRuleOptions,
         #[command(flatten)]
         server: Server,
     },
@@ -207,16 +211,16 @@ pub(crate) enum NamespaceCommand {
     },
 }
 
-/// What else a rule covers, and how it is set.
+/// Additional scope of an approval rule, and how the rule is changed.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct MoreOfRules {
-    /// Also set the rule for MCP servers, agents, prompts and skills.
+pub(crate) struct ApprovalRuleOptions {
+    /// Also apply the rule to MCP servers, agents, prompts and skills.
     #[arg(long, requires = "count", conflicts_with_all = ["of_group", "of_name"])]
     pub(crate) with_ai: bool,
-    /// Propose the rule with this reason. Other administrators must approve a lower rule.
+    /// Propose the rule, with this reason. Relaxing a rule requires approval from other administrators.
     #[arg(long, value_name = "REASON", requires = "count")]
     pub(crate) propose: Option<String>,
-    /// Lower the rule without approvals. Needs the role `ROLE_EMERGENCY`.
+    /// Relax the rule without approvals. Requires the role `ROLE_EMERGENCY`.
     #[arg(long, value_name = "REASON", requires = "count", conflicts_with = "propose")]
     pub(crate) emergency: Option<String>,
 }

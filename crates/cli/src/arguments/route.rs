@@ -1,20 +1,21 @@
-//! The flags that every command has which changes configs or the AI registry.
+//! Flags shared by all commands that change configs or the AI registry.
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
 use client::ReleaseOptions;
 
-/// The ways around or through a rule for approvals.
+/// Flags that propose a change, schedule it, or bypass an approval rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ApprovalFlags {
-    /// Open a proposal. Others look at it before it is published.
+    /// Create a proposal, which other users review before it is published.
     #[arg(long)]
     pub(crate) propose: bool,
-    /// Publish it at this time, for example 2027-01-01T02:00+08:00. Until then it is a proposal.
+    /// Schedule the change for this time, for example 2027-01-01T02:00+08:00. It remains a proposal until then.
     #[arg(long, value_name = "TIME", value_parser = super::time::parse_time)]
     pub(crate) at: Option<i64>,
-    /// Publish it now without the approvals that a rule asks for. Needs the emergency role; the history keeps the reason.
+    /// Publish immediately, without the required approvals. Requires the emergency role; the reason is recorded in the
+    /// history.
     #[arg(long, value_name = "REASON", value_parser = NonEmptyStringValueParser::new(), conflicts_with_all = ["propose", "at"])]
     pub(crate) emergency: Option<String>,
 }
@@ -36,7 +37,7 @@ impl ApprovalFlags {
 pub(crate) struct RouteFlags {
     #[command(flatten)]
     pub(crate) approval: ApprovalFlags,
-    /// Only show what would change.
+    /// Show what would change, without applying it.
     #[arg(long)]
     pub(crate) dry_run: bool,
 }

@@ -33,13 +33,13 @@ Common flags:
       --data-dir <DIR>        Data directory [default: nacos_db]
       --raft-node-id <ID>     ID of this node in its cluster [default: 1]
       --raft-members <LIST>   gRPC addresses of the members of a new cluster
-  -e, --env-file <FILE>       File with settings, as lines NAME=VALUE [default: .env]
+  -e, --env-file <FILE>       Settings file with NAME=VALUE lines [default: .env]
       --print-settings        Print the effective settings and their sources
 
 Examples:
   rnacos                                 run a single node with its console on port 8848
   rnacos config put app.yaml app.yaml    publish a config from a file
-  rnacos cluster status                  show the state of each node
+  rnacos cluster status                  show the status of each node
 
 `rnacos COMMAND -h` describes a command, and `rnacos --help` lists all settings.";
 

@@ -1,4 +1,4 @@
-//! Command lines, and what they ask for.
+//! Tests of command-line parsing.
 
 use super::cluster::ClusterAction;
 use super::*;
@@ -157,7 +157,7 @@ fn help_of_a_subcommand_is_about_it() {
     assert!(help(&["help", "cluster", "status"]).contains("--at"));
 }
 
-/// A variable of the commands in the environment of a server is not a mistake.
+/// An environment variable for commands is not an error in the environment of a server.
 #[test]
 fn the_server_knows_the_variables_of_the_commands() {
     fn variables(command: &clap::Command, found: &mut Vec<String>) {

@@ -1,13 +1,13 @@
-//! Times on the command line.
+//! Parsing of timestamps on the command line.
 
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, datetime};
 
 const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 
-/// Parses a time such as `2027-01-01T02:00+08:00` or `2027-01-01T02:00:30Z` into ms since 1970.
+/// Parses a time such as `2027-01-01T02:00+08:00` or `2027-01-01T02:00:30Z` into Unix time in milliseconds.
 ///
-/// The text is split here, because jiff's own parser demands leading zeros and takes second 60 for 59.
+/// The input is split manually, because jiff's parser requires leading zeros and treats second 60 as 59.
 pub(super) fn parse_time(text: &str) -> Result<i64, String> {
     let (local, offset) = match text.strip_suffix('Z') {
         Some(local) => (local, SignedDuration::ZERO),

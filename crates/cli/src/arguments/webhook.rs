@@ -12,23 +12,25 @@ pub(crate) enum WebhookCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Add a webhook. Prints the secret for signatures, which is never shown again.
+    /// Add a webhook and print its signing secret, which is shown only once.
     Add {
-        /// Address of the receiver.
+        /// URL of the receiver.
         address: String,
         #[command(flatten)]
         change: HookArguments,
         #[command(flatten)]
         server: Server,
     },
-    /// Change a webhook. What is not given stays as it is, but the filter is replaced as a whole.
+    /// Update a webhook.
+    ///
+    /// Options that are not specified keep their values, but the filter is replaced as a whole.
     Set {
         /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
-        /// Another address of the receiver.
+        /// New URL of the receiver.
         #[arg(long)]
         address: Option<String>,
-        /// Whether messages are sent.
+        /// Enable or disable the webhook.
         #[arg(long, value_name = "BOOL")]
         on: Option<bool>,
         #[command(flatten)]
@@ -36,18 +38,18 @@ pub(crate) enum WebhookCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Send a message, and print the answer of the receiver.
+    /// Send a test message and print the response of the receiver.
     Test {
         /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
         server: Server,
     },
-    /// Send again after the server has given up.
+    /// Resume delivery after the server has stopped retrying.
     Resume {
         /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
-        /// Leave out the changes until now. The next message says how many there were.
+        /// Skip the pending changes. The next message reports how many were skipped.
         #[arg(long)]
         skip: bool,
         #[command(flatten)]
@@ -62,35 +64,35 @@ pub(crate) enum WebhookCommand {
     },
 }
 
-/// The address of a webhook, the changes that are sent to it, and their form.
+/// The options of a webhook: its name, its event filter and its message format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct HookArguments {
     /// Name of the webhook [default: the host of the address].
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Format of the messages.
+    /// Message format.
     #[arg(long, value_parser = ["plain", "dingtalk", "feishu", "wecom", "slack"])]
     pub(crate) form: Option<String>,
-    /// Language of messages for chats [default: en].
+    /// Language of chat messages [default: en].
     #[arg(long, value_parser = ["en", "zh"])]
     pub(crate) language: Option<String>,
-    /// Secret for signatures.
+    /// Secret used to sign messages.
     #[arg(long, env = "RNACOS_WEBHOOK_SECRET", hide_env_values = true)]
     pub(crate) secret: Option<String>,
-    /// Only these kinds of messages, separated by commas.
+    /// Send only these kinds of events, separated by commas.
     #[arg(
         long,
         value_delimiter = ',',
         value_parser = ["config", "proposal", "administration", "service", "node", "login", "backup"]
     )]
     pub(crate) kinds: Vec<String>,
-    /// Nothing of other namespaces than this one; `*` matches any text.
+    /// Exclude events of namespaces other than this one; `*` matches any string.
     #[arg(long, value_name = "ID")]
     pub(crate) of_namespace: Option<String>,
-    /// Only configs and services of this group; `*` matches any text.
+    /// Limit config and service events to this group; `*` matches any string.
     #[arg(long, value_name = "GROUP")]
     pub(crate) of_group: Option<String>,
-    /// Only configs with this data ID, and services with this name; `*` matches any text.
+    /// Limit config and service events to this Data ID or service name; `*` matches any string.
     #[arg(long, value_name = "NAME")]
     pub(crate) of_name: Option<String>,
 }

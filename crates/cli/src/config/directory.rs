@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use self::metadata::MetadataFile;
-use crate::arguments::config::{Excluded, FolderOptions};
+use crate::arguments::config::{DirectoryOptions, Excluded};
 use crate::arguments::server::Server;
 use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
 use crate::config::text_file::{decode, read_config};
@@ -25,7 +25,7 @@ pub(super) async fn push(
     dir: &Path,
     message: &str,
     route: &ReleaseOptions,
-    options: &FolderOptions,
+    options: &DirectoryOptions,
 ) -> CommandResult {
     let (tree, list) = (Tree::read(dir)?, MetadataFile::read(dir)?);
     if options.prune {
@@ -96,7 +96,7 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
         context.client.add_namespace(namespace, namespace, "").await?;
     }
     context.offers_undo = false;
-    let options = FolderOptions {
+    let options = DirectoryOptions {
         namespace: namespace.to_owned(),
         prune: false,
         excluded: Excluded::default(),
@@ -177,7 +177,7 @@ impl PullProgress {
     }
 }
 
-pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptions) -> CommandResult {
+pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOptions) -> CommandResult {
     let there = context.client.configs_with_attributes(&options.namespace).await?;
     if there.is_empty() {
         check_empty(&mut context, options).await?;
@@ -239,7 +239,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
 }
 
 /// Fails if the namespace does not exist, so that it is not mistaken for an empty one.
-async fn check_empty(context: &mut Context, options: &FolderOptions) -> Result<(), Failure> {
+async fn check_empty(context: &mut Context, options: &DirectoryOptions) -> Result<(), Failure> {
     let namespace = &options.namespace;
     if !namespace_exists(context, namespace).await? {
         return Err(Failure::NotDone(format!(
@@ -258,7 +258,7 @@ async fn check_empty(context: &mut Context, options: &FolderOptions) -> Result<(
 async fn pull_one(
     context: &mut Context,
     dir: &Path,
-    options: &FolderOptions,
+    options: &DirectoryOptions,
     one: ListedConfig,
     pulled: &mut PullProgress,
 ) -> Result<(), Failure> {
@@ -329,7 +329,7 @@ fn file_has_content(file: Option<&[u8]>, content: &str) -> bool {
 async fn files_to_prune(
     context: &mut Context,
     dir: &Path,
-    options: &FolderOptions,
+    options: &DirectoryOptions,
     there: &BTreeSet<Name>,
 ) -> Result<BTreeMap<Name, PathBuf>, Failure> {
     let mut gone = BTreeMap::new();

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use super::READ_AHEAD_ITEMS;
 use super::contents::read_backup;
-use crate::arguments::import::{How, Policy};
+use crate::arguments::import::{MigrationOptions, Policy};
 use crate::backup::download;
 use crate::import::ignore_stopped;
 use crate::import::report::output;
@@ -25,7 +25,11 @@ use migration::r_nacos::{ItemWriteResult, TransferWriter};
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::read_blocking;
 
-pub(super) async fn export_to_file(file: &Path, how: &How, settings: &Settings) -> CommandResult {
+pub(super) async fn export_to_file(
+    file: &Path,
+    how: &MigrationOptions,
+    settings: &Settings,
+) -> CommandResult {
     if how.policy != Policy::Overwrite && !how.dry_run && file.exists() {
         let why = format!(
             "{} already exists; use `--policy overwrite` to replace it",
