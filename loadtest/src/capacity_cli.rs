@@ -33,7 +33,7 @@ pub(super) struct CapacityArguments {
     /// Override the number of listeners or subscriptions per client, or instances per service.
     #[arg(long)]
     each: Option<usize>,
-    /// Give each client its own distinct names to watch.
+    /// Let each client watch different configs or services.
     #[arg(long)]
     own_names: bool,
     /// Metadata size per instance, in bytes.

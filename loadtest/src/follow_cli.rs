@@ -54,7 +54,7 @@ pub(crate) struct MovingArguments {
     /// Total duration of the migration, in seconds.
     #[arg(long, default_value_t = 180.0)]
     seconds: f64,
-    /// Disable sync and migration, to show what r-nacos by itself loses when it restarts.
+    /// Disable sync and migration, to measure which instances r-nacos alone loses on restart.
     #[arg(long)]
     alone: bool,
     /// Print the results as JSON.

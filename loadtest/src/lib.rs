@@ -16,7 +16,6 @@
 //! - [`tools`]: many clients that poll for MCP servers;
 //! - [`logins`]: the cost of token validation; [`fleet`]: many applications that log in simultaneously;
 //! - [`capacity`]: memory and bytes sent at maximum scale; [`company`]: many applications over a working day;
-//! - [`reconnect_storm`]: thousands of clients that reconnect simultaneously, under load;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
 //! - [`dns`]: the cost of a DNS query compared with a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
@@ -24,7 +23,7 @@
 //! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
 //! - [`floor`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
-//!   ([`relay`]); [`growth`]: costs as the number of configs grows.
+//!   ([`relay`]).
 
 pub mod capacity;
 pub mod cluster;
@@ -41,7 +40,6 @@ mod floor_grpc;
 mod floor_push;
 pub mod follow;
 pub mod footprint;
-pub mod growth;
 pub mod grpc;
 mod grpc_work;
 pub mod http;
@@ -53,7 +51,6 @@ pub mod peers;
 pub mod ports;
 pub mod process;
 pub mod procfs;
-pub mod reconnect_storm;
 pub mod relay;
 pub mod run;
 pub mod sessions;

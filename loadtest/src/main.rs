@@ -15,7 +15,6 @@ use loadtest::footprint::{self, Footprint};
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
 use loadtest::process::{Child, Program, Scratch, describe};
-use loadtest::reconnect_storm::{ReconnectPlan, measure_reconnect_storm};
 use loadtest::run::{Check, Plan, Workload, run};
 use loadtest::sessions::{IdlePlan, idle};
 use loadtest::tools::{ToolsPlan, tools};
@@ -24,16 +23,15 @@ mod capacity_cli;
 mod cluster_cli;
 mod dns_cli;
 mod follow_cli;
-mod growth_cli;
 mod instructions_cli;
 mod logins_cli;
 mod naming_cli;
 
-/// Load generator for any Nacos-compatible server that verifies every response.
+/// Load generator for Nacos-compatible servers. It verifies every response.
 #[derive(Debug, Parser)]
 #[command(version, about)]
 struct Arguments {
-    /// Number of worker threads of the generator (or of the floor server).
+    /// Number of worker threads of the generator (or of the baseline server, `floor`).
     #[arg(long, global = true, default_value_t = 2)]
     workers: usize,
     #[command(subcommand)]
@@ -45,7 +43,8 @@ enum Command {
     /// Publish and read configs, and register, heartbeat and query instances, over HTTP and gRPC.
     #[command(visible_alias = "config")]
     Run(ConfigArguments),
-    /// Simulate a company's applications through startup, idle, instance changes and a node loss, and check every list.
+    /// Simulate many applications through startup, idle time, instance changes and a node failure, and verify their
+    /// instance lists.
     Company(naming_cli::CompanyArguments),
     /// Measure the memory and traffic of one node at maximum scale, and its behaviour beyond its limits.
     Capacity(capacity_cli::CapacityArguments),
@@ -60,16 +59,12 @@ enum Command {
     Fill(naming_cli::FillArguments),
     /// Register on each node of a cluster in turn, and measure the replication delay.
     Spread(naming_cli::SpreadArguments),
-    /// Reconnect thousands of clients simultaneously under write load, and measure the time until each has caught up.
-    Comeback(ComebackArguments),
     /// Hold idle gRPC connections with heartbeats and churn, and report the server's memory usage.
     Idle(IdleArguments),
-    /// Measure the cost of thousands of clients that poll for MCP servers every ten seconds, as SDKs do.
+    /// Measure CPU usage and latency while thousands of clients poll for MCP servers, as SDKs do.
     Tools(ToolsArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
-    /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
-    Growth(growth_cli::GrowthArguments),
     /// Count the instructions per publish with valgrind, and compare servers.
     Instructions(instructions_cli::InstructionsArguments),
     /// Sync with another registry, and measure the initial sync, propagation delays and resource usage.
@@ -78,7 +73,7 @@ enum Command {
     Moving(follow_cli::MovingArguments),
     /// Measure the cost of token validation, and the effect of password guessing on read latency.
     Logins(logins_cli::LoginsArguments),
-    /// Log in a fleet of applications simultaneously with one account, and measure the effect on other clients.
+    /// Log in many applications simultaneously with one account, and measure the effect on other clients.
     Fleet(logins_cli::FleetArguments),
     /// Compare the cost of a write in a three-node cluster and on a single node, by node, thread and message.
     Cluster(cluster_cli::ClusterArguments),
@@ -120,22 +115,6 @@ struct FanoutArguments {
     /// Number of measured publishes.
     #[arg(long, default_value_t = 20)]
     publishes: u32,
-}
-
-#[derive(Debug, Args)]
-struct ComebackArguments {
-    #[command(flatten)]
-    target: Target,
-    /// Number of clients, each with its own connection. The open file limits of this process and the server must allow
-    /// for them.
-    #[arg(long, default_value_t = 16_000, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=19_000))]
-    clients: usize,
-    /// Number of changed configs per client.
-    #[arg(long, default_value_t = 20)]
-    configs: usize,
-    /// Number of connections that write continuously in the background.
-    #[arg(long, default_value_t = 32)]
-    connections: usize,
 }
 
 #[derive(Debug, Args)]
@@ -267,7 +246,7 @@ struct FloorArguments {
     /// Skip the fdatasync.
     #[arg(long)]
     no_sync: bool,
-    /// Keep the instances that are registered over gRPC, and push their lists.
+    /// Store instances that are registered over gRPC, and push instance lists to subscribers.
     #[arg(long)]
     pushes: bool,
 }
@@ -279,13 +258,13 @@ struct CompareArguments {
     /// Run only these workloads, instead of those in the file.
     #[arg(long, value_enum)]
     work: Vec<Workload>,
-    /// Measure only the peers with these names.
+    /// Measure only the servers with these names.
     #[arg(long)]
     peer: Vec<String>,
     /// Override the number of rounds in the file.
     #[arg(long)]
     rounds: Option<usize>,
-    /// Directory for the peers' data [default: the system's temporary directory].
+    /// Directory for the servers' data [default: the system's temporary directory].
     #[arg(long)]
     scratch: Option<PathBuf>,
     /// Print the full report as JSON instead of a table.
@@ -309,13 +288,11 @@ fn main() -> anyhow::Result<()> {
             Command::Fill(fill) => Box::pin(naming_cli::fill(fill)).await,
             Command::Spread(spread) => Box::pin(naming_cli::spread(spread)).await,
             Command::Fanout(fanout) => Box::pin(fan_out(fanout)).await,
-            Command::Comeback(arguments) => Box::pin(run_reconnect_storm(arguments)).await,
             Command::Idle(idle) => Box::pin(run_idle(idle)).await,
             Command::Tools(tools) => Box::pin(run_tools(tools)).await,
             Command::Footprint(arguments) => Box::pin(take_footprint(arguments)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
-            Command::Growth(growth) => Box::pin(growth_cli::growth(growth)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
             Command::Fleet(fleet) => Box::pin(logins_cli::run_fleet(fleet)).await,
@@ -385,44 +362,6 @@ async fn fan_out(arguments: FanoutArguments) -> anyhow::Result<()> {
         })?;
     }
     anyhow::ensure!(missing == 0, "clients that were not notified: {missing}");
-    Ok(())
-}
-
-async fn run_reconnect_storm(arguments: ComebackArguments) -> anyhow::Result<()> {
-    /// A duration that is longer than any run.
-    const LOAD: Duration = Duration::from_secs(600);
-    let served = arguments.target.serve().await?;
-    let figures = measure_reconnect_storm(&ReconnectPlan {
-        clients: arguments.clients,
-        configs: arguments.configs,
-        load: Plan {
-            name: served.addresses.join(","),
-            addresses: served.addresses.clone(),
-            work: Workload::Write,
-            connections: arguments.connections,
-            duration: LOAD,
-            warm_up: Duration::from_secs(3),
-            size: 1_024,
-            keys: 1_000,
-            rate: None,
-            check: Check::Content,
-            seed: 1,
-            pids: served.pids.clone(),
-            sync_metric: SYNC_METRIC.to_owned(),
-        },
-    })
-    .await?;
-    print_line(&if arguments.target.json {
-        serde_json::to_string(&figures)?
-    } else {
-        figures.to_string()
-    })?;
-    anyhow::ensure!(
-        figures.missing == 0 && figures.refused == 0,
-        "clients rejected: {}, never served: {}",
-        figures.refused,
-        figures.missing
-    );
     Ok(())
 }
 

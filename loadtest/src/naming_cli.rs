@@ -20,11 +20,11 @@ use crate::print_line;
 
 #[derive(Debug, Args)]
 struct Servers {
-    /// Comparison file whose peers are started and measured alternately. The floor server is skipped unless it is
-    /// named.
+    /// Comparison file with the servers to start and measure alternately. The baseline server (`floor`) is skipped
+    /// unless --peer selects it.
     #[arg(long, conflicts_with_all = ["address", "pid"], required_unless_present = "address")]
     peers: Option<PathBuf>,
-    /// Measure only the peers with these names.
+    /// Measure only the servers with these names.
     #[arg(long, requires = "peers")]
     peer: Vec<String>,
     /// Number of measurements per server.

@@ -84,7 +84,7 @@ impl Workload {
 pub enum Check {
     /// Check every byte or instance, and verify acknowledged writes on every address after the run.
     Content,
-    /// Check only the status and the length or number of instances. For the floor server, which stores no readable
-    /// data.
+    /// Check only the status and the length or number of instances. For the baseline server (`floor`), which stores no
+    /// readable data.
     Length,
 }
