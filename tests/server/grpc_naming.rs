@@ -472,7 +472,6 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
 /// This test uses real sockets, whose buffers hold a part of the list. `src/grpc/tests/pushing.rs` has the same test
 /// in virtual time.
 #[tokio::test]
-#[ignore = "takes ten seconds"]
 async fn slow_reader_gets_large_list_only_once() {
     const READ_STALL: std::time::Duration = std::time::Duration::from_secs(8);
     let node = Node::start().await;

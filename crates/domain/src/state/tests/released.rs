@@ -63,8 +63,13 @@ fn replaying_released_log_reproduces_tables() {
     );
 }
 
-#[test]
-#[ignore = "needs a released binary: tests/fixtures/released/compare OLD_BINARY"]
+/// Needs a released binary, so it is a test only with the feature that `tests/fixtures/released/compare` enables. It is
+/// always compiled, so that every build checks it and its helpers.
+#[cfg_attr(feature = "released-binary-test", test)]
+#[cfg_attr(
+    not(feature = "released-binary-test"),
+    expect(dead_code, reason = "a test only with the feature")
+)]
 fn released_binary_produces_same_tables_from_new_log() {
     let variable = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is set by the script"));
     let folder = PathBuf::from(variable("RELEASED_FOLDER"));

@@ -10,7 +10,6 @@ use raft::{
 use tokio::net::TcpListener;
 
 use super::support::*;
-use crate::clock;
 use crate::cluster::*;
 
 #[tokio::test]
@@ -354,34 +353,6 @@ async fn shutdown_stops_all_tasks() {
     second.receive(first.id, 1).await;
     first.stop().await;
     second.stop().await;
-}
-
-/// Prints a measurement: `cargo test --release -p engine --lib throughput -- --ignored --nocapture`.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a benchmark"]
-async fn throughput_of_small_messages() {
-    const MESSAGES: usize = 300_000;
-    const WINDOW: usize = 20_000;
-    let (first, second) = pair().await;
-    let started = clock::now();
-    let (mut sent, mut received) = (0, 0);
-    while received < MESSAGES {
-        while sent < MESSAGES && sent < received + WINDOW {
-            first.transport.send(second.id, first.heartbeat(sent as u64));
-            sent += 1;
-        }
-        received += second.receive(first.id, 1).await.len();
-    }
-    let rate = MESSAGES as f64 / started.elapsed().as_secs_f64();
-    eprintln!("{rate:.0} small messages per second");
-    let started = clock::now();
-    for round in 0..1_000 {
-        first.transport.send(second.id, first.heartbeat(round));
-        second.receive(first.id, 1).await;
-        second.transport.send(first.id, second.heartbeat(round));
-        first.receive(second.id, 1).await;
-    }
-    eprintln!("{:?} for a message and its answer", started.elapsed() / 1_000);
 }
 
 fn chunk(offset: u64) -> Body {
