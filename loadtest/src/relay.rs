@@ -89,7 +89,7 @@ async fn forward_one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay:
 mod tests {
     use super::*;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn bytes_arrive_later_and_in_order() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
         let delay = Duration::from_millis(50);

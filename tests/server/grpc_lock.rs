@@ -116,24 +116,30 @@ async fn leases_expire_and_plain_locks_end_with_connection() {
     })
     .await;
     let mut goes = node.client().await;
-    assert_eq!(lock_result(&mut goes, &plain("ACQUIRE", -1)).await, held(1));
+    // This lease outlasts the test's timeout, so only closing the connection can release the lock.
+    let long_lease = plain("ACQUIRE", 1_800_000);
+    assert_eq!(lock_result(&mut goes, &long_lease).await, held(1));
     assert_eq!(
         lock_result(&mut stays, &plain("ACQUIRE", -1)).await["success"],
         false
     );
+    let mut other_lock = plain("ACQUIRE", -1);
+    other_lock.instance.key = "k2".into();
+    assert_eq!(lock_result(&mut stays, &other_lock).await, held(1));
     drop(goes);
-    let begun = std::time::Instant::now();
     until("the lock is free", async || {
         lock_result(&mut stays, &plain("ACQUIRE", 700)).await["success"] != false
     })
     .await;
-    assert!(begun.elapsed().as_secs() < 10, "30 s would be its lease");
-    let (begun, mut next) = (std::time::Instant::now(), node.client().await);
+    let mut next = node.client().await;
     until("the lease ends", async || {
         lock_result(&mut next, &plain("ACQUIRE", -1)).await["success"] != false
     })
     .await;
-    let lasted_ms = begun.elapsed().as_millis();
-    assert!((600..5_000).contains(&lasted_ms), "{lasted_ms} ms of 700");
+    assert_eq!(
+        lock_result(&mut next, &other_lock).await["success"],
+        false,
+        "the short lease ends before the default lease that began earlier"
+    );
     node.stop().await;
 }

@@ -3,15 +3,10 @@
 
 mod polls;
 
-use std::time::{Duration, Instant};
-
 use self::polls::{CONFIGS, LISTENER, Link, Node, entry, entry_in, form};
 use support::wait::until;
 
-/// Maximum time until a change ends a poll. It takes milliseconds; the limit allows for a busy machine. A poll that
-/// misses the change ends after 29.5 s without a result, so it cannot pass by accident.
-const WAKE_TIMEOUT: Duration = Duration::from_secs(5);
-
+/// A poll that misses a change ends without a result, so it cannot pass by accident.
 #[tokio::test(flavor = "multi_thread")]
 async fn change_wakes_poll_and_reports_only_changed_config() {
     let node = Node::start(&[]).await;
@@ -21,10 +16,8 @@ async fn change_wakes_poll_and_reports_only_changed_config() {
     let poll = client.spawn_poll(&(entry("a", "1") + &entry("b", "1") + &entry("none", "")));
     client.until_waiting(1).await;
     client.publish("", "other", "1").await;
-    let started = Instant::now();
     client.publish("", "b", "2").await;
     assert_eq!(poll.await.unwrap(), "b|g;");
-    assert!(started.elapsed() < WAKE_TIMEOUT, "{:?}", started.elapsed());
     client.until_waiting(0).await;
 
     let poll = client.spawn_poll(&(entry("a", "1") + &entry("none", "")));
@@ -220,9 +213,8 @@ async fn shutdown_ends_polls_immediately() {
     let client = node.client();
     let polls: Vec<_> = (0..3).map(|_| client.spawn_poll(&entry("a", ""))).collect();
     client.until_waiting(3).await;
-    let started = Instant::now();
+    // `stop` fails if requests are still in flight after the shutdown timeout, which is shorter than a poll.
     node.stop().await;
-    assert!(started.elapsed() < WAKE_TIMEOUT, "{:?}", started.elapsed());
     for poll in polls {
         assert_eq!(
             poll.await.unwrap(),

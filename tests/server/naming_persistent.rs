@@ -189,10 +189,12 @@ async fn persistent_instances_are_listed_without_waiting_for_clients() {
     let server = start(&folder).await;
     let http = server.http_address();
     assert_eq!(list_of(http, "somebody-elses").await, None);
-    // The response arrives once the node is the leader. Waiting for clients would take much longer.
-    let begun = std::time::Instant::now();
     let first = until("an answer", async || listed(http).await).await;
-    assert!(begun.elapsed().as_secs() < 10, "it has waited for clients");
+    assert_eq!(
+        list_of(http, "somebody-elses").await,
+        None,
+        "the registry is still waiting for clients"
+    );
     assert_eq!(first.iter().map(|(port, ..)| *port).collect::<Vec<_>>(), [80]);
     assert!(server.stop().await);
 }

@@ -13,8 +13,6 @@ mod server_list;
 mod starting;
 mod writers;
 
-use std::time::Duration;
-
 use cli::cluster::ClusterAction;
 use engine::consensus::NodeStatus;
 use rnacos::server::Tuning;
@@ -223,15 +221,14 @@ async fn rolling_restart_under_writes_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_leader_stops_immediately() {
+async fn idle_leader_stops_without_timeouts() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let leader = cluster.leader().await;
-    let began = std::time::Instant::now();
-    cluster.take(leader).stop().await;
-    let took = began.elapsed();
-    // A leadership transfer takes one election without the election timeout, and nothing else takes time. A much slower
-    // shutdown would mean that something waits for a timeout (10 s for in-flight requests).
-    assert!(took < Duration::from_secs(2), "stopping took {took:?}");
+    let node = cluster.take(leader);
+    let consensus = node.server().consensus().clone();
+    // `stop` fails if a step of the shutdown times out. Only the leadership transfer needs a separate check.
+    node.stop().await;
+    assert!(!consensus.status().leads(), "the leadership transfer timed out");
     cluster.stop().await;
 }
 

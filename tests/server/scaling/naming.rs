@@ -2,7 +2,6 @@
 //! no node ever returns an empty list because a node has just started or stopped.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use rnacos::server::Tuning;
 
@@ -114,22 +113,20 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
     cluster.stop().await;
 }
 
-/// Waits until the node accepts a client. Returns the client and the time that this took.
-async fn wait_until_accepted(address: SocketAddr) -> (Client, Duration) {
-    let begun = tokio::time::Instant::now();
-    let client = until("it takes clients", async || {
+/// Waits until the node accepts a client.
+async fn wait_until_accepted(address: SocketAddr) -> Client {
+    until("it takes clients", async || {
         let mut client = Client::connect(address).await;
         let codes = client.call_as("ServerCheckRequest", b"{}").await.codes();
         (codes == (200, 0)).then_some(client)
     })
-    .await;
-    (client, begun.elapsed())
+    .await
 }
 
-/// The registry works without a majority. A node that starts without one accepts clients immediately. It must not
-/// respond to config queries in a way that means "deleted".
+/// The registry works without a majority. A node that starts without one accepts clients. It must not respond
+/// to config queries in a way that means "deleted".
 #[tokio::test(flavor = "multi_thread")]
-async fn node_started_without_majority_accepts_clients_immediately() {
+async fn node_started_without_majority_accepts_clients() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let config = call(
         cluster.http()[0],
@@ -145,11 +142,8 @@ async fn node_started_without_majority_accepts_clients_immediately() {
     cluster.take(3).stop().await;
 
     let node = stopped.try_start().await.expect("it starts");
-    let (client, after) = wait_until_accepted(node.server().grpc_address()).await;
-    assert!(
-        after < Duration::from_secs(10),
-        "{after:?}: it waited for a leader"
-    );
+    // The other nodes stay down, so a node that waited for a leader would never accept the client.
+    let client = wait_until_accepted(node.server().grpc_address()).await;
     let (mut client, _stream, _) = client.registered().await;
     let instance = r#"{"type":"registerInstance","serviceName":"s0","groupName":"DEFAULT_GROUP","namespace":"public",
         "instance":{"ip":"10.0.0.9","port":80,"ephemeral":true}}"#;

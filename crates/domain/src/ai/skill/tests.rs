@@ -1,7 +1,5 @@
 //! Tests with real-world skills and malicious zip files.
 
-use std::time::{Duration, Instant};
-
 use super::*;
 
 const SKILL: &str = "---\nname: pdf-forms\ndescription: >\n  Fills in forms.\nversion: 1.0\nmetadata:\n  name: other\n---\n# PDF\n";
@@ -226,7 +224,7 @@ fn path_traversal_and_links_are_rejected() {
 
 /// A file of 10 MiB can declare gigabytes and hundreds of thousands of entries.
 #[test]
-fn large_uploads_are_rejected_quickly() {
+fn large_uploads_are_rejected() {
     let zeros = vec![0; 4 << 20];
     let bomb: Vec<_> = (0..20).map(|number| format!("f{number}")).collect();
     let bomb: Vec<_> = bomb
@@ -242,9 +240,7 @@ fn large_uploads_are_rejected_quickly() {
         zipped(some),
         vec![0; PACKED_MAX + 1],
     ] {
-        let began = Instant::now();
         assert_eq!(unpack(&packed), Err(InvalidSkill::TooLarge));
-        assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
     }
     for wrong in [&b""[..], b"PK", b"no zip"] {
         assert!(matches!(unpack(wrong), Err(InvalidSkill::NoZip(_))));

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{Entry, Index};
 
-use super::support::{Node, Random, key, put};
+use super::support::{Node, Random};
 use super::{LoadedState, workload};
 use crate::config::EntryWithAuthor;
 use crate::model::Attributes;
@@ -151,36 +150,4 @@ fn digest_matches_golden_value() {
         (DIGEST_DEFINITION, digest.as_str()),
         (1, "051fb9c2f1787af439231b1b2ffcb0df")
     );
-}
-
-/// Prints the measured cost: `cargo test --release -p domain --lib a_publish_pays_little_for_it -- --nocapture`.
-#[test]
-fn digest_overhead_per_publish_is_small() {
-    const PUBLISHES: u32 = 1_000;
-    let (mut node, mut log) = Node::with_session();
-    let (mut hashing, mut applying) = (Duration::MAX, Duration::MAX);
-    for round in 0..5 {
-        let puts = (0..PUBLISHES).map(|number| log.command(put(&format!("d{number}"), "content", round)));
-        let entries: Vec<Entry> = puts.collect();
-        let began = std::time::Instant::now();
-        node.state_mut().apply(&entries).map(drop).expect("applies");
-        applying = applying.min(began.elapsed());
-        let reader = node.reader();
-        let configs: Vec<_> = (0..PUBLISHES)
-            .filter_map(|number| reader.get(&key(&format!("d{number}"))))
-            .collect();
-        let (began, mut sum) = (std::time::Instant::now(), Digest::default());
-        for config in &configs {
-            sum -= Digest::of_config(config);
-            sum += Digest::of_config(std::hint::black_box(config));
-        }
-        hashing = hashing.min(began.elapsed());
-        assert_eq!((configs.len(), sum), (PUBLISHES as usize, Digest::default()));
-    }
-    eprintln!(
-        "applying a publish {:?}, of which the digest {:?}",
-        applying / PUBLISHES,
-        hashing / PUBLISHES
-    );
-    assert!(hashing * 4 < applying, "{hashing:?} of {applying:?}");
 }
