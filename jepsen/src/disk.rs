@@ -207,16 +207,14 @@ mod tests {
     use std::io::Write as _;
 
     /// Filling the disk and freeing the space both take effect immediately.
-    #[test]
+    #[cfg_attr(feature = "mount-tests", test)]
+    #[cfg_attr(
+        not(feature = "mount-tests"),
+        expect(dead_code, reason = "a test only with the feature")
+    )]
     fn disk_can_be_filled_and_freed() {
         let scratch = Scratch::new(None, "jepsen-full").expect("scratch");
-        let disk = match Disk::new(scratch.path(), "disk") {
-            Ok(disk) => disk,
-            Err(error) => {
-                crate::verdict::log_progress(format!("not proved here, a disk cannot be mounted: {error:#}"));
-                return;
-            }
-        };
+        let disk = Disk::new(scratch.path(), "disk").expect("mounting needs root and loop devices");
         let free_mib = || {
             let stat = statvfs(disk.path()).expect("statvfs");
             (stat.f_bavail * stat.f_frsize) >> 20
@@ -230,18 +228,15 @@ mod tests {
     }
 
     /// Tests the simulated power cut itself: synced data survives, unsynced data is lost, and a sync after the cut
-    /// fails. Where mounting is not possible (no root or no loop devices), the test prints the reason and checks
-    /// nothing.
-    #[test]
+    /// fails.
+    #[cfg_attr(feature = "mount-tests", test)]
+    #[cfg_attr(
+        not(feature = "mount-tests"),
+        expect(dead_code, reason = "a test only with the feature")
+    )]
     fn power_cut_loses_only_unsynced_data() {
         let scratch = Scratch::new(None, "jepsen-disk").expect("scratch");
-        let mut disk = match Disk::new(scratch.path(), "disk") {
-            Ok(disk) => disk,
-            Err(error) => {
-                crate::verdict::log_progress(format!("not proved here, a disk cannot be mounted: {error:#}"));
-                return;
-            }
-        };
+        let mut disk = Disk::new(scratch.path(), "disk").expect("mounting needs root and loop devices");
         let mut kept = File::create(disk.path().join("kept")).expect("create");
         kept.write_all(b"synced").expect("write");
         kept.sync_all().expect("sync");

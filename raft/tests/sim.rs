@@ -45,9 +45,6 @@ const FRESH_SEEDS: u64 = 600;
 
 #[test]
 fn fixed_seeds() {
-    if std::env::var("SIM_SEED").is_ok() || std::env::var("SIM_SEEDS").is_ok() {
-        return;
-    }
     let batch = Batch {
         first: 0,
         seeds: FIXED_SEEDS,
@@ -58,9 +55,6 @@ fn fixed_seeds() {
 
 #[test]
 fn fresh_seeds() {
-    if std::env::var("SIM_SEED").is_ok() {
-        return;
-    }
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let first = since_epoch.expect("a clock after 1970").as_nanos() as u64;
     let seeds = env_number("SIM_SEEDS").unwrap_or(FRESH_SEEDS);

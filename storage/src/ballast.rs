@@ -89,9 +89,7 @@ mod tests {
         let mut ballast = Ballast::open(path.clone());
         assert!(!ballast.release_for_write(0, 100));
         ballast.fill();
-        if ballast.is_impossible {
-            return;
-        }
+        assert!(!ballast.is_impossible, "preallocation failed in {path:?}");
         assert!(ballast.release_for_write(1 << 20, 100));
         assert!(
             !ballast.release_for_write(0, BALLAST_BYTES),

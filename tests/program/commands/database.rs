@@ -1,4 +1,4 @@
-//! Import from the database of a Nacos server. Uses MariaDB, if it is installed.
+//! Import from the database of a Nacos server. Compiled only with the feature `mysql`, and needs MariaDB.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -28,19 +28,19 @@ impl Drop for Database {
     }
 }
 
-fn program(name: &str) -> Option<PathBuf> {
+fn program(name: &str) -> PathBuf {
     let folders = ["/usr/sbin", "/usr/bin"];
     let mut found = folders.iter().map(|folder| Path::new(folder).join(name));
-    found.find(|path| path.exists())
+    let path = found.find(|path| path.exists());
+    path.unwrap_or_else(|| panic!("{name} is not in {folders:?}; install MariaDB"))
 }
 
 impl Database {
-    /// `None` if this machine has no MariaDB.
-    fn start() -> Option<Database> {
+    fn start() -> Database {
         let (server, install, client) = (
-            program("mariadbd")?,
-            program("mariadb-install-db")?,
-            program("mariadb")?,
+            program("mariadbd"),
+            program("mariadb-install-db"),
+            program("mariadb"),
         );
         let folder = TempDir::new().expect("a folder");
         let data = format!("--datadir={}", folder.path().join("data").display());
@@ -94,17 +94,13 @@ impl Database {
         until_blocking("the database answers", || quiet(ask().args(["-e", "SELECT 1"])));
         let tables = File::open(TABLES).expect("a file");
         assert!(quiet(ask().stdin(tables)), "the tables cannot be made");
-        Some(database)
+        database
     }
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "a skipped test says so")]
 fn nacos_database_is_imported_completely() {
-    let Some(database) = Database::start() else {
-        println!("SKIPPED: this machine has no MariaDB");
-        return;
-    };
+    let database = Database::start();
     let (folder, node) = started();
     let folder = folder.path();
     let url = format!("mysql://nacos:se%20cret%401@127.0.0.1:{}/nacos", database.port);
