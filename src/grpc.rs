@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  TCP -> listener -> connection_task (one a connection, HTTP/2)
-//!                        |- /rnacos.cluster.Peer/*            -> cluster::Door
+//!                        |- /rnacos.cluster.Peer/*            -> cluster::PeerServer
 //!                        `- conversation (one a connection)
 //!                             |- /Request/request             -> dispatch -> handlers -> service
 //!                             `- /BiRequestStream/...         -> stream -> connection::Connections

@@ -22,7 +22,7 @@
 //! after a short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete
 //! old journals and tables.
 //!
-//! A write that fails because the volume is full is retried when there is free space (`writer/room.rs`). After any
+//! A write that fails because the volume is full is retried when there is free space (`writer/disk_full.rs`). After any
 //! other failed write or sync, no more writes are performed or completed.
 
 mod cleaner;

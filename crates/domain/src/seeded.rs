@@ -4,7 +4,7 @@
 //! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug can be
 //! enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
 //!
-//! `src/service/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked where
+//! `src/service/base/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked where
 //! they take effect.
 
 /// A deliberate bug. Each description begins with the value for `SEEDED_BUG`.

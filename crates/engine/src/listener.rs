@@ -20,7 +20,7 @@
 //! | shutdown | 10 s | open streams are aborted |
 //!
 //! HTTP/2 pings are not limited, because the Go SDK sends one each minute on idle connections. A failed host is
-//! detected by TCP keepalive (after 30 s, then every 10 s), and an unresponsive client by `detection`.
+//! detected by TCP keepalive (after 30 s, then every 10 s), and an unresponsive client by `liveness`.
 //!
 //! Violations are logged once per minute for each address.
 //!

@@ -343,7 +343,7 @@ pub struct Cleared {
     #[prost(uint64, tag = "2")]
     pub boot: u64,
 }
-/// Why the core refused; numbers in crates/engine/src/cluster/wire/part.rs.
+/// Why the core refused; numbers in crates/engine/src/cluster/wire/conversions.rs.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Refusal {
     #[prost(uint32, tag = "1")]
@@ -389,7 +389,7 @@ pub mod call {
         Transfer(super::Transfer),
         #[prost(message, tag = "5")]
         WhoAreYou(super::Empty),
-        /// A question of the services of one node to those of another: JSON, see src/service/questions.rs.
+        /// A question of the services of one node to those of another: JSON, see src/service/peer_queries.rs.
         #[prost(bytes, tag = "6")]
         Ask(::prost::bytes::Bytes),
     }

@@ -468,7 +468,7 @@ pub struct CompanyAccount {
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
 }
-/// A login with such an account; crates/domain/src/access/company.rs has the rules.
+/// A login with such an account; crates/domain/src/access/external.rs has the rules.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CompanyLogin {
     /// The account.

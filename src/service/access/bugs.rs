@@ -1,4 +1,4 @@
-//! Deliberate bug in authentication, like those in `service/bugs.rs`.
+//! Deliberate bug in authentication, like those in `service/base/bugs.rs`.
 
 use super::connection_credentials::ConnectionCredentials;
 use domain::seeded::{Bug, has};

@@ -1,4 +1,4 @@
-//! Logins with external accounts, through LDAP or an identity provider (`at_provider`).
+//! Logins with external accounts, through LDAP or an identity provider (`sso`).
 //!
 //! Local users are only authenticated locally, so their passwords are never sent to LDAP. Other names are looked up in
 //! LDAP, which returns the account and the roles mapped from its groups; the user linked to that account is then logged

@@ -1,4 +1,4 @@
-//! Deliberate bugs for requests about configs, like those in `service/bugs.rs`.
+//! Deliberate bugs for requests about configs, like those in `service/base/bugs.rs`.
 
 use std::borrow::Cow;
 

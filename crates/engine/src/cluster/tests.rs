@@ -1,4 +1,4 @@
-//! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::PATIENCE`] for the
+//! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::TEST_TIMEOUT`] for the
 //! other side to reach the expected state.
 
 mod boots;

@@ -95,7 +95,7 @@ impl Discovery {
         Some((state, self.get_or_render(found)))
     }
 
-    /// Services whose instance lists are at least [`super::WIDE_BYTES`], with their sizes. A size is only known once a
+    /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only known once a
     /// client of this node has read the list.
     pub fn oversized_services(&self) -> Vec<(ServiceKey, usize)> {
         self.lock().answers.wide.all()

@@ -100,7 +100,7 @@ impl fmt::Debug for Links {
 
 impl Links {
     /// Maintains links to all members known to `transport`, and tracks membership changes. This node connects to
-    /// members with a higher ID. Members with a lower ID connect to this node ([`super::super::Door::with_links`]). All
+    /// members with a higher ID. Members with a lower ID connect to this node ([`super::super::PeerServer::with_links`]). All
     /// links are closed on `shutdown`.
     pub fn new(transport: &Transport, service: Arc<dyn LinkService>, shutdown: Shutdown) -> Links {
         let hub = Arc::new(LinkHub {
