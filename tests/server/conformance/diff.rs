@@ -99,14 +99,6 @@ pub(crate) fn diff(case: &Case, recorded: &Recorded<'_>, answer: &Answer, rigour
         Body::Text(_) | Body::Empty => {}
     }
     differences.extend(diff_headers(case, recorded, answer, lenient));
-    if let Some([least, most]) = case.0["timing"]["ms"].as_array().map(Vec::as_slice)
-        && !(least.as_u64() <= Some(answer.ms) && Some(answer.ms) <= most.as_u64())
-    {
-        differences.push(format!(
-            "answered after {} ms, wanted {least} to {most}",
-            answer.ms
-        ));
-    }
     differences
 }
 

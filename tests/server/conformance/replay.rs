@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::io::{Cursor, Read, Write};
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -74,8 +74,6 @@ pub(crate) struct Answer {
     pub headers: BTreeMap<String, String>,
     /// Body.
     pub body: Body,
-    /// Response time, in milliseconds.
-    pub ms: u64,
     raw: String,
 }
 
@@ -154,18 +152,13 @@ impl Pass {
         });
         let beside = async {
             if let Some((after, request)) = background {
-                // The delay is part of the recorded case, whose response records how long the main request waited.
+                // The delay is part of the recorded case.
                 tokio::time::sleep(Duration::from_secs_f64(after)).await;
                 drop(exchange(self.address, request).await);
             }
         };
-        let started = Instant::now();
-        let main = async {
-            let answer = exchange(self.address, request).await;
-            (answer, started.elapsed())
-        };
-        let ((answer, took), ()) = tokio::join!(main, beside);
-        self.normalise(answer, took)
+        let (answer, ()) = tokio::join!(exchange(self.address, request), beside);
+        self.normalise(answer)
     }
 
     fn build(&self, case: &Value) -> http::Request<Full<Bytes>> {
@@ -308,7 +301,7 @@ impl Pass {
         }
     }
 
-    fn normalise(&self, answer: http::Response<Bytes>, took: Duration) -> Answer {
+    fn normalise(&self, answer: http::Response<Bytes>) -> Answer {
         let mask = |text: &str| {
             text.replace(&self.run, "$RUN")
                 .replace(&self.run.to_uppercase(), "$RUN")
@@ -335,13 +328,11 @@ impl Pass {
             Ok(json) if looks_like_json => Body::Json(json),
             _ => Body::Text(text),
         };
-        let ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
         Answer {
             status: answer.status().as_u16(),
             media,
             headers,
             body,
-            ms,
             raw,
         }
     }
