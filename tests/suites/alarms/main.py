@@ -36,7 +36,8 @@ def test(fault: Callable[[Lab], None], lab: Lab) -> bool:
         with lab:
             fault(lab)
     except Skipped as why:
-        print(f"  SKIPPED: {why}", flush=True)
+        print(f"  FAILED: could not run: {why}", flush=True)
+        return False
     except (Unexpected, TimeoutError, RuntimeError, subprocess.SubprocessError) as error:
         print(f"  FAILED: {error}; logs: {lab.folder}", flush=True)
         return False

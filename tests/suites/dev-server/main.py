@@ -94,8 +94,7 @@ def main() -> int:
             try:
                 wrong = run(language, options.server.resolve(), options.build.resolve(), Path(folder))
             except sdks.Skipped as reason:
-                print(f"{language:7} SKIPPED {reason}", flush=True)
-                continue
+                wrong = f"could not run: {reason}"
         print(f"{language:7} {'FAILED ' + wrong if wrong else 'ok'}", flush=True)
         failed |= bool(wrong)
     return int(failed)

@@ -44,7 +44,8 @@ def main() -> int:
                 figures = case(World(folder, programs, stack))
             print(f"ok      {case.__name__}{f': {figures}' if figures else ''}", flush=True)
         except Missing as missing:
-            print(f"SKIPPED {case.__name__}: {missing} is missing", flush=True)
+            failed += 1
+            print(f"FAILED  {case.__name__}: {missing} is missing", flush=True)
         except Exception:
             failed += 1
             print(f"FAILED  {case.__name__}, logs in {folder}\n{traceback.format_exc()}", flush=True)

@@ -159,8 +159,7 @@ def main() -> int:
                 try:
                     wrong = run(language, text, options.build.resolve(), Path(scratch, language))
                 except sdks.Skipped as reason:
-                    print(f"{language:7} SKIPPED {reason}", flush=True)
-                    continue
+                    wrong = f"could not run: {reason}"
                 print(f"{language:7} {'FAILED ' + wrong if wrong else 'ok'}", flush=True)
                 failed |= bool(wrong)
         except RuntimeError as error:

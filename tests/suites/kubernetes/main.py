@@ -150,10 +150,13 @@ def check(manifest: list[dict[str, Any]]) -> None:
     for one in manifest:
         kubernetes_validate.validate(one, chart.VERSION, strict=True)
         print(f"{one['kind']} {one['metadata']['name']}: as Kubernetes {chart.VERSION} wants it")
-    if shutil.which("helm"):
-        chart.check()
-    else:
-        print("the chart: SKIPPED, there is no helm")
+    if not shutil.which("helm"):
+        sys.exit("FAILED: helm is not installed")
+    command = ["helm", "template", "nacos", "packaging/helm", "--kube-version", "1.30.0"]
+    rendered = subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout
+    if not MANIFEST.read_text().endswith("".join(f"{line}\n" for line in rendered.splitlines() if line)):
+        sys.exit(f"FAILED: {MANIFEST} is not the output of the chart")
+    chart.check()
 
 
 def read_everywhere(pods: Pods, count: int, content: str) -> None:

@@ -84,7 +84,8 @@ def main() -> int:
     for name in options.only.split(","):
         needs = {"r-nacos": options.r_nacos is not None, "manual": options.r_nacos is not None and os.geteuid() == 0}
         if not (needs[name] if name in needs else database.is_there(name)):
-            print(f"{name}: SKIPPED, something is missing: see tests/suites/migration/run", flush=True)
+            failed += 1
+            print(f"{name}: FAILED: a requirement is missing: see tests/suites/migration/run", flush=True)
             continue
         with tempfile.TemporaryDirectory(prefix="migration-") as folder:
             try:

@@ -206,7 +206,7 @@ def prepare(chosen, options):
             ready.append(sdk)
         except sdks.Skipped as reason:
             skipped.append(sdk)
-            say(f"{sdk.name:8} SKIPPED {reason}")
+            say(f"{sdk.name:8} FAILED could not run: {reason}")
         except sdks.Unbuildable as reason:
             unbuilt.append(sdk)
             say(f"{sdk.name:8} FAILED {reason}")
@@ -293,7 +293,7 @@ def report(ready, skipped, counts, cases, results, scratch):
                     failures.append((sdk, count, name, text))
             print(f"{sdk.name:7} {sdk.version[:8]:8} " + " ".join(f"{cell:>10}" for cell in row))
     for sdk in skipped:
-        print(f"{sdk.name:7} {sdk.version[:8]:8} SKIPPED")
+        print(f"{sdk.name:7} {sdk.version[:8]:8} NOT RUN")
     for sdk, count, name, text in failures:
         print(
             f"FAILED: {sdk.name} on {count}: {name}: {text}\n"
@@ -301,7 +301,7 @@ def report(ready, skipped, counts, cases, results, scratch):
         )
     if failures:
         print(f"logs: {scratch}")
-    return bool(failures)
+    return bool(failures or skipped)
 
 
 def say(text):
