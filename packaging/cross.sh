@@ -1,4 +1,4 @@
-# Compiles for other machines. Read by the scripts beside it, which stand in the project's folder.
+# Cross-compilation. Sourced by the scripts in this directory, which run in the repository root.
 # Zig is the C compiler and the linker: pip install cargo-zigbuild ziglang
 
 # Zig links against the symbols of this version of the C library, so the program runs with it and with all later ones.
@@ -16,7 +16,7 @@ need() { command -v "$1" > /dev/null || fail "$1 is missing: $2"; }
 has_library() { [ -d "$(rustc --print target-libdir --target "$1")" ]; }
 
 # prepare_targets TARGET...
-# The standard library of a target comes from rustup. Where that cannot be reached, it is compiled from its source.
+# The standard library of a target comes from rustup. If rustup cannot download it, it is built from source.
 prepare_targets() {
   need cargo-zigbuild 'pip install cargo-zigbuild ziglang'
   local target sysroot
@@ -41,6 +41,6 @@ cross() {
   shift 2
   has_library "$target" || library=('-Zbuild-std=std,panic_unwind')
   [[ $target != *-linux-gnu ]] || target+=.$glibc
-  # The linker for Windows writes a time into the program.
+  # The linker for Windows writes a timestamp into the binary.
   SOURCE_DATE_EPOCH=0 cargo-zigbuild "$command" --locked --bin rnacos --features mysql,sqlite --target "$target" "${library[@]}" "$@"
 }

@@ -1,4 +1,4 @@
-"""Prints the work of others that is in the program, with its licences.
+"""Prints the third-party components of the binary, with their licences.
 
     licences.py TARGET...
 
@@ -40,7 +40,7 @@ def main(targets: list[str]) -> None:
 
 
 def crates(targets: list[str]) -> list[Package]:
-    """The crates of others. `cargo metadata` alone would also name those of tests."""
+    """Third-party crates. `cargo metadata` alone would also list test dependencies."""
     flags = [f"--target={target}" for target in targets]
     tree = cargo("tree", "--package=rnacos", "--edges=normal", "--prefix=none", *FEATURES, *flags)
     used = {tuple(line.split()[:2]) for line in tree.splitlines()}
@@ -51,7 +51,7 @@ def crates(targets: list[str]) -> list[Package]:
 
 
 def licence_texts(folder: Path) -> list[str]:
-    """Subfolders count too: they hold the libraries in C that a crate brings along."""
+    """Includes subdirectories, which contain the C libraries that a crate bundles."""
     files = (file for file in sorted(folder.rglob("*")) if LICENCE_FILE.match(file.name) and file.is_file())
     return [file.read_text(encoding="utf-8", errors="replace").strip() for file in files if file.suffix != ".rs"]
 

@@ -1,5 +1,5 @@
-# Packs a compiled program. Read by the scripts beside it, which stand in the project's folder and set `out`, the folder
-# for the results. The same input gives the same bytes: every file has the time of the commit, and no owner.
+# Packages a binary. Sourced by the scripts in this directory, which run in the repository root and set `out`, the
+# output directory. The output is reproducible: every file has the time of the commit, and no owner.
 : "${out:?}"
 umask 022
 export LC_ALL=C TZ=UTC
@@ -7,7 +7,7 @@ SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2> /dev/null || date +%s)
 export SOURCE_DATE_EPOCH
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
 built=${CARGO_TARGET_DIR:-target}
-# Cargo.toml names the files in this folder for the Debian package.
+# Cargo.toml lists the files in this directory for the Debian package.
 made=target/packaging
 
 # pack_tar FOLDER NAME...: writes the archive to standard output.
@@ -50,7 +50,7 @@ pack_windows() {
   mv "$made/$name.zip" "$out/"
 }
 
-# Helm writes the present time into its archive, so the files are packed once more.
+# Helm writes the current time into its archive, so the files are packed once more.
 pack_chart() {
   helm package packaging/helm --version "$version" --app-version "$version" --destination "$made/chart" > /dev/null
   tar -C "$made/chart" -xzf "$made/chart/rnacos-$version.tgz"

@@ -1,8 +1,8 @@
-"""Writes an image for several processors as a folder in the OCI layout. It needs no container engine.
+"""Writes a multi-architecture image as a directory in the OCI layout. It needs no container engine.
 
     image.py VERSION FOLDER layer-PROCESSOR.tar...
 
-How the container is run comes from the Containerfile, so both ways give the same image.
+The runtime configuration is read from the Containerfile, so the image matches one built from that file.
 """
 
 import gzip
@@ -32,7 +32,7 @@ def main(version: str, folder: Path, layers: list[Path]) -> None:
 
 
 def image(folder: Path, layer: Path, version: str) -> Json:
-    """Stores the image for one processor, and returns its descriptor."""
+    """Stores the image for one architecture, and returns its descriptor."""
     files = layer.read_bytes()
     platform = {"os": "linux", "architecture": layer.stem.removeprefix("layer-")}
     created = datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -53,7 +53,7 @@ def image(folder: Path, layer: Path, version: str) -> Json:
 
 
 def how_to_run() -> Json:
-    """The instructions of the Containerfile as the configuration of an image."""
+    """Converts the instructions of the Containerfile to an image configuration."""
     config: Json = {}
     for line in Path(__file__).with_name("Containerfile").read_text().splitlines():
         instruction, _, rest = line.partition(" ")
