@@ -288,8 +288,8 @@ def run(sdks, steps, scratch, options):
     if not sdks:
         return False
     if any(name == "certificate" for name, *_ in steps) and not shutil.which("openssl"):
-        print("certificate SKIPPED not installed: openssl")
-        steps = [step for step in steps if step[0] != "certificate"]
+        print("certificate FAILED: openssl is not installed")
+        return True
     counts = [options.nodes] if options.nodes else [1, 3]
     began, ended = time.monotonic(), threading.Event()
     sites = [Site(sdks, count, steps, scratch, options, ended) for count in counts]

@@ -73,7 +73,7 @@ def arguments():
         "--build-within",
         type=float,
         metavar="SECONDS",
-        help="what takes longer to download and build is skipped; each SDK has so long",
+        help="timeout for downloading and building each SDK",
     )
     parser.add_argument("--prepare", action="store_true", help="download and build only")
     parser.add_argument(
@@ -104,7 +104,6 @@ def arguments():
         action="store_true",
         help="instead of cases: applications recover from " + ", ".join(name for name, _ in refusals.REFUSALS),
     )
-    parser.add_argument("--need", action="store_true", help="an SDK that must be skipped is a failure")
     options = parser.parse_args()
     options.idles = options.idle is not None
     if options.idles and options.domain:
@@ -128,7 +127,7 @@ def main():
     os.makedirs(options.build, exist_ok=True)
     ready, skipped, unbuilt = prepare(chosen, options)
     if options.prepare:
-        return bool(unbuilt) or (bool(skipped) and options.need)
+        return bool(unbuilt or skipped)
     options.server = os.path.abspath(options.server)
     if not os.access(options.server, os.X_OK):
         sys.exit(f"no server at {options.server}: cargo build --release, or --server PATH")
@@ -140,7 +139,7 @@ def main():
         failed = (idle if options.idles else refusals).run(ready, cases, scratch, options)
         if not failed and not options.keep:
             shutil.rmtree(scratch, ignore_errors=True)
-        return failed or bool(unbuilt) or (bool(skipped) and options.need)
+        return failed or bool(unbuilt or skipped)
     counts = [options.nodes] if options.nodes else [1, 3]
     work = [(sdk, count) for count in counts for sdk in ready]
     if options.broken:
@@ -152,7 +151,7 @@ def main():
     failed = report(ready, skipped, counts, cases, results, scratch)
     if not failed and not options.keep:
         shutil.rmtree(scratch, ignore_errors=True)
-    return failed or bool(unbuilt) or (bool(skipped) and options.need)
+    return failed or bool(unbuilt or skipped)
 
 
 def prove(ready, cases, scratch, options):
