@@ -149,10 +149,10 @@ impl Client {
         tokio::spawn(async move { client.poll(&listening).await })
     }
 
-    /// Sends a poll that returns immediately.
+    /// Sends a poll that returns immediately. If it waited, it would outlast the test's timeout.
     pub(crate) async fn peek(&self, listening: &str) -> Answer {
         let client = self
-            .with("long-pulling-timeout", "30000")
+            .with("long-pulling-timeout", "600000")
             .with("long-pulling-timeout-no-hangup", "true");
         client.send("POST", LISTENER, &form(listening)).await
     }
