@@ -428,7 +428,7 @@ impl Core {
     pub(crate) fn on_applied(&mut self, index: Index) {
         assert!(
             index <= self.applying,
-            "applied index {index} is beyond the last index handed out, {}",
+            "applied index {index} is beyond the last index passed to the state machine ({})",
             self.applying
         );
         if index > self.applied {
@@ -466,7 +466,10 @@ impl Core {
         persist.token = self
             .writes
             .submit((!is_promised).then_some(promise), self.log.last().index);
-        assert!(self.out.persist.is_none(), "two writes in one step");
+        assert!(
+            self.out.persist.is_none(),
+            "a Raft step must not issue two storage writes"
+        );
         self.out.persist = Some(persist);
     }
 
@@ -536,7 +539,7 @@ impl Core {
         self.draft.compact_to = Some(base);
         assert!(
             self.memberships.at(base.id.index).is_some(),
-            "no membership at the base"
+            "no membership exists at the compaction point"
         );
     }
 

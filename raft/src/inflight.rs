@@ -38,7 +38,7 @@ impl Inflight {
         if let Some((previous, _)) = self.appends.back() {
             assert!(
                 *previous < last,
-                "append up to {last} sent after one up to {previous}"
+                "an append ending at index {last} was sent after one ending at index {previous}"
             );
         }
         self.appends.push_back((last, bytes));
@@ -91,7 +91,7 @@ impl Sizes {
         }
         assert!(
             index.0 == self.first.0 + self.sizes.len() as u64,
-            "sizes must be contiguous"
+            "entry sizes must be recorded for contiguous indexes"
         );
         // Entries are far smaller than 4 GiB, so this never saturates.
         let size = u32::try_from(bytes).unwrap_or(u32::MAX);

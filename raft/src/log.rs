@@ -47,22 +47,22 @@ impl Log {
         let last = recovered.last;
         assert!(
             last.index >= base.id.index,
-            "log ends at {} before its base {}",
+            "log ends at {} before its compaction point {}",
             last.index,
             base.id.index
         );
         let runs = VecDeque::from(recovered.terms.clone());
         if last.index == base.id.index {
-            assert!(last == base.id, "an empty log ends at its base");
+            assert!(last == base.id, "an empty log must end at its compaction point");
             assert!(runs.is_empty(), "an empty log has no terms");
         } else {
             assert!(
                 runs.front().is_some_and(|run| run.0 == base.id.index.next()),
-                "runs start after the base"
+                "the first term range must start right after the compaction point"
             );
             assert!(
                 runs.back().is_some_and(|run| run.1 == last.term),
-                "the last run has the last term"
+                "the last term range must have the term of the last entry"
             );
         }
         assert!(
@@ -118,7 +118,7 @@ impl Log {
             return Some(*term);
         }
         let after = self.runs.partition_point(|(first, _)| *first <= index);
-        assert!(after > 0, "no term run contains index {index}");
+        assert!(after > 0, "no term range contains index {index}");
         Some(self.runs[after - 1].1)
     }
 
@@ -172,7 +172,7 @@ impl Log {
         );
         assert!(
             entry.previous == self.last_checksum,
-            "entry {} does not continue the chain",
+            "entry {} does not continue the checksum chain",
             entry.index()
         );
         if entry.term() > self.last.term || self.runs.is_empty() {
@@ -190,7 +190,7 @@ impl Log {
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.base.id.index,
-            "truncation at {from} reaches the base {}",
+            "truncation at {from} reaches the compaction point {}",
             self.base.id.index
         );
         assert!(from <= self.last.index, "nothing to truncate at {from}");
@@ -235,7 +235,7 @@ impl Log {
     pub(crate) fn persisted(&mut self, index: Index) {
         assert!(
             index <= self.last.index,
-            "durable up to {index}, but the log ends at {}",
+            "entries up to {index} were reported as persisted, but the log ends at {}",
             self.last.index
         );
         self.durable = self.durable.max(index);
@@ -251,12 +251,12 @@ impl Log {
         );
         assert!(
             index <= self.durable,
-            "compaction to {index} beyond the durable {}",
+            "compaction to {index} is beyond the last persisted index {}",
             self.durable
         );
         assert!(
             self.holds(base.id),
-            "compaction to an entry that is not in the log"
+            "cannot compact up to an entry that is not in the log"
         );
         while self.cache.front().is_some_and(|entry| entry.index() <= index) {
             self.pop_oldest();

@@ -220,7 +220,7 @@ impl Configuration {
             assert!(*id == member.id, "member {} is stored under ID {id}", member.id);
             assert!(
                 member.address.len() <= ADDRESS_BYTES_MAX,
-                "address of node {id} too long"
+                "the address of node {id} is too long"
             );
             let voter = if self.voters.contains(id) { FLAG_VOTER } else { 0 };
             let outgoing = if self.outgoing.contains(id) {
@@ -338,12 +338,15 @@ impl Memberships {
     pub(crate) fn new(recovered: Vec<(Index, Configuration)>, base: Index) -> Memberships {
         let mut history = recovered;
         if history.first().is_none_or(|(index, _)| *index > base) {
-            assert!(base == Index(0), "no membership at the base {base}");
+            assert!(
+                base == Index(0),
+                "no membership exists at the compaction point {base}"
+            );
             history.insert(0, (base, Configuration::default()));
         }
         assert!(
             history.is_sorted_by(|a, b| a.0 < b.0),
-            "recovered configurations out of order"
+            "the recovered membership configurations are out of order"
         );
         Memberships { history }
     }
@@ -382,7 +385,7 @@ impl Memberships {
         self.history.retain(|(index, _)| *index < from);
         assert!(
             !self.history.is_empty(),
-            "the configuration at the base was truncated"
+            "the membership configuration at the compaction point was truncated"
         );
         self.history.len() != before
     }

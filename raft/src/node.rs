@@ -56,7 +56,7 @@ impl Raft {
         let last = recovered.last.index;
         assert!(
             recovered.applied >= base,
-            "applied {} before the base {base}",
+            "applied index {} is before the compaction point {base}",
             recovered.applied
         );
         assert!(
@@ -66,7 +66,7 @@ impl Raft {
         );
         assert!(
             recovered.hard_state.term >= recovered.last.term,
-            "the log is ahead of the term"
+            "the last log entry has a higher term than the current term"
         );
         let core = Core {
             config,

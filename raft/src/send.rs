@@ -129,7 +129,7 @@ impl Core {
         self.making = None;
         assert!(
             meta.last.index <= self.applying,
-            "snapshot of {} ahead of {}",
+            "snapshot index {} is beyond the last index passed to the state machine ({})",
             meta.last.index,
             self.applying
         );

@@ -235,9 +235,9 @@ pub enum OpenError {
     },
     /// The directory contains data, but neither a FORMAT file nor a mark.
     #[error(
-        "{folder} contains data ({what}) but neither a FORMAT file nor a valid mark file; nothing was changed; if \
-         losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the missing files from \
-         a backup of this node"
+        "{folder} contains data ({what}) but neither a FORMAT file nor a valid log checkpoint file (`mark`); nothing \
+         was changed; if losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the \
+         missing files from a backup of this node"
     )]
     UnknownData {
         /// The data directory.
@@ -247,8 +247,9 @@ pub enum OpenError {
     },
     /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is complete.
     #[error(
-        "the mark file in {folder} is missing or corrupt, so the last log entries may have been lost; nothing was \
-         changed; this node is the only voter: run `rnacos recover accept-loss` to continue with the current log"
+        "the log checkpoint file (`mark`) in {folder} is missing or corrupt, so the last log entries may have been \
+         lost; nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to continue with \
+         the current log"
     )]
     MarkLost {
         /// The data directory.

@@ -36,8 +36,8 @@ pub enum Finding {
     },
     /// This node may have lost entries that it had acknowledged.
     #[error(
-        "this node is suspect (it may have lost data) since boot {since}: {reason}; it does not count toward a \
-         quorum until it has caught up with a leader"
+        "this node is suspect (it may have lost data) since start number {since}: {reason}; it does not count toward \
+         a quorum until it has caught up with a leader"
     )]
     Suspect {
         /// The boot at which this was detected.
@@ -46,10 +46,12 @@ pub enum Finding {
         reason: String,
     },
     /// One slot of the mark could not be read. The other one was used.
-    #[error("one slot of the mark file was unreadable (torn write); rewriting it")]
+    #[error(
+        "one of the two records in the log checkpoint file (`mark`) was unreadable (torn write); rewriting it"
+    )]
     MarkSlot,
     /// The FORMAT file was missing or corrupt, and was rewritten.
-    #[error("the FORMAT file was missing or corrupt; recreating it from the mark file")]
+    #[error("the FORMAT file was missing or corrupt; recreating it from the log checkpoint file (`mark`)")]
     FormatRestored,
     /// A file that contains no unique data was missing or corrupt, and was rewritten.
     #[error("{0} was missing or corrupt; recreating it")]

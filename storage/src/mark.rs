@@ -67,7 +67,7 @@ pub struct Mark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SlotError {
     /// Too few bytes.
-    #[error("the slot is truncated")]
+    #[error("the log checkpoint record is truncated")]
     Short,
     /// The slot was never written, or was overwritten with something else.
     #[error("invalid slot header")]

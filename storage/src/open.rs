@@ -191,8 +191,11 @@ impl Opening {
             return Ok(());
         }
         let reason = self.reason.clone();
-        let reason =
-            reason.unwrap_or_else(|| format!("detected at boot {since}; the loss has not been accepted yet"));
+        let reason = reason.unwrap_or_else(|| {
+            format!(
+                "the loss was detected at start number {since} of this node and has not been accepted yet"
+            )
+        });
         Err(OpenError::LoneSuspect {
             folder: self.folder.paths.root.clone(),
             reason,
@@ -436,7 +439,7 @@ impl Opening {
         let Some(cluster_id) = self.mark.cluster_id else {
             return Err(OpenError::FormatDamaged {
                 path: self.folder.paths.format(),
-                reason: "the file is missing, and the mark file has no cluster ID",
+                reason: "the file is missing, and the log checkpoint file (`mark`) has no cluster ID",
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
@@ -480,7 +483,7 @@ fn find_mark(
     }
     let boot = unused_boot(folder)?;
     let since = Boot(boot.0 + 1);
-    let reason = "the mark file is missing or corrupt".to_owned();
+    let reason = "the log checkpoint file (`mark`) is missing or corrupt".to_owned();
     findings.push(Finding::Suspect { since, reason });
     let mark = Mark {
         cluster_id: Some(format.cluster_id),

@@ -99,7 +99,8 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
         return Ok(None);
     }
     let paths = &folder.paths;
-    let reason = "neither the FORMAT file nor the mark file identifies the node".to_owned();
+    let reason =
+        "neither the FORMAT file nor the log checkpoint file (`mark`) identifies the node".to_owned();
     let mut findings = Vec::new();
     if let Some(moved) = dir::move_to_quarantine(paths, &paths.wal())? {
         findings.push(Finding::LogMoved {
@@ -274,7 +275,10 @@ impl fmt::Display for RecoveryReport {
         }
         match self.synced_before {
             Some(index) => writeln!(f, "the log had been synced at least up to entry {index}")?,
-            None => writeln!(f, "the last synced log entry is unknown: the mark file was lost")?,
+            None => writeln!(
+                f,
+                "the last synced log entry is unknown: the log checkpoint file (`mark`) was lost"
+            )?,
         }
         write!(
             f,

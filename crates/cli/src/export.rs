@@ -145,8 +145,8 @@ async fn export_to_registry(
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
     if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
         print_error(
-            "warning: there is no sync base for the remote registry, so all remote items that differ are \
-             overwritten, even if they are newer",
+            "warning: no earlier import or sync with the remote registry is recorded (no sync base), so all remote \
+             items that differ are overwritten, even if they are newer",
         );
     }
     let mut target = Target::open(client, context.client.clone(), kind, base).await?;

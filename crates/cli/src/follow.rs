@@ -64,7 +64,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             send_action(&mut context, "pause").await?;
             Ok(Output::done(
                 context.json,
-                "sync paused: copying stops within a second, and existing copies are kept",
+                "sync paused: it stops within a second, and data that is already synced is kept",
             ))
         }
         FollowCommand::Resume { remove, server } => {
@@ -78,7 +78,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         }
         FollowCommand::Finish { force, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("finish sync and remove the copies")?;
+            context.confirm_write("finish sync and remove the synced instances")?;
             finish(&mut context, *force).await
         }
     }
@@ -150,7 +150,7 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
     if remaining.is_empty() {
         return Ok(Output::done(
             context.json,
-            "finishing sync: the copies are being removed",
+            "finishing sync: the synced instances are being removed",
         ));
     }
     print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
@@ -278,7 +278,7 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
         ));
     }
     if status.get("isStale").and_then(Value::as_bool) == Some(true) {
-        let what = "the remote registry is not responding, so local copies may be outdated";
+        let what = "the remote registry is not responding, so the data synced from it may be outdated";
         lines.push(("stale", what.to_owned()));
     }
     lines

@@ -160,8 +160,9 @@ impl Import {
         }
         if !self.stores_base {
             print_error(
-                "warning: the cluster is below feature level 5 and does not store a sync base; repeat the import \
-                 after the upgrade, or `follow` cannot detect which side has changed",
+                "warning: the cluster is below feature level 5 and does not store a sync base (a record of what was \
+                 imported); repeat the import after the upgrade, or `rnacos follow` cannot detect which side has \
+                 changed",
             );
         }
         Ok(report)

@@ -83,7 +83,10 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
             let mut report = String::new();
             if let Some(log) = with_log {
                 let last = recover::append_log(dir, &log, LAYOUT)?.index;
-                report = format!("with {}, this node's last log index is {last}\n", log.display());
+                report = format!(
+                    "after appending the log {}, this node's last log index is {last}\n",
+                    log.display()
+                );
             }
             Ok(format!(
                 "{report}{}",

@@ -80,7 +80,8 @@ impl Selection {
         match url.filter(|url| is_local && !url_points_to(url, local)) {
             Some(url) => {
                 let why = format!(
-                    "URL {} does not match the local node at {local}, which the settings select",
+                    "URL {} does not match the local node at {local} (selected by the data directory or HTTP port \
+                     setting)",
                     domain::model::without_credentials(&url)
                 );
                 self.reject(

@@ -122,7 +122,8 @@ impl ExportBase {
                 .await
             {
                 print_error(format!(
-                    "warning: cannot update the sync base, so a later export may report conflicts: {error}"
+                    "warning: cannot update the sync base (the record of what was synced), so a later export may \
+                     report conflicts: {error}"
                 ));
                 return;
             }

@@ -44,7 +44,8 @@ impl Transport {
         }
         let mut route = self.http.route().clone();
         let port = self.grpc_port.or(route.url.port.checked_add(PORT_OFFSET));
-        route.url.port = port.ok_or_else(|| unreachable("no valid gRPC port"))?;
+        route.url.port =
+            port.ok_or_else(|| unreachable("the gRPC port (HTTP port + 1000) is out of range"))?;
         let calls = Grpc::new(connect(route).await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
         Ok((GrpcChannel(calls), self.token.clone().unwrap_or_default()))
     }

@@ -88,8 +88,8 @@ impl<W: Write> Writer<W> {
     pub fn finish(mut self) -> io::Result<()> {
         let left_out = std::mem::take(&mut self.left_out);
         if !left_out.is_empty() {
-            let why = "These configs are not in this file. Its format (export=true) has no place for the key of encrypted \
-                       configs, nor for some names. Export them with exportV2=true.\r\n\r\n";
+            let why = "These configs were skipped. The export format (export=true) cannot store the key of an encrypted \
+                 config, or certain config names. Export them with exportV2=true.\r\n\r\n";
             self.entry(SKIPPED_CONFIGS_ENTRY, format!("{why}{left_out}").as_bytes())?;
         }
         let manifest = std::mem::take(&mut self.manifest);

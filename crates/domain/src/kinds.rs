@@ -397,7 +397,7 @@ impl StoredKind {
             ),
             NamespaceSetting => count(
                 crate::namespace::KEYS_MAX,
-                "keys allowed to differ per namespace",
+                "config keys marked as environment-specific per namespace",
                 "remove one from the list",
             ),
             Follow => CountLimit::Fixed("one"),

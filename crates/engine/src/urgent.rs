@@ -60,7 +60,7 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
             .name("urgent".to_owned())
             .spawn(run_spare_thread)
         {
-            tracing::warn!(%error, "failed to start a standby thread: a flood of requests may cause a leader election");
+            tracing::warn!(%error, "failed to start the standby thread for Raft tasks: a flood of requests may cause a leader election");
         }
     });
     poll_fn(|cx| {

@@ -92,7 +92,7 @@ impl Zone {
     pub fn new(suffix: &str, ttl_s: u32, server: Host) -> Zone {
         assert!(
             dns::has_valid_labels(suffix),
-            "the settings have checked the suffix"
+            "the DNS suffix must have valid labels"
         );
         let mut name = Vec::new();
         reply::push_name(

@@ -32,7 +32,7 @@ pub(crate) async fn persist_on_change(starts: KnownBoots, folder: PathBuf) {
         if let Err(error) = written.and_then(|written| Ok(written?)) {
             tracing::warn!(
                 %error,
-                "failed to save the boot numbers of other members; after a restart, this node may not detect a \
+                "failed to save the start counts of other members; after a restart, this node may not detect a \
                  member that returns with an outdated copy of its data directory"
             );
         }

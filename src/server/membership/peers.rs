@@ -317,9 +317,9 @@ impl PeerService for Peers {
         }
         let boot = self.local.get().boot;
         tracing::error!(
-            "this data directory is an outdated copy: its boot number is {boot}, but node {reported_by} has \
-             already seen boot number {seen}. Acknowledged writes may be missing, so this node restarts as suspect \
-             and catches up from the other members"
+            "this data directory is an outdated copy: its start count is {boot}, but node {reported_by} has already \
+             seen start count {seen}. Acknowledged writes may be missing, so this node restarts and does not count \
+             toward a quorum until it has caught up"
         );
         self.old_copy.send_replace(Some(seen));
     }

@@ -120,7 +120,7 @@ impl Access {
                 if role == ADMINISTRATOR && self.state.approval_rules().any_requires_approval() =>
             {
                 Some(format!(
-                    "{WARNING}approval rules exist, so this is audited and reported as an emergency"
+                    "{WARNING}approval rules exist, so this change is audited and reported as an emergency change"
                 ))
             }
             _ => None,

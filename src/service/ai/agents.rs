@@ -92,7 +92,7 @@ impl Agents {
             if let Ok(stored) = self.stored_card(&new.namespace, name, version)
                 && card.iter().any(|(field, value)| stored.get(field) != Some(value))
             {
-                let text = format!("agent {name} has different content for version {version} already");
+                let text = format!("agent {name} already has version {version} with different content");
                 return Err(rejection(AiRejection::AgentVersionExists, text));
             }
             let release = self.plan(new, card, Some(known), caller)?;

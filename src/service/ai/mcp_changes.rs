@@ -385,7 +385,7 @@ fn check_release_mode(
         (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.state(version).is_some() => {
             Err(rejection(
                 AiRejection::ServerVersionExists,
-                format!("MCP server {name} has version {version} already"),
+                format!("MCP server {name} already has version {version}"),
             ))
         }
         (McpReleaseMode::Server, _) => Err(rejection(

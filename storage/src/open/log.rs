@@ -83,7 +83,10 @@ impl Opening {
         let (wal, (hard, base)) = match (found, &damage) {
             (Ok(Some(found)), _) => found,
             (Ok(None), _) => {
-                return self.replace_log("the hard state or base record is missing or corrupt".to_owned());
+                return self.replace_log(
+                    "the Raft hard state or the record of the last log compaction is missing or corrupt"
+                        .to_owned(),
+                );
             }
             (Err(error), Some(damage)) if !error.is_os_error() => return self.replace_log(damage.clone()),
             (Err(error), _) => return Err(error.into()),
@@ -134,7 +137,8 @@ impl Opening {
         if self.one_slot_bad && !scan.torn.is_empty() {
             // A crash can corrupt the log or the mark, but not both. So one of them was corrupted in another way.
             self.mark_suspect(
-                "a slot of the mark file and the end of the log are both unreadable".to_owned(),
+                "a record in the log checkpoint file (`mark`) and the end of the log are both unreadable"
+                    .to_owned(),
             )?;
         }
         self.fail_if_only_voter()?;

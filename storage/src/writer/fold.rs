@@ -69,7 +69,11 @@ impl CoalescedWrites {
         if let Some(hard) = persist.hard_state {
             assert!(hard.term >= self.hard.term, "the term decreased");
             if hard.term == self.hard.term && self.hard.vote.is_some() {
-                assert!(hard.vote == self.hard.vote, "a second vote in term {}", hard.term);
+                assert!(
+                    hard.vote == self.hard.vote,
+                    "this node tried to vote twice in term {}",
+                    hard.term
+                );
             }
             self.hard = hard;
         }
@@ -99,7 +103,7 @@ impl CoalescedWrites {
     fn truncate(&mut self, from: Index, state: &WriterState) -> Result<(), StorageError> {
         assert!(
             from > self.base.id.index,
-            "truncation at {from} below the base {}",
+            "truncation at {from} is below the compaction point {}",
             self.base.id.index
         );
         if from > self.last.id.index {
@@ -138,7 +142,7 @@ impl CoalescedWrites {
         );
         assert!(
             entry.id.term >= self.last.id.term,
-            "entry {} of an older term",
+            "entry {} has an older term than the previous entry",
             entry.id.index
         );
         assert!(
@@ -164,7 +168,7 @@ impl CoalescedWrites {
         }
         assert!(
             base.id.index <= self.last.id.index,
-            "compaction beyond the end of the log"
+            "cannot compact beyond the end of the log"
         );
         if state.tables.durable().id.index < base.id.index {
             // If the log were compacted before the rows are durable, a power cut could lose rows that can no longer be

@@ -159,8 +159,8 @@ impl Promotion {
             .map(|left| format!("not copied: {}\n", crate::output::one_line(left)));
         let keys = (!self.replaced_keys.is_empty()).then(|| {
             let keys = crate::output::one_line(&self.replaced_keys.join(", "));
-            format!("the entire content is replaced; only the console preserves the values of these environment-specific \
-                 keys: {keys}\n")
+            format!("this command replaces the entire content; promote in the console instead to keep the values of \
+                 these environment-specific keys: {keys}\n")
         });
         steps.chain(left).chain(keys).collect()
     }

@@ -393,7 +393,7 @@ fn state(
     let report = match report {
         Ok(report) => report,
         Err(obstacle) if !obstacle.kind.is_rejection() && seen.is_some_and(|peer| peer.active) => {
-            return "unreachable from here, the leader hears it".to_owned();
+            return "unreachable from here, but connected to the leader".to_owned();
         }
         Err(obstacle) => return obstacle.kind.state().to_owned(),
     };

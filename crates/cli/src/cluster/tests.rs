@@ -72,7 +72,7 @@ cluster 000000000000000000000000000000ab: leader node 1, term 7, committed 40
 ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 1   node-1:9848  leader    7     41    40         40       0    ok     ok
 2   node-2:9848  follower  7     41    40         38       2    ok     suspect since boot 4
-3   node-3:9848  learner   -     -     -          -        -    low    unreachable from here, the leader hears it
+3   node-3:9848  learner   -     -     -          -        -    low    unreachable from here, but connected to the leader
 
 ! node 2 may have lost acknowledged writes and does not count toward the quorum until a leader has resynchronized it; \
 if that does not happen, run `rnacos recover inspect` on that node

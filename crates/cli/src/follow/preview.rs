@@ -21,7 +21,8 @@ pub(super) fn text(plan: &Value, registry: &str, is_read_only: bool) -> String {
     let copies = counted(&plan["copiesThere"], "ephemeral instance");
     let there = section(registry, &plan["there"]);
     format!(
-        "{no_base}{there}The remote registry also receives the config rnacos.follow and copies of {copies}.\n{here}"
+        "{no_base}{there}The remote registry also receives the config rnacos.follow and {copies} synced from this \
+         cluster.\n{here}"
     )
 }
 

@@ -81,7 +81,7 @@ pub enum BatchRejected {
         floor: Revision,
     },
     /// The origin is this node itself. Others may only send records of its earlier runs.
-    #[error("the received changes name this node as their origin")]
+    #[error("rejected registry changes from a peer: they claim to originate from this node")]
     Own,
 }
 

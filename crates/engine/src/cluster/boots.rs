@@ -220,16 +220,16 @@ pub fn warning(caller: &PeerIdentity, refused: &HandshakeRejection) -> Option<St
             remote,
             ..
         } => Some(format!(
-            "two processes are running as node {node} on copies of the same data directory: accepted boot number \
-             {kept} at {address} (connected from {remote}), rejected boot number {boot} at {} (connecting from \
-             {from}). Stop the copy and delete its data directory: the copy is the one that was never set up as a \
-             member, usually the one started last. Do not remove node {node}",
+            "two processes are running as node {node} on copies of the same data directory: accepted the one at \
+             {address} (start count {kept}, connected from {remote}), rejected the one at {} (start count {boot}, \
+             connecting from {from}). Stop the duplicate, usually the one started last, and delete its data \
+             directory. Do not remove node {node}",
             caller.identity.address
         )),
         HandshakeRejection::OldCopy { seen, .. } => Some(format!(
             "node {node} (connecting from {from}) was started on an outdated copy of its data directory: it reports \
-             boot number {boot}, but previously reported {seen}. It restarts automatically and receives its data \
-             from the other nodes. If its status is not `ok` within a minute, check its log"
+             start count {boot}, but previously reported {seen}. It restarts automatically and receives its data from \
+             the other nodes. If its status is not `ok` within a minute, check its log"
         )),
         _ => None,
     }

@@ -121,9 +121,9 @@ pub enum HandshakeRejection {
     SameNode(NodeId),
     /// Another process with the caller's identity is connected to the called node.
     #[error(
-        "another process is running as node {node} on a copy of this data directory: boot number {boot} at \
-         {address}, connected from {remote}. Stop the copy (the one that was never set up as a member) and delete \
-         its data directory"
+        "another process is running as node {node} on a copy of this data directory: start count {boot}, at \
+         {address}, connected from {remote}. Stop the duplicate (the one that was never set up as a member) and \
+         delete its data directory"
     )]
     Twice {
         /// The node ID used by both processes.
@@ -137,7 +137,7 @@ pub enum HandshakeRejection {
     },
     /// Another process has already used the boot number of the caller, or of the called node.
     #[error(
-        "the data directory of node {node} is an outdated copy: the node reports boot number {boot}, but previously \
+        "the data directory of node {node} is an outdated copy: the node reports start count {boot}, but previously \
          reported {seen}"
     )]
     OldCopy {

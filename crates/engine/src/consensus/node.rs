@@ -876,7 +876,8 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
                 if refusals == REJECTIONS_BEFORE_LOGGING {
                     tracing::warn!(
                         ?refusal,
-                        "this node cannot write yet: its session was rejected; retrying"
+                        "this node cannot write yet: the cluster rejected its request to open a write session; \
+                         retrying"
                     );
                 }
                 tokio::time::sleep(TICK * 5).await;

@@ -60,7 +60,7 @@ impl StampWatermark {
                 tracing::error!(
                     %error,
                     "failed to read the last timestamp of the service registry from the file `naming` in the data \
-                     directory: using the system clock, and waiting for the clients of the previous run"
+                     directory: using the system clock and waiting for clients to reconnect"
                 );
                 Watermark {
                     reserved: 0,

@@ -108,12 +108,12 @@ families! {
     STATE_COMPARED = Gauge "rnacos_state_compared_timestamp_seconds" "Unix time at which this node last compared its data with another member. 0: never.";
     PEER_CONNECTED = Gauge "rnacos_peer_connected" "1 while connected to a peer, by lane: control (heartbeats, votes, acknowledgements), log, bulk (snapshots, \
          connected on demand).";
-    PEER_QUEUE = Gauge "rnacos_peer_queue_bytes" "Bytes waiting to be sent to a peer, by lane.";
-    PEER_SENT_MESSAGES = Counter "rnacos_peer_sent_messages_total" "Messages sent to a peer, by lane.";
-    PEER_SENT_BYTES = Counter "rnacos_peer_sent_bytes_total" "Bytes sent to a peer, by lane.";
+    PEER_QUEUE = Gauge "rnacos_peer_queue_bytes" "Bytes waiting to be sent to a peer, by lane (connection type).";
+    PEER_SENT_MESSAGES = Counter "rnacos_peer_sent_messages_total" "Messages sent to a peer, by lane (connection type).";
+    PEER_SENT_BYTES = Counter "rnacos_peer_sent_bytes_total" "Bytes sent to a peer, by lane (connection type).";
     PEER_DROPPED = Counter "rnacos_peer_dropped_messages_total" "Messages to a peer that were dropped because there was no connection or the queue was full. Raft resends \
          them.";
-    PEER_CONNECTS = Counter "rnacos_peer_connects_total" "Connections opened to a peer, by lane.";
+    PEER_CONNECTS = Counter "rnacos_peer_connects_total" "Connections opened to a peer, by lane (connection type).";
     PEER_FAILED_DIALS = Counter "rnacos_peer_failed_dials_total" "Failed attempts to connect to a peer.";
     PEER_UNKNOWN = Counter "rnacos_peer_unknown_messages_total" "Messages dropped because the address of the receiving node was unknown.";
     PEER_CLEAR_TEXT = Gauge "rnacos_peer_clear_text" "1 if connections with a peer use plaintext, although this node prefers TLS and both nodes have a \

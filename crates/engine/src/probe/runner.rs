@@ -221,8 +221,8 @@ impl Probes {
                 %service,
                 %endpoint,
                 "skipping health checks of this instance: not allowed by RNACOS_NAMING_HEALTH_CHECKS, \
-                 RNACOS_NAMING_HEALTH_CHECK_NETWORKS or RNACOS_NAMING_HEALTH_CHECK_PORTS. Other skipped instances \
-                 are not logged"
+                 RNACOS_NAMING_HEALTH_CHECK_NETWORKS or RNACOS_NAMING_HEALTH_CHECK_PORTS. This warning is logged only \
+                 once"
             );
         }
         let changed = self.lock().record_result(self.now_ms(), probe, found);

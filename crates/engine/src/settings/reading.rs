@@ -248,7 +248,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     if !members.is_empty() && (auto_init || join_address.is_some()) {
         sources.report_error(
             "RNACOS_RAFT_MEMBERS",
-            "this list determines which node bootstraps the cluster and which nodes join: remove \
+            "the member list already determines which node bootstraps the cluster and which nodes join: remove \
              RNACOS_RAFT_AUTO_INIT and RNACOS_RAFT_JOIN_ADDR",
         );
     }

@@ -230,8 +230,8 @@ fn next_step(refusal: Refusal) -> &'static str {
     match refusal {
         Refusal::LastVoter => ": to shut down the cluster, stop the node",
         Refusal::CannotLead(_) => {
-            " (no other voter responds, or it is a learner, suspect, low on disk space or far behind): see `rnacos \
-             cluster status`"
+            " (no other voter responds, or it is a learner, may have lost data, is low on disk space or is far \
+             behind): see `rnacos cluster status`"
         }
         Refusal::UnknownMember(_) => ": see `rnacos cluster status`",
         Refusal::AddressTaken(_) => {

@@ -84,7 +84,7 @@ impl PublishPlan {
                     return Err(partial_failure(
                         position,
                         parts.len(),
-                        "the server no longer supports releases",
+                        "the server accepted the first batch but now reports that it has no release API",
                     ));
                 }
                 Err(error) if position > 0 && !route.is_dry_run => {
