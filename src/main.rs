@@ -2,24 +2,24 @@
 
 use std::process::ExitCode;
 
-use cli::{Dev, Start, refuse};
+use cli::{Dev, Start, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
 use engine::settings::{Loaded, Settings};
 use engine::telemetry;
 use rnacos::server::Server;
 
-/// The global allocator. With the allocator of the C library, a write needs a fifth more CPU time and 100,000 configs
-/// need 40 MiB more memory, because its arenas keep free gaps between long-lived configs. mimalloc is as fast but keeps
-/// 10 to 32 MiB more. Debug builds do without it: compiling it would take a tenth of a first build, and without
-/// optimization it is slow.
+/// The global allocator. With the C library's allocator, a write needs 20% more CPU time and 100,000 configs need 40
+/// MiB more memory, because its arenas retain free gaps between long-lived configs. mimalloc is as fast but retains 10
+/// to 32 MiB more. Debug builds do not use jemalloc: compiling it would take a tenth of a clean build, and it is slow
+/// without optimization.
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Options of jemalloc, which it reads before `main`. There are few arenas, since memory freed in one arena cannot be
-/// reused by another, and each thread has a cache in any case. A background thread of jemalloc returns free pages to
-/// the system after ten seconds. The memory for rows to be stored is needed again sooner.
+/// reused by another, and each thread has a cache anyway. A background thread returns free pages to the OS after ten
+/// seconds. Memory for rows that are waiting to be stored is reused sooner than that.
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[expect(
     unsafe_code,
@@ -31,14 +31,16 @@ static ALLOCATOR_SETTINGS: &[u8; 71] =
     b"narenas:4,background_thread:true,dirty_decay_ms:10000,muzzy_decay_ms:0\0";
 
 fn main() -> ExitCode {
-    platform::raise_open_files();
+    platform::raise_open_file_limit();
     match cli::start() {
         Start::Server(loaded) => serve(*loaded, run),
         Start::Dev(loaded, dev) => {
             let code = serve(*loaded, async |_| {
-                run_dev(&dev).await.map_or_else(refuse, |()| ExitCode::SUCCESS)
+                run_dev(&dev)
+                    .await
+                    .map_or_else(report_failure, |()| ExitCode::SUCCESS)
             });
-            dev.delete().map_or_else(refuse, |()| code)
+            dev.delete().map_or_else(report_failure, |()| code)
         }
         Start::End(code) => code,
     }
@@ -51,7 +53,7 @@ fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCod
     // Dropped at the end of `main`, which writes the log lines still in the queue.
     let _logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
         Ok(guard) => guard,
-        Err(error) => return refuse(error),
+        Err(error) => return report_failure(error),
     };
     for warning in warnings {
         tracing::warn!("{warning}");
@@ -63,13 +65,13 @@ fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCod
         .build();
     match runtime {
         Ok(runtime) => runtime.block_on(run(settings)),
-        Err(error) => refuse(error),
+        Err(error) => report_failure(error),
     }
 }
 
 async fn run(settings: Settings) -> ExitCode {
     let Ok(mut signals) = StopSignals::listen() else {
-        return refuse("failed to install signal handlers");
+        return report_failure("failed to install signal handlers");
     };
     loop {
         let started = tokio::select! {
@@ -78,7 +80,7 @@ async fn run(settings: Settings) -> ExitCode {
         };
         let server = match started {
             Ok(server) => server,
-            Err(error) => return refuse(with_causes(error.as_ref())),
+            Err(error) => return report_failure(with_causes(error.as_ref())),
         };
         let (mut failure, mut old_copy) = (None, None);
         let must_repair = tokio::select! {
@@ -100,24 +102,24 @@ async fn run(settings: Settings) -> ExitCode {
             };
             match repaired {
                 Ok(()) => continue,
-                Err(error) => return refuse(with_causes(error.as_ref())),
+                Err(error) => return report_failure(with_causes(error.as_ref())),
             }
         }
         tracing::info!("stopping");
         let in_order = server.stop().await;
         return match failure {
-            Some(reason) => refuse(reason),
+            Some(reason) => report_failure(reason),
             None if in_order => ExitCode::SUCCESS,
             None => ExitCode::FAILURE,
         };
     }
 }
 
-/// Runs the server of `rnacos dev`. It is never repaired, because its data are thrown away.
+/// Runs the server of `rnacos dev`. It is never repaired, because its data is discarded.
 async fn run_dev(dev: &Dev) -> Result<(), String> {
-    let endings = dev.endings();
+    let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
-    // Not cancelled: a thread of the start could make the folder again after it was deleted.
+    // Not cancelled: a startup thread could recreate the directory after it was deleted.
     let (server, settings) = dev.start(Server::start).await?;
     let ready = async {
         let prepared = server.prepared().await;
@@ -135,7 +137,7 @@ async fn run_dev(dev: &Dev) -> Result<(), String> {
         ended = used => ended,
         reason = server.failed() => Err(reason),
     };
-    // What has not ended in time would only have been deleted.
+    // A shutdown timeout is harmless, because the data is deleted anyway.
     server.stop().await;
     ended
 }

@@ -1,39 +1,11 @@
-//! Starting and stopping the server. Each part is started after those that it needs, and they are stopped in the
-//! reverse order. Only this module knows all others.
+//! Starts and stops the server. Each component starts after its dependencies, and they stop in reverse order. Only this
+//! module knows all the others.
 
-mod access;
-mod aside;
-mod backups;
-mod capacity;
-mod certificates;
-mod clock_watch;
-mod company;
-mod discovery;
-mod feature_level;
-mod folder;
-mod formation;
-mod free_room;
-mod gathering;
-mod health_checks;
-mod local_commands;
-mod lock_expiry;
-mod log_compaction;
-mod named_nodes;
-mod naming_sweep;
-mod observers;
-mod parts;
-mod peer_connections;
-mod peers;
-mod ports;
-mod put_back;
-mod readdress;
-mod removal;
-mod repair;
-mod retention;
-mod service_manager;
-mod starts;
-mod tuning;
-mod upkeep;
+mod start;
+
+mod membership;
+
+mod tasks;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -41,15 +13,15 @@ use std::time::Duration;
 
 use anyhow::Context;
 use raft::Boot;
-use storage::{Opened, Verifier};
+use storage::{OpenedStorage, Verifier};
 use tokio::sync::watch;
 
-use self::observers::Observers;
-use self::parts::Foundation;
-use self::peer_connections::PeerConnections;
-use self::ports::Ports;
-use self::removal::Removal;
-pub use self::tuning::Tuning;
+use self::membership::peer_connections::PeerConnections;
+use self::membership::removal::Removal;
+use self::start::observers::Observers;
+use self::start::ports::Ports;
+pub use self::start::tuning::Tuning;
+use self::start::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
 use domain::state::{Reader, State};
 use engine::clock;
@@ -59,11 +31,11 @@ use engine::discovery::Discovery;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
-/// A leader transfers leadership before it stops. Time limit for the new leader to be elected.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
+/// Timeout for electing a new leader when a stopping leader transfers leadership.
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Time limit for [`Server::prepared`].
-const PREPARED_WITHIN: Duration = Duration::from_secs(60);
+/// Timeout for [`Server::prepared`].
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running server.
 #[derive(Debug)]
@@ -81,7 +53,7 @@ pub struct Server {
     removed: watch::Receiver<Option<Removal>>,
     /// Connections of clients, which are closed first.
     clients: Shutdown,
-    /// The raft core, its threads, and housekeeping tasks.
+    /// The raft core, its threads, and background tasks.
     node: Shutdown,
     /// Connections of peers. They are closed last, so that leadership can be transferred and acknowledgements can be
     /// sent.
@@ -91,40 +63,43 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server: opens its ports, creates or opens the data folder, starts the raft core, and begins to answer.
+    /// Starts a server: opens its ports, creates or opens the data directory, starts the raft core, and begins serving.
     ///
     /// # Errors
-    /// Whatever prevents the server from working, with a text that says what to do. All parts started so far are
-    /// stopped.
+    /// Any problem that prevents the server from working, with a message that says what to do. All components started
+    /// so far are stopped.
     ///
     /// # Cancel safety
-    /// If the future is dropped, the next start completes the data folder.
+    /// If the future is dropped, the next start finishes initializing the data directory.
     pub async fn start(settings: Settings) -> anyhow::Result<Server> {
         Box::pin(Server::start_tuned(settings, Tuning::default())).await
     }
 
-    /// Like [`Server::start`], with other internal limits.
+    /// Like [`Server::start`], with custom internal limits.
     ///
     /// # Errors
-    /// As [`Server::start`], and limits that contradict each other.
+    /// The same as [`Server::start`]; also fails if the limits contradict each other.
     pub async fn start_tuned(mut settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
-        let company = company::open(&settings.access.company, settings.operation.proxy()).await?;
+        let company =
+            start::external_auth::open(&settings.access.company, settings.operation.proxy()).await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
-        let token = ClusterToken::of_node(&settings.cluster, ports.certificates.own());
+        let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
-        let forming = folder::form(&settings, &token, listener, level, &ports.startup);
-        let (folder, listener) = ports.during(Box::pin(forming)).await?;
-        let (opened, state, reader) = ports.during(folder::load(folder, &settings, level)).await?;
+        let forming = start::data_dir::form(&settings, &token, listener, level, &ports.startup);
+        let (folder, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
+        let (opened, state, reader) = ports
+            .serve_probes_during(start::data_dir::load(folder, &settings, level))
+            .await?;
         let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
 
         let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
         let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
-        connections.note_quarantined_logs().await;
+        connections.load_quarantined_logs().await;
         let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity);
-        let observers = ports.during(observers).await?;
+        let observers = ports.serve_probes_during(observers).await?;
         let door = connections.connect(&observers.discovery);
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
@@ -132,10 +107,10 @@ impl Server {
         let (writer, peers) = (core.log_metrics(), &connections.peers);
         peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
         drop(node.spawn(engine::urgent::urgent(Box::pin(core.run()))));
-        let removed = upkeep::start(&settings, &connections, &handle, &reader, &node);
+        let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
-        let foundation = Foundation {
+        let foundation = ServiceBuildContext {
             settings: &settings,
             tuning: &tuning,
             ports: &ports,
@@ -146,21 +121,21 @@ impl Server {
             writer,
             stopping: &clients,
         };
-        let services = parts::services(&foundation, company);
+        let services = start::wiring::services(&foundation, company);
         peers.attach_services(&services);
         let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
         let counters = Arc::clone(&services.operation.metrics.grpc);
-        ports.certificates.follow(&clients);
+        ports.certificates.watch_for_changes(&clients);
         listener.serve(Some(door), gateway.clone(), counters, &clients, &network);
         let is_repair_due = ports
-            .during(parts::start(&services, &foundation, committed))
+            .serve_probes_during(start::wiring::start(&services, &foundation, committed))
             .await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
-        local_commands::store_address(&settings, &ports).await;
+        tasks::local_commands::store_address(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
-        service_manager::say_ready();
+        start::service_manager::notify_ready();
         Ok(Server {
             http_address,
             grpc_address,
@@ -190,7 +165,7 @@ impl Server {
         self.grpc_address
     }
 
-    /// What answers the SDKs, for a benchmark that connects them without sockets.
+    /// The gRPC gateway, for a benchmark that connects SDKs without sockets.
     #[doc(hidden)]
     pub fn gateway(&self) -> Option<Arc<Gateway>> {
         self.gateway.upgrade()
@@ -201,20 +176,20 @@ impl Server {
         &self.handle
     }
 
-    /// Completes when a new cluster has done what follows its start: it has reached the feature level of this node, and has
-    /// the first administrator of the settings.
+    /// Completes when a new cluster has finished its initial setup: it has reached the feature level of this node, and
+    /// the configured first administrator exists.
     ///
     /// # Errors
-    /// That has taken more than a minute.
+    /// The setup took more than a minute.
     #[doc(hidden)]
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access();
-            let has_logins = directory.has_begun() && directory.secret().is_some();
+            let has_logins = directory.is_initialized() && directory.secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
-        let until = clock::now() + PREPARED_WITHIN;
+        let until = clock::now() + PREPARE_TIMEOUT;
         while !self.reader.upgrade().is_some_and(is_prepared) {
             anyhow::ensure!(
                 clock::now() < until,
@@ -242,8 +217,8 @@ impl Server {
         }
     }
 
-    /// Completes when members have seen a later start of this data folder, so that this process runs on an older copy
-    /// of it. Returns the number of that start, for [`Server::become_suspect`].
+    /// Completes when members have seen a later boot of this data directory, which means that this process runs on a
+    /// stale copy. Returns that boot number, for [`Server::become_suspect`].
     pub async fn is_old_copy(&self) -> Boot {
         let mut seen = self.old_copy.clone();
         match seen.wait_for(Option::is_some).await.map(|seen| *seen) {
@@ -252,21 +227,20 @@ impl Server {
         }
     }
 
-    /// Stops the server and records in the data folder that this node may have lost data that it had acknowledged.
-    /// After the next start it does not count towards any majority until a leader has updated it. A restart is needed
-    /// because another process has used the boot number of this one, and the state would therefore treat new operations
-    /// as repeated ones.
+    /// Stops the server and records in the data directory that this node may have lost acknowledged data. After the
+    /// next start it does not count towards any majority until a leader has updated it. A restart is needed because
+    /// another process has used this boot number, so the state would treat new operations as duplicates.
     ///
     /// # Errors
-    /// The folder cannot be written. Other nodes still refuse this node as long as they remember its later start.
+    /// The directory cannot be written. Other nodes still reject this node as long as they remember its later boot.
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
         self.end().await;
-        let folder = folder::take_again(&settings).await?;
+        let folder = start::data_dir::relock(&settings).await?;
         Ok(blocking(move || folder.mark_old_copy(seen)).await??)
     }
 
-    /// Completes when this member has a damaged table and the cluster can do without it, for [`Server::repair`].
+    /// Completes when this member has a corrupt table and the cluster can tolerate its absence, for [`Server::repair`].
     pub async fn is_due_for_repair(&self) {
         if self
             .is_repair_due
@@ -279,14 +253,14 @@ impl Server {
         }
     }
 
-    /// After [`Server::failed`]: whether a damaged table is the cause, and other voters can repair it.
+    /// After [`Server::failed`]: whether a corrupt table is the cause, and other voters can repair it.
     pub async fn can_be_repaired(&self) -> bool {
         let (status, verifier) = (self.handle.status(), self.verifier.clone());
         if status.failure.is_none() {
             return false;
         }
-        // The only voter verifies too, so that its log names the damaged file.
-        let is_damaged = blocking(move || !verifier.confirm().damage().is_empty()).await;
+        // A sole voter also verifies, so that its log names the corrupt file.
+        let is_damaged = blocking(move || !verifier.verify_now().damage().is_empty()).await;
         is_damaged.unwrap_or(false)
             && status
                 .raft
@@ -296,25 +270,25 @@ impl Server {
                 .any(|id| *id != status.identity.id)
     }
 
-    /// Stops the server and moves its damaged database aside. After the next start it gets the content again.
+    /// Stops the server and quarantines its corrupt database. The data is restored after the next start.
     ///
     /// # Errors
-    /// The folder cannot be opened.
+    /// The directory cannot be opened.
     pub async fn repair(self) -> anyhow::Result<()> {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
         self.end().await;
-        folder::open(folder::take_again(&settings).await?, &settings, true)
+        start::data_dir::open(start::data_dir::relock(&settings).await?, &settings, true)
             .await
             .map(drop)
     }
 
-    /// Stops the server: a leader transfers leadership, pending requests are answered, then the raft core and the
-    /// connections to peers end. Returns false if something did not end in time.
+    /// Stops the server: a leader transfers leadership, pending requests complete, then the raft core and the peer
+    /// connections shut down. Returns false if any of this timed out.
     ///
-    /// The service manager is told, and ends the process if it does not end by itself.
+    /// The service manager is notified, and kills the process if it does not exit by itself.
     pub async fn stop(self) -> bool {
-        service_manager::say_stopping();
+        start::service_manager::notify_stopping();
         self.end().await
     }
 
@@ -331,7 +305,10 @@ impl Server {
         let shutdown_timeout = settings.operation.shutdown_timeout;
         let status = handle.status();
         if status.leads() && status.raft.configuration.voters.len() > 1 && status.failure.is_none() {
-            match handle.transfer(None, clock::now() + HAND_OVER_WITHIN).await {
+            match handle
+                .transfer(None, clock::now() + LEADER_TRANSFER_TIMEOUT)
+                .await
+            {
                 Ok(()) => tracing::info!("transferred leadership"),
                 Err(refusal) => {
                     tracing::warn!(%refusal, "failed to transfer leadership; the other nodes will elect a leader")
@@ -358,7 +335,7 @@ impl Server {
 }
 
 fn core_parts(
-    opened: Opened,
+    opened: OpenedStorage,
     state: State,
     connections: &PeerConnections,
     observers: &Observers,

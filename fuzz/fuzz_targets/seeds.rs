@@ -1,15 +1,14 @@
-//! Writes the inputs that the searches start from into `corpus/`. Files that are there already and are no
-//! seeds (findings, inputs that a search has kept) stay.
+//! Writes the seed inputs into `corpus/`. Other existing files (findings, and inputs kept by the fuzzer) are preserved.
 
 use std::fs;
 use std::io;
 
-use rnacos_fuzz::replay::corpus_folder;
+use rnacos_fuzz::replay::corpus_directory;
 use rnacos_fuzz::targets::TARGETS;
 
 fn main() -> io::Result<()> {
     for target in TARGETS {
-        let folder = corpus_folder(target.name);
+        let folder = corpus_directory(target.name);
         fs::create_dir_all(&folder)?;
         for (name, data) in (target.seeds)() {
             fs::write(folder.join(name), data)?;

@@ -4,7 +4,7 @@
 //! be detected, a recovered log must be a prefix of the written one. Each module in [`targets`] begins with a list of
 //! its guarantees. There are three ways to run the same `check`:
 //!
-//! * `cargo test` runs the stored inputs in `corpus/` and some thousand mutations of them, generated from a seed
+//! * `cargo test` runs the stored inputs in `corpus/` and a few thousand mutations of them, generated from a seed
 //!   ([`replay`]). This is done for every change;
 //! * `cargo fuzz run TARGET` (libFuzzer, `--cfg fuzzing`) searches for new inputs;
 //! * `cargo run --bin TARGET FILE...` runs the given files, for example in a debugger.
@@ -21,7 +21,7 @@ pub mod targets;
 
 /// Counts allocations, so that a target can check how much memory an input needs.
 #[global_allocator]
-static ALLOCATOR: alloc::Counting = alloc::Counting;
+static ALLOCATOR: alloc::CountingAllocator = alloc::CountingAllocator;
 
 /// The main program of a target: an entry point for libFuzzer with `--cfg fuzzing`, otherwise a program that runs
 /// files.

@@ -1,10 +1,9 @@
-//! A client that reports for every request whether it was carried out, was certainly not carried out, or may have
-//! been.
+//! An HTTP client that classifies the outcome of every request as succeeded, definitely failed, or unknown.
 //!
-//! The checker relies on this classification, which trusts the server's promises. A request counts as not carried out
-//! if it was never sent, or if the answer is a 4xx or a 503: these promise that nothing was written. So if a refused
-//! write is found later, the server has broken a promise. After a timeout, a broken connection or any other 5xx, the
-//! write may have happened.
+//! The checker relies on this classification, which trusts the server's guarantees. A request has definitely failed if
+//! it was never sent, or if the response is a 4xx or a 503: these guarantee that nothing was written. A rejected write
+//! that is found later is therefore a violation. After a timeout, a broken connection or any other 5xx, the write may
+//! have been applied.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,30 +18,30 @@ use tokio::time::timeout;
 pub const GROUP: &str = "jepsen";
 
 /// Separates the fields of an entry in a long poll.
-const WORD: &str = "\u{2}";
+const WORD_SEPARATOR: &str = "\u{2}";
 
 /// Terminates an entry in a long poll.
-const LINE: &str = "\u{1}";
+const LINE_SEPARATOR: &str = "\u{1}";
 
 /// Outcome of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome<T> {
-    /// The request was carried out, with this answer.
+    /// The request was executed, with this response.
     Done(T),
-    /// The request was certainly not carried out.
+    /// The request was definitely not executed.
     Refused(String),
-    /// The request may have been carried out, or may still be.
+    /// The request may have been executed, or may be executed later.
     Unknown(String),
 }
 
 impl<T> Outcome<T> {
-    /// True if the request was carried out.
+    /// Returns true if the request was executed.
     #[must_use]
     pub fn is_done(&self) -> bool {
         matches!(self, Self::Done(_))
     }
 
-    /// Converts the answer, if there is one.
+    /// Maps the response, if there is one.
     pub fn map<U>(self, with: impl FnOnce(T) -> U) -> Outcome<U> {
         match self {
             Self::Done(value) => Outcome::Done(with(value)),
@@ -52,7 +51,7 @@ impl<T> Outcome<T> {
     }
 }
 
-/// An HTTP answer.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// HTTP status.
@@ -72,11 +71,11 @@ pub struct RaftStatus {
     pub last_log_index: u64,
     /// Last applied index.
     pub last_applied: u64,
-    /// Id of the leader, if the node knows it.
+    /// ID of the leader, if the node knows it.
     pub leader: Option<u64>,
 }
 
-/// A client of one node. It has one connection, which is opened on demand and closed after an error.
+/// A client for one node. It has one connection, which is opened on demand and closed after an error.
 #[derive(Debug)]
 pub struct Client {
     address: SocketAddr,
@@ -110,13 +109,13 @@ impl Client {
         Ok(())
     }
 
-    /// Publishes a content.
+    /// Publishes a config.
     pub async fn publish(&mut self, key: &str, content: &str) -> Outcome<()> {
         let form = encode(&[("dataId", key), ("group", GROUP), ("content", content)]);
-        acknowledged(self.post(CONFIGS, &form).await)
+        classify_write_response(self.post(CONFIGS, &form).await)
     }
 
-    /// Publishes a content if the MD5 of the present one is that of `expected`. Returns whether it was.
+    /// Publishes a config if its current MD5 matches that of `expected`. Returns whether it matched.
     pub async fn compare_and_set(&mut self, key: &str, expected: &str, content: &str) -> Outcome<bool> {
         let md5 = md5_hex(expected);
         let form = encode(&[
@@ -126,20 +125,20 @@ impl Client {
             ("casMd5", &md5),
         ]);
         let outcome = self.post(CONFIGS, &form).await;
-        // A mismatch means that nothing was written. It is answered with 500 and the body `false`, or the error text
-        // of Nacos 2.5.
+        // A mismatch means that nothing was written. The server returns 500 with the body `false` or with the Nacos 2.5
+        // error message.
         if let Outcome::Done(Reply { status: 500, body }) = &outcome
             && (body.trim() == "false" || body.contains("md5 may have changed"))
         {
             return Outcome::Done(false);
         }
-        acknowledged(outcome).map(|()| true)
+        classify_write_response(outcome).map(|()| true)
     }
 
     /// Removes a config. This also succeeds if the config does not exist.
     pub async fn remove(&mut self, key: &str) -> Outcome<()> {
         let query = encode(&[("dataId", key), ("group", GROUP)]);
-        acknowledged(self.call("DELETE", &format!("{CONFIGS}?{query}")).await)
+        classify_write_response(self.call("DELETE", &format!("{CONFIGS}?{query}")).await)
     }
 
     /// Reads a config; `None` if it does not exist.
@@ -158,7 +157,7 @@ impl Client {
     }
 
     /// Number of writes to a config, according to its history.
-    pub async fn times_written(&mut self, key: &str) -> Outcome<u64> {
+    pub async fn write_count(&mut self, key: &str) -> Outcome<u64> {
         let pairs = [
             ("search", "accurate"),
             ("dataId", key),
@@ -181,9 +180,8 @@ impl Client {
         }
     }
 
-    /// Sends a long poll (`/configs/listener`) for these configs with the contents that the client has. Returns the
-    /// keys of those that have changed. The server holds the poll for at most `hold`; the client's timeout must be
-    /// longer.
+    /// Sends a long poll (`/configs/listener`) for these configs and their cached contents. Returns the keys of the
+    /// changed configs. The server holds the poll for at most `hold`; the client's timeout must be longer.
     pub async fn poll(
         &mut self,
         has: impl Iterator<Item = (&str, Option<&str>)>,
@@ -192,12 +190,12 @@ impl Client {
         let mut listening = String::new();
         for (key, content) in has {
             let md5 = content.map(md5_hex).unwrap_or_default();
-            listening.extend([key, WORD, GROUP, WORD, &md5, LINE]);
+            listening.extend([key, WORD_SEPARATOR, GROUP, WORD_SEPARATOR, &md5, LINE_SEPARATOR]);
         }
         let form = encode(&[("Listening-Configs", &listening)]);
         let mut request = std::mem::take(&mut self.request);
         request.clear();
-        // The server answers half a second before the time in this header.
+        // The server responds half a second before the timeout in this header.
         let head = format!(
             "POST {CONFIGS}/listener HTTP/1.1\r\nHost: {}\r\nLong-Pulling-Timeout: {}\r\n\
              Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n",
@@ -208,7 +206,7 @@ impl Client {
         request.extend_from_slice(head.as_bytes());
         request.extend_from_slice(form.as_bytes());
         match self.exchange(request).await {
-            Outcome::Done(Reply { status: 200, body }) => Outcome::Done(told(&body)),
+            Outcome::Done(Reply { status: 200, body }) => Outcome::Done(parse_changed_keys(&body)),
             Outcome::Done(reply) => Outcome::Refused(format!("{} {}", reply.status, reply.body)),
             Outcome::Refused(why) => Outcome::Refused(why),
             Outcome::Unknown(why) => Outcome::Unknown(why),
@@ -221,7 +219,7 @@ impl Client {
         self.connections
     }
 
-    /// The node's status of the raft group.
+    /// Returns the Raft status of the node.
     pub async fn raft_status(&mut self) -> anyhow::Result<RaftStatus> {
         match self.call("GET", "/nacos/v1/raft/metrics").await {
             Outcome::Done(Reply { status: 200, body }) => raft_status(&body),
@@ -238,14 +236,14 @@ impl Client {
             .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
     }
 
-    /// Sends a request without a body. Any answer is `Done`.
+    /// Sends a request without a body. Any response yields `Done`.
     pub async fn call(&mut self, method: &str, target: &str) -> Outcome<Reply> {
         let mut request = std::mem::take(&mut self.request);
         write_request(&mut request, method, &self.address.to_string(), target);
         self.exchange(request).await
     }
 
-    /// Sends a POST request with a form. Any answer is `Done`.
+    /// Sends a POST request with a form. Any response yields `Done`.
     pub async fn post(&mut self, target: &str, form: &str) -> Outcome<Reply> {
         let mut request = std::mem::take(&mut self.request);
         write_form(
@@ -258,7 +256,7 @@ impl Client {
         self.exchange(request).await
     }
 
-    /// Sends a complete request. Any answer is `Done`.
+    /// Sends a raw request. Any response yields `Done`.
     pub async fn send(&mut self, request: &[u8]) -> Outcome<Reply> {
         let mut own = std::mem::take(&mut self.request);
         own.clear();
@@ -307,17 +305,17 @@ impl Client {
     }
 }
 
-/// Parses the keys in the answer to a long poll: `dataId%02group%01` for each, then a newline.
-fn told(body: &str) -> Vec<String> {
+/// Parses the keys in a long poll response: `dataId%02group%01` for each, then a newline.
+fn parse_changed_keys(body: &str) -> Vec<String> {
     let entries = body.trim().split("%01").filter(|entry| !entry.is_empty());
     entries
         .map(|entry| entry.split("%02").next().unwrap_or(entry).to_owned())
         .collect()
 }
 
-/// Classifies the answer to a write: 200 with `true` is done; 4xx and 503 mean not written; everything else is
+/// Classifies the response to a write: 200 with `true` is a success; 4xx and 503 mean not written; anything else is
 /// unknown.
-pub(crate) fn acknowledged(outcome: Outcome<Reply>) -> Outcome<()> {
+pub(crate) fn classify_write_response(outcome: Outcome<Reply>) -> Outcome<()> {
     match outcome {
         Outcome::Done(Reply { status: 200, body }) if body.trim() == "true" => Outcome::Done(()),
         Outcome::Done(Reply {
@@ -343,7 +341,7 @@ fn raft_status(body: &str) -> anyhow::Result<RaftStatus> {
     })
 }
 
-/// MD5 of a content in lower-case hexadecimal digits, as in Nacos.
+/// Returns the MD5 of the content in lowercase hex, as in Nacos.
 #[must_use]
 pub fn md5_hex(content: &str) -> String {
     Md5::digest(content.as_bytes())
@@ -364,26 +362,32 @@ mod tests {
     }
 
     #[test]
-    fn only_true_is_an_acknowledgement_and_only_4xx_and_503_are_definite() {
-        assert_eq!(acknowledged(reply(200, "true")), Outcome::Done(()));
-        assert!(matches!(acknowledged(reply(200, "<html>")), Outcome::Unknown(_)));
+    fn only_true_acknowledges_and_only_4xx_and_503_are_definite() {
+        assert_eq!(classify_write_response(reply(200, "true")), Outcome::Done(()));
         assert!(matches!(
-            acknowledged(reply(400, "content is blank")),
+            classify_write_response(reply(200, "<html>")),
+            Outcome::Unknown(_)
+        ));
+        assert!(matches!(
+            classify_write_response(reply(400, "content is blank")),
             Outcome::Refused(_)
         ));
         assert!(matches!(
-            acknowledged(reply(503, "no leader")),
+            classify_write_response(reply(503, "no leader")),
             Outcome::Refused(_)
         ));
-        assert!(matches!(acknowledged(reply(500, "false")), Outcome::Unknown(_)));
         assert!(matches!(
-            acknowledged(reply(504, "it may have happened")),
+            classify_write_response(reply(500, "false")),
+            Outcome::Unknown(_)
+        ));
+        assert!(matches!(
+            classify_write_response(reply(504, "it may have happened")),
             Outcome::Unknown(_)
         ));
     }
 
     #[test]
-    fn a_leader_is_told_by_its_state_and_no_leader_by_null() {
+    fn raft_status_parses_leader_state_and_null_leader() {
         let text = r#"{"id":1,"state":"Leader","current_term":3,"last_log_index":9,"last_applied":8,"current_leader":1}"#;
         let status = raft_status(text).expect("complete");
         assert_eq!(
@@ -402,13 +406,13 @@ mod tests {
     }
 
     #[test]
-    fn the_answer_to_a_long_poll_names_the_changed() {
-        assert!(told("").is_empty());
-        assert_eq!(told("a.1%02jepsen%01b%02jepsen%01\n"), ["a.1", "b"]);
+    fn long_poll_response_yields_changed_keys() {
+        assert!(parse_changed_keys("").is_empty());
+        assert_eq!(parse_changed_keys("a.1%02jepsen%01b%02jepsen%01\n"), ["a.1", "b"]);
     }
 
     #[test]
-    fn md5_is_written_as_nacos_does() {
+    fn md5_format_matches_nacos() {
         assert_eq!(md5_hex(""), "d41d8cd98f00b204e9800998ecf8427e");
     }
 }

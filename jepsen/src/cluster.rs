@@ -11,12 +11,12 @@ use crate::api::RaftStatus;
 use crate::node::{Node, POLL, Spec};
 
 /// Maximum time until a node accepts writes, for a first start or one under load.
-pub const START_PATIENCE: Duration = Duration::from_secs(90);
+pub const START_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Maximum time until a cluster without faults has a leader and the same state on all nodes.
-pub const HEAL_PATIENCE: Duration = Duration::from_secs(60);
+pub const HEAL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The nodes of a cluster, by position: node id = position + 1.
+/// The nodes of a cluster, by index: node ID = index + 1.
 #[derive(Debug)]
 pub struct Cluster {
     /// The nodes.
@@ -24,13 +24,13 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates specs for `count` nodes on loopback as in the announcement: node 1 founds the cluster, the others join
-    /// it.
+    /// Creates specs for `count` nodes on loopback, as in the r-nacos announcement: node 1 bootstraps the cluster, and
+    /// the others join it.
     pub fn specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<Spec>> {
         let mut specs: Vec<Spec> = Vec::new();
         for (place, port) in ports::pairs(count)?.into_iter().enumerate() {
             let id = place as u64 + 1;
-            let mut spec = Spec::lone(
+            let mut spec = Spec::standalone(
                 PathBuf::from(server),
                 id,
                 port,
@@ -49,13 +49,13 @@ impl Cluster {
         };
         for node in &mut cluster.nodes {
             node.start()?;
-            node.wait_until_it_writes(START_PATIENCE).await?;
+            node.wait_until_writable(START_TIMEOUT).await?;
         }
-        cluster.wait_until_equal(HEAL_PATIENCE).await?;
+        cluster.wait_until_converged(HEAL_TIMEOUT).await?;
         Ok(cluster)
     }
 
-    /// Starts a cluster of `count` nodes on loopback, with folders below `directory`.
+    /// Starts a cluster of `count` nodes on loopback, with data directories under `directory`.
     pub async fn on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
         Self::form(Self::specs(server, count, directory)?).await
     }
@@ -66,11 +66,11 @@ impl Cluster {
         self.nodes.iter().map(|node| node.spec.address()).collect()
     }
 
-    /// Status of the raft group from every node; `None` for nodes that do not answer.
+    /// Returns the Raft status of every node; `None` for nodes that do not respond.
     pub async fn statuses(&mut self) -> Vec<Option<RaftStatus>> {
         let mut statuses = Vec::new();
         for node in &mut self.nodes {
-            statuses.push(if node.serves() {
+            statuses.push(if node.is_serving() {
                 node.raft_status().await
             } else {
                 None
@@ -79,7 +79,7 @@ impl Cluster {
         statuses
     }
 
-    /// Position of the node that reports to be the leader in the highest term; `None` if there is none.
+    /// Returns the index of the node that claims leadership in the highest term, or `None` if there is none.
     pub async fn leader(&mut self) -> Option<usize> {
         let statuses = self.statuses().await;
         let leads = statuses
@@ -109,14 +109,14 @@ impl Cluster {
         }
     }
 
-    /// Waits until all nodes name the same leader and have applied the whole log of the leader.
+    /// Waits until all nodes report the same leader and have applied the leader's entire log.
     ///
-    /// The cluster must not get any writes meanwhile. Otherwise this may time out.
-    pub async fn wait_until_equal(&mut self, patience: Duration) -> anyhow::Result<()> {
+    /// The cluster must not receive writes in the meantime, or this may time out.
+    pub async fn wait_until_converged(&mut self, patience: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + patience;
         loop {
             let statuses = self.statuses().await;
-            if equal(&statuses) {
+            if is_converged(&statuses) {
                 return Ok(());
             }
             anyhow::ensure!(
@@ -128,7 +128,7 @@ impl Cluster {
         }
     }
 
-    /// Kills these nodes with kill -9 at the same moment, and returns once their processes have ended.
+    /// Kills these nodes simultaneously with SIGKILL, and waits for their processes to exit.
     pub fn kill(&mut self, places: &[usize]) -> anyhow::Result<()> {
         places
             .iter()
@@ -136,30 +136,30 @@ impl Cluster {
         places.iter().try_for_each(|place| self.nodes[*place].kill())
     }
 
-    /// Starts every node that does not run, resumes paused ones, and waits for at most `patience` per node until it
-    /// accepts writes.
+    /// Starts stopped nodes, resumes paused ones, and waits up to `patience` per node until it accepts writes.
     pub async fn repair(&mut self, patience: Duration) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.resume()?;
-            if !node.runs() {
+            if !node.is_running() {
                 node.start()?;
             }
         }
         for node in &mut self.nodes {
-            node.wait_until_it_writes(patience).await?;
+            node.wait_until_writable(patience).await?;
         }
         Ok(())
     }
 
-    /// Process ids of the running nodes.
+    /// PIDs of the running nodes.
     #[must_use]
     pub fn pids(&self) -> Vec<u32> {
         self.nodes.iter().filter_map(Node::pid).collect()
     }
 }
 
-/// True if all nodes have answered, name the same leader, and have applied the highest log index of all.
-fn equal(statuses: &[Option<RaftStatus>]) -> bool {
+/// Returns true if all nodes have responded, report the same leader, and have applied the highest log index of any
+/// node.
+fn is_converged(statuses: &[Option<RaftStatus>]) -> bool {
     let Some(all) = statuses.iter().map(Option::as_ref).collect::<Option<Vec<_>>>() else {
         return false;
     };
@@ -186,12 +186,12 @@ mod tests {
     }
 
     #[test]
-    fn equal_means_one_leader_and_everything_applied() {
-        assert!(equal(&[status(Some(1), 5, 5), status(Some(1), 5, 5)]));
-        assert!(!equal(&[status(Some(1), 5, 5), status(Some(2), 5, 5)]));
-        assert!(!equal(&[status(Some(1), 5, 5), status(Some(1), 4, 4)]));
-        assert!(!equal(&[status(Some(1), 5, 5), status(Some(1), 5, 4)]));
-        assert!(!equal(&[status(None, 5, 5), status(None, 5, 5)]));
-        assert!(!equal(&[status(Some(1), 5, 5), None]));
+    fn convergence_requires_same_leader_and_fully_applied_log() {
+        assert!(is_converged(&[status(Some(1), 5, 5), status(Some(1), 5, 5)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(2), 5, 5)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(1), 4, 4)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(1), 5, 4)]));
+        assert!(!is_converged(&[status(None, 5, 5), status(None, 5, 5)]));
+        assert!(!is_converged(&[status(Some(1), 5, 5), None]));
     }
 }

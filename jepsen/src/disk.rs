@@ -1,11 +1,11 @@
-//! A disk whose power can be cut, so that data that was not synced is lost.
+//! A disk that simulates power failures, which lose unsynced data.
 //!
-//! It is an ext4 file system in an image file, mounted over a loop device. The power cut is ext4's emergency stop:
-//! `FS_IOC_SHUTDOWN` without flushing the journal. From then on nothing reaches the device, not even what is waiting
-//! in the page cache, and every write or sync fails with EIO. The next mount replays the journal, as after a real
-//! power cut.
+//! The disk is an ext4 file system in an image file, mounted through a loop device. A power failure is simulated with
+//! ext4's emergency shutdown: `FS_IOC_SHUTDOWN` without flushing the journal. After that nothing reaches the device,
+//! not even dirty pages in the page cache, and every write or sync fails with EIO. The next mount replays the journal,
+//! as after a real power failure.
 //!
-//! This cannot simulate a disk that reports syncs too early, or sectors that were written only in part.
+//! This cannot simulate a disk that acknowledges syncs too early, or torn sector writes.
 
 use std::fs::File;
 use std::io;
@@ -24,9 +24,9 @@ const IMAGE_BYTES: u64 = 2 << 30;
 const FILLER: &str = "filler";
 
 /// Maximum time for which an unmount is retried. No process uses the disk at that point.
-const BUSY_MAX: Duration = Duration::from_secs(5);
+const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// `EXT4_GOING_FLAGS_NOLOGFLUSH`: stop at once without writing anything more, not even the journal.
+/// `EXT4_GOING_FLAGS_NOLOGFLUSH`: shut down immediately without flushing data or the journal.
 const NO_LOG_FLUSH: u32 = 2;
 
 /// A mounted image. It is unmounted and deleted when this is dropped.
@@ -48,7 +48,7 @@ impl Disk {
         let mut make = Command::new("mkfs.ext4");
         make.args(["-q", "-F", "-E", "lazy_itable_init=0,lazy_journal_init=0"])
             .arg(&image);
-        call(&mut make)?;
+        run_to_completion(&mut make)?;
         let mut disk = Self {
             image,
             mount_point,
@@ -66,7 +66,8 @@ impl Disk {
 
     /// Cuts the power. Processes may still have open files, but every write fails with EIO.
     ///
-    /// No sync may be under way: ext4 can report its success although the data is lost, which no real power cut does.
+    /// No sync may be in progress: ext4 can report it as successful although the data is lost, which cannot happen in a
+    /// real power failure.
     pub fn cut(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
         shutdown(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
@@ -78,7 +79,7 @@ impl Disk {
         self.mount()
     }
 
-    /// Fills the disk until at most `left_bytes` can be written.
+    /// Fills the disk until at most `remaining_bytes` can be written.
     pub fn fill(&self, left_bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.mount_point).map_err(io::Error::from)?;
         let free_bytes = stat.f_bavail.saturating_mul(stat.f_frsize);
@@ -90,7 +91,7 @@ impl Disk {
     }
 
     /// Frees the space again. Succeeds if the disk was not filled.
-    pub fn make_room(&self) -> io::Result<()> {
+    pub fn free_space(&self) -> io::Result<()> {
         match std::fs::remove_file(self.mount_point.join(FILLER)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
@@ -98,7 +99,7 @@ impl Disk {
     }
 
     fn mount(&mut self) -> anyhow::Result<()> {
-        call(
+        run_to_completion(
             Command::new("mount")
                 .args(["-o", "loop,noatime"])
                 .arg(&self.image)
@@ -111,11 +112,11 @@ impl Disk {
     fn unmount(&mut self) -> anyhow::Result<()> {
         let begun = Instant::now();
         while self.mounted {
-            match call(Command::new("umount").arg(&self.mount_point)) {
+            match run_to_completion(Command::new("umount").arg(&self.mount_point)) {
                 Ok(()) => self.mounted = false,
                 // Programs that read the status of all file systems, such as `df`, can keep the disk busy for a
                 // moment.
-                Err(_) if begun.elapsed() < BUSY_MAX => std::thread::sleep(Duration::from_millis(20)),
+                Err(_) if begun.elapsed() < UNMOUNT_TIMEOUT => std::thread::sleep(Duration::from_millis(20)),
                 Err(error) => return Err(error),
             }
         }
@@ -127,13 +128,13 @@ impl Drop for Disk {
     fn drop(&mut self) {
         if self.mounted && self.unmount().is_err() {
             // A process still has a file open. A lazy unmount completes as soon as the file is closed.
-            let _ = call(Command::new("umount").arg("-l").arg(&self.mount_point));
+            let _ = run_to_completion(Command::new("umount").arg("-l").arg(&self.mount_point));
         }
         let _ = std::fs::remove_file(&self.image);
     }
 }
 
-/// A file system in memory with a limited size. It is unmounted when this is dropped.
+/// A size-limited in-memory file system. It is unmounted on drop.
 #[derive(Debug)]
 pub struct SmallVolume {
     path: PathBuf,
@@ -143,7 +144,7 @@ impl SmallVolume {
     /// Mounts a tmpfs of this size at `path`. This needs root.
     pub fn mount(path: PathBuf, bytes: u64) -> anyhow::Result<Self> {
         std::fs::create_dir_all(&path)?;
-        call(
+        run_to_completion(
             Command::new("mount")
                 .args(["-t", "tmpfs", "-o"])
                 .arg(format!("size={bytes}"))
@@ -153,11 +154,11 @@ impl SmallVolume {
         Ok(Self { path })
     }
 
-    /// Makes the volume larger by this size, as an operator would.
+    /// Grows the volume by this many bytes, as an operator would.
     pub fn grow(&self, bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.path)?;
         let options = format!("remount,size={}", stat.f_blocks * stat.f_frsize + bytes);
-        call(Command::new("mount").args(["-o", &options]).arg(&self.path))
+        run_to_completion(Command::new("mount").args(["-o", &options]).arg(&self.path))
     }
 
     /// Mount point.
@@ -175,12 +176,12 @@ impl SmallVolume {
 
 impl Drop for SmallVolume {
     fn drop(&mut self) {
-        let _ = call(Command::new("umount").arg("-l").arg(&self.path));
+        let _ = run_to_completion(Command::new("umount").arg("-l").arg(&self.path));
     }
 }
 
-/// Runs a command until it ends. Its output is the error if it fails.
-pub fn call(command: &mut Command) -> anyhow::Result<()> {
+/// Runs a command to completion. If it fails, the error contains its output.
+pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
     let output = command.output().with_context(|| format!("{command:?}"))?;
     let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
     anyhow::ensure!(output.status.success(), "{command:?}: {said}");
@@ -205,14 +206,14 @@ mod tests {
     use loadtest::process::Scratch;
     use std::io::Write as _;
 
-    /// Filling the disk and freeing the space both take effect at once.
+    /// Filling the disk and freeing the space both take effect immediately.
     #[test]
-    fn a_disk_is_filled_and_emptied() {
+    fn disk_can_be_filled_and_freed() {
         let scratch = Scratch::new(None, "jepsen-full").expect("scratch");
         let disk = match Disk::new(scratch.path(), "disk") {
             Ok(disk) => disk,
             Err(error) => {
-                crate::verdict::tell(format!("not proved here, a disk cannot be mounted: {error:#}"));
+                crate::verdict::log_progress(format!("not proved here, a disk cannot be mounted: {error:#}"));
                 return;
             }
         };
@@ -221,10 +222,10 @@ mod tests {
             (stat.f_bavail * stat.f_frsize) >> 20
         };
         let before = free_mib();
-        disk.make_room().expect("nothing to remove");
+        disk.free_space().expect("nothing to remove");
         disk.fill(20 << 20).expect("fill");
         assert!(free_mib() <= 20, "{} MiB are free", free_mib());
-        disk.make_room().expect("remove");
+        disk.free_space().expect("remove");
         assert!(free_mib() + 1 >= before);
     }
 
@@ -232,12 +233,12 @@ mod tests {
     /// fails. Where mounting is not possible (no root or no loop devices), the test prints the reason and checks
     /// nothing.
     #[test]
-    fn a_cut_takes_what_was_not_synced_and_nothing_else() {
+    fn power_cut_loses_only_unsynced_data() {
         let scratch = Scratch::new(None, "jepsen-disk").expect("scratch");
         let mut disk = match Disk::new(scratch.path(), "disk") {
             Ok(disk) => disk,
             Err(error) => {
-                crate::verdict::tell(format!("not proved here, a disk cannot be mounted: {error:#}"));
+                crate::verdict::log_progress(format!("not proved here, a disk cannot be mounted: {error:#}"));
                 return;
             }
         };

@@ -1,26 +1,27 @@
-//! A data folder in memory: it can be changed, written back, and compared with what a server left of it.
+//! An in-memory image of a data directory. It can be modified, written back, and compared with the directory after a
+//! server has run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Folder in which the server keeps what it cannot use.
-const ASIDE: &str = "aside";
+/// The quarantine directory, to which the server moves files that it cannot use.
+const QUARANTINE_DIR: &str = "aside";
 
-/// All directories and files of a data folder, by their paths inside it.
+/// All directories and files of a data directory, keyed by relative path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Image {
-    /// The directories. The folder itself is the empty path.
+    /// The directories. The root is the empty path.
     pub directories: BTreeSet<PathBuf>,
     /// The files.
     pub files: BTreeMap<PathBuf, Content>,
 }
 
-/// The bytes of a file. Journals are created with 64 MiB of zeros, so zeros at the end are only counted.
+/// The bytes of a file. Journals are preallocated with 64 MiB of zeros, so trailing zeros are counted but not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Content {
-    /// The bytes up to the last one that is not zero.
+    /// The bytes up to the last non-zero byte.
     pub used: Vec<u8>,
     /// Length of the file.
     pub length: u64,
@@ -44,7 +45,7 @@ impl Content {
 }
 
 impl Image {
-    /// Reads the folder of a stopped node.
+    /// Reads the data directory of a stopped node.
     pub fn read(folder: &Path) -> io::Result<Self> {
         let mut image = Self::default();
         for (path, metadata) in entries(folder)? {
@@ -60,7 +61,7 @@ impl Image {
 
     /// Replaces `folder` with this image.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
-        unless_gone(fs::remove_dir_all(folder))?;
+        ignore_not_found(fs::remove_dir_all(folder))?;
         for directory in &self.directories {
             fs::create_dir_all(folder.join(directory))?;
         }
@@ -72,16 +73,23 @@ impl Image {
         Ok(())
     }
 
-    /// The tables and journals of this image whose bytes are neither at their place in `later`, nor below its `aside/`.
+    /// Returns the tables and journals of this image whose bytes are neither at the same path in `later`, nor under its
+    /// `aside/`.
     #[must_use]
     pub fn lost_in(&self, later: &Image) -> Vec<PathBuf> {
-        let aside = || later.files.iter().filter(|(path, _)| path.starts_with(ASIDE));
+        let aside = || {
+            later
+                .files
+                .iter()
+                .filter(|(path, _)| path.starts_with(QUARANTINE_DIR))
+        };
         let is_aside = |bytes: &[u8]| aside().any(|(_, copy)| copy.used.starts_with(bytes));
         let is_kept = |path: &Path, used: &[u8]| {
             let in_place = later.files.get(path).map_or(&[][..], |content| &content.used);
-            // The end of a journal may have been cut off and copied. Zeros can lie on both sides of the cut.
+            // The tail of a journal may have been truncated and copied to quarantine. There can be zeros on both sides
+            // of the truncation point.
             let is_end_aside = |end: &[u8]| {
-                aside().any(|(_, copy)| without_first_zeros(&copy.used).starts_with(without_first_zeros(end)))
+                aside().any(|(_, copy)| trim_leading_zeros(&copy.used).starts_with(trim_leading_zeros(end)))
             };
             in_place.starts_with(used)
                 || is_aside(used)
@@ -95,31 +103,31 @@ impl Image {
     }
 }
 
-fn without_first_zeros(bytes: &[u8]) -> &[u8] {
+fn trim_leading_zeros(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }
 
 /// True for a table file of either database.
 #[must_use]
 pub fn is_table(path: &Path) -> bool {
-    !path.starts_with(ASIDE) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
+    !path.starts_with(QUARANTINE_DIR) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
 }
 
 /// True for a journal of either database.
 #[must_use]
 pub fn is_journal(path: &Path) -> bool {
-    !path.starts_with(ASIDE) && path.extension().is_some_and(|extension| extension == "jnl")
+    !path.starts_with(QUARANTINE_DIR) && path.extension().is_some_and(|extension| extension == "jnl")
 }
 
-/// True for the name in `aside/` of the end of a journal, which an interrupted write has left.
+/// Returns true if `name` is the name in `aside/` of a journal tail left by an interrupted write.
 #[must_use]
-pub fn is_end_of_journal(name: &str) -> bool {
+pub fn is_journal_tail(name: &str) -> bool {
     name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
 }
 
-/// Names of what lies directly in `aside/` of this data folder.
-pub fn names_aside(folder: &Path) -> io::Result<Vec<String>> {
-    let listing = unless_gone(fs::read_dir(folder.join(ASIDE)))?
+/// Returns the names of the direct children of `aside/` in this data directory.
+pub fn quarantined_names(folder: &Path) -> io::Result<Vec<String>> {
+    let listing = ignore_not_found(fs::read_dir(folder.join(QUARANTINE_DIR)))?
         .into_iter()
         .flatten();
     listing
@@ -127,21 +135,21 @@ pub fn names_aside(folder: &Path) -> io::Result<Vec<String>> {
         .collect()
 }
 
-/// Number of files below `database` (`wal` or `state`) for which `is_kind` holds.
+/// Counts the files under `database` (`wal` or `state`) that match `is_kind`.
 pub fn count(folder: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::Result<usize> {
     let all = entries(&folder.join(database))?;
     Ok(all.iter().filter(|(path, _)| is_kind(path)).count())
 }
 
-/// The folder and everything below it, by paths inside it. What a running server deletes meanwhile is left out.
+/// Lists the directory recursively, with relative paths. Skips entries that a running server deletes concurrently.
 pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     let (mut found, mut waiting) = (Vec::new(), vec![PathBuf::new()]);
     while let Some(path) = waiting.pop() {
-        let Some(metadata) = unless_gone(fs::symlink_metadata(folder.join(&path)))? else {
+        let Some(metadata) = ignore_not_found(fs::symlink_metadata(folder.join(&path)))? else {
             continue;
         };
         if metadata.is_dir() {
-            for entry in unless_gone(fs::read_dir(folder.join(&path)))?
+            for entry in ignore_not_found(fs::read_dir(folder.join(&path)))?
                 .into_iter()
                 .flatten()
             {
@@ -153,15 +161,15 @@ pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     Ok(found)
 }
 
-/// Turns the error for a file that does not exist into `None`.
-pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+/// Maps a `NotFound` error to `None`.
+pub fn ignore_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
     }
 }
 
-/// Copies a directory with everything in it.
+/// Copies a directory recursively.
 pub fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
@@ -193,21 +201,21 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_written_image_replaces_the_folder_and_is_read_again() {
+    fn image_replaces_directory_and_round_trips() {
         let scratch = loadtest::process::Scratch::new(None, "jepsen-image").expect("scratch");
         let folder = scratch.path().join("db");
         image(&[("aside/1-old", b"old")]).write(&folder).expect("written");
-        assert_eq!(names_aside(&folder).expect("listed"), ["1-old"]);
+        assert_eq!(quarantined_names(&folder).expect("listed"), ["1-old"]);
         let journal = [&b"entries"[..], &[0; 10_000]].concat();
         let wanted = image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
         wanted.write(&folder).expect("written");
         assert_eq!(fs::read(folder.join("wal/0.jnl")).expect("read"), journal);
         assert_eq!(Image::read(&folder).expect("read"), wanted);
-        assert!(names_aside(&folder).expect("listed").is_empty());
+        assert!(quarantined_names(&folder).expect("listed").is_empty());
     }
 
     #[test]
-    fn a_table_is_lost_unless_its_bytes_are_in_place_or_aside() {
+    fn table_is_lost_unless_in_place_or_quarantined() {
         let before = image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
         assert_eq!(lost(&[("state/tables/1", b"rows")]), 0);
@@ -218,7 +226,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_journal_may_grow_and_may_only_be_cut_with_a_copy() {
+    fn journal_may_grow_but_truncation_requires_copy() {
         let before = image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
         assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);

@@ -1,4 +1,4 @@
-//! CPU load besides the servers that raises the load average above a limit.
+//! Background CPU load that raises the load average above a threshold.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 /// Maximum time until the load average has reached the limit. The average follows the real load with a time constant
 /// of one minute, so twice the limit reaches it after about 45 s.
-const RAMP_PATIENCE: Duration = Duration::from_secs(240);
+const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Load that continues until this is dropped.
 #[derive(Debug)]
@@ -25,8 +25,8 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts a load: `none`, `spin:N` (N busy threads), or a shell command that is started again whenever it ends,
-    /// such as `cargo build --release` after deleting the target folder.
+    /// Starts a load: `none`, `spin:N` (N busy threads), or a shell command that is restarted whenever it exits, such
+    /// as `cargo build --release` after deleting the target directory.
     pub fn start(what: &str, directory: &Path) -> anyhow::Result<Self> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut load = Self {
@@ -54,7 +54,7 @@ impl Load {
 
     /// Waits until the load average is above `bound`. Returns false if this takes more than four minutes.
     pub async fn wait_until_above(bound: f64) -> anyhow::Result<bool> {
-        let deadline = Instant::now() + RAMP_PATIENCE;
+        let deadline = Instant::now() + RAMP_UP_TIMEOUT;
         while procfs::load_average()? <= bound {
             if Instant::now() > deadline {
                 return Ok(false);

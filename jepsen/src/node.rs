@@ -15,21 +15,21 @@ use tokio::time::{Instant, sleep};
 use crate::api::{Client, Outcome, RaftStatus};
 
 /// Time limit for a paused process to finish its syncs.
-const STOP_WITHIN: Duration = Duration::from_secs(60);
+const PAUSE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Interval at which a condition is checked again while waiting for it.
+/// Polling interval when waiting for a condition.
 pub const POLL: Duration = Duration::from_millis(20);
 
-/// Parameters of a node. They are the same at every start, as with a real operator.
+/// Parameters of a node. They are the same on every start, as in a real deployment.
 #[derive(Debug, Clone)]
 pub struct Spec {
     /// Server binary.
     pub server: PathBuf,
-    /// Command before the binary (`nsenter …`, `strace …`); may be empty.
+    /// Wrapper command for the binary (`nsenter …`, `strace …`); may be empty.
     pub wrapper: Vec<OsString>,
     /// RNACOS_RAFT_NODE_ID.
     pub id: u64,
-    /// Address on which the node listens and gets requests.
+    /// Address on which the node listens.
     pub host: IpAddr,
     /// HTTP port.
     pub http: u16,
@@ -37,19 +37,19 @@ pub struct Spec {
     pub grpc: u16,
     /// RNACOS_RAFT_NODE_ADDR: address at which other nodes connect to it.
     pub advertised: String,
-    /// RNACOS_RAFT_JOIN_ADDR; `None` if the node founds a cluster.
+    /// RNACOS_RAFT_JOIN_ADDR; `None` if the node bootstraps a cluster.
     pub join: Option<String>,
     /// Working directory, which also contains the log output.
     pub directory: PathBuf,
     /// RNACOS_CONFIG_DB_DIR.
     pub data: PathBuf,
-    /// Further environment variables. They override the ones above.
+    /// Additional environment variables. They override the ones above.
     pub extra: Vec<(String, String)>,
 }
 
 impl Spec {
     /// Creates `directory` and a spec for a single node on loopback.
-    pub fn lone(server: PathBuf, id: u64, http: u16, directory: PathBuf) -> io::Result<Self> {
+    pub fn standalone(server: PathBuf, id: u64, http: u16, directory: PathBuf) -> io::Result<Self> {
         std::fs::create_dir_all(&directory)?;
         let grpc = http + loadtest::ports::GRPC_OFFSET;
         Ok(Self {
@@ -73,7 +73,7 @@ impl Spec {
         SocketAddr::new(self.host, self.http)
     }
 
-    /// The environment variables as in the announcement.
+    /// Returns the environment variables, as in the r-nacos announcement.
     #[must_use]
     pub fn environment(&self) -> Vec<(String, String)> {
         let mut environment: Vec<(String, String)> = [
@@ -136,9 +136,9 @@ impl Node {
         }
     }
 
-    /// Starts the process. Does not wait until the node answers.
+    /// Starts the process. Does not wait until the node is ready.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        anyhow::ensure!(!self.runs(), "node {} is already running", self.spec.id);
+        anyhow::ensure!(!self.is_running(), "node {} is already running", self.spec.id);
         let child = self
             .spec
             .program()
@@ -151,25 +151,25 @@ impl Node {
     }
 
     /// True if the process exists, paused or not.
-    pub fn runs(&mut self) -> bool {
+    pub fn is_running(&mut self) -> bool {
         self.child
             .as_mut()
-            .is_some_and(|child| matches!(child.ended(), Ok(None)))
+            .is_some_and(|child| matches!(child.exit_status(), Ok(None)))
     }
 
     /// True if the process exists and is not paused.
-    pub fn serves(&mut self) -> bool {
-        !self.paused && self.runs()
+    pub fn is_serving(&mut self) -> bool {
+        !self.paused && self.is_running()
     }
 
-    /// Process id; `None` if the node is not started.
+    /// Process ID; `None` if the node is not started.
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(Child::pid)
     }
 
-    /// Sends kill -9 and returns at once. The process may exist until the disk has finished a running sync, but none
-    /// of its threads runs any more.
+    /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending sync, but
+    /// none of its threads runs any more.
     pub fn kill_now(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child {
             child.signal(Signal::KILL)?;
@@ -178,7 +178,7 @@ impl Node {
         Ok(())
     }
 
-    /// Sends kill -9 and returns once the process has ended. Does nothing if the node does not run.
+    /// Sends SIGKILL and waits until the process has exited. Does nothing if the node is not running.
     pub fn kill(&mut self) -> anyhow::Result<()> {
         if let Some(mut child) = self.child.take() {
             child.kill()?;
@@ -187,8 +187,8 @@ impl Node {
         Ok(())
     }
 
-    /// Sends SIGTERM. The process may take some time to end. Does nothing if the node does not run.
-    pub fn ask_to_end(&mut self) -> anyhow::Result<()> {
+    /// Sends SIGTERM without waiting for the process to exit. Does nothing if the node is not running.
+    pub fn send_sigterm(&mut self) -> anyhow::Result<()> {
         self.resume()?;
         if let Some(child) = &mut self.child {
             child.signal(Signal::TERM)?;
@@ -196,12 +196,12 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until the process has ended after SIGTERM, and kills it after `patience`. Returns its exit status if it
-    /// ended by itself.
-    pub async fn wait_for_end(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
+    /// Waits for the process to exit after SIGTERM, and kills it after `patience`. Returns the exit status if it exited
+    /// on its own.
+    pub async fn wait_for_exit(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + patience;
         loop {
-            if let Some(status) = self.ended()? {
+            if let Some(status) = self.exit_status()? {
                 self.child = None;
                 return Ok(Some(status));
             }
@@ -213,10 +213,10 @@ impl Node {
         }
     }
 
-    /// Sends SIGTERM, then continues like [`Self::wait_for_end`].
+    /// Sends SIGTERM, then continues like [`Self::wait_for_exit`].
     pub async fn terminate(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
-        self.ask_to_end()?;
-        self.wait_for_end(patience).await
+        self.send_sigterm()?;
+        self.wait_for_exit(patience).await
     }
 
     /// Pauses the process with SIGSTOP.
@@ -229,10 +229,10 @@ impl Node {
     }
 
     /// Calls `work` while no thread of the process is in a system call.
-    pub async fn hold_for(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    pub async fn while_paused(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
         let was_paused = self.paused;
         self.pause()?;
-        let deadline = Instant::now() + STOP_WITHIN;
+        let deadline = Instant::now() + PAUSE_TIMEOUT;
         while self.pid().is_some_and(has_running_thread) {
             anyhow::ensure!(Instant::now() < deadline, "a thread did not stop in time");
             sleep(Duration::from_millis(1)).await;
@@ -241,7 +241,7 @@ impl Node {
         if was_paused { Ok(()) } else { self.resume() }
     }
 
-    /// Continues the process with SIGCONT.
+    /// Resumes the process with SIGCONT.
     pub fn resume(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child
             && self.paused
@@ -260,33 +260,35 @@ impl Node {
 
     /// Output of the process since its last start.
     #[must_use]
-    pub fn said(&self) -> String {
-        self.child.as_ref().map(Child::said).unwrap_or_default()
+    pub fn output(&self) -> String {
+        self.child.as_ref().map(Child::output).unwrap_or_default()
     }
 
-    /// Exit status, if the process has ended by itself.
-    pub fn ended(&mut self) -> anyhow::Result<Option<ExitStatus>> {
-        self.child.as_mut().map_or(Ok(None), |child| Ok(child.ended()?))
+    /// Returns the exit status if the process has exited on its own.
+    pub fn exit_status(&mut self) -> anyhow::Result<Option<ExitStatus>> {
+        self.child
+            .as_mut()
+            .map_or(Ok(None), |child| Ok(child.exit_status()?))
     }
 
-    /// Status of the raft group; `None` if the node does not answer within a second.
+    /// Returns the Raft status, or `None` if the node does not respond within a second.
     pub async fn raft_status(&self) -> Option<RaftStatus> {
         self.client(Duration::from_secs(1)).raft_status().await.ok()
     }
 
-    /// Waits until the node acknowledges a publish. Returns an error with the node's output if it ends, or after
+    /// Waits until the node acknowledges a publish. Returns an error with the node's output if it exits, or after
     /// `patience`.
-    pub async fn wait_until_it_writes(&mut self, patience: Duration) -> anyhow::Result<Duration> {
+    pub async fn wait_until_writable(&mut self, patience: Duration) -> anyhow::Result<Duration> {
         let begun = Instant::now();
         let mut client = self.client(Duration::from_secs(3));
         let mut last = String::new();
         while begun.elapsed() < patience {
-            if let Some(status) = self.ended()? {
+            if let Some(status) = self.exit_status()? {
                 anyhow::bail!(
                     "node {} exited ({}); output:\n{}",
                     self.spec.id,
                     describe(status),
-                    tail(&self.said())
+                    tail(&self.output())
                 );
             }
             match client
@@ -298,7 +300,7 @@ impl Node {
             }
             sleep(POLL).await;
         }
-        let said = tail(&self.said());
+        let said = tail(&self.output());
         anyhow::bail!(
             "node {} accepted no write within {} s ({last}); output:\n{said}",
             self.spec.id,
@@ -315,7 +317,7 @@ pub fn tail(text: &str) -> String {
     lines[lines.len().saturating_sub(LINES)..].join("\n")
 }
 
-/// Whether a thread of a process is neither stopped nor gone.
+/// Returns true if any thread of the process is neither stopped nor exited.
 fn has_running_thread(pid: u32) -> bool {
     let tasks = std::fs::read_dir(format!("/proc/{pid}/task"))
         .into_iter()
@@ -333,9 +335,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn further_variables_win() {
+    fn extra_variables_override_defaults() {
         let scratch = loadtest::process::Scratch::new(None, "jepsen-node").expect("scratch");
-        let mut spec = Spec::lone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
+        let mut spec =
+            Spec::standalone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
         let value = |spec: &Spec, name: &str| {
             spec.environment()
                 .into_iter()

@@ -1,4 +1,5 @@
-//! Tests the scenarios chaos and naming themselves: they must find bugs that were put into the server on purpose.
+//! Tests the chaos and naming scenarios themselves: they must detect bugs that were deliberately seeded into the
+//! server.
 //!
 //! The server is built with `--features seeded-bugs`, which releases never use. The variable `SEEDED_BUG` activates
 //! one bug at a time. Each must be found within a limited number of runs; otherwise the scenario counts as violated.
@@ -10,11 +11,11 @@ use loadtest::process::Scratch;
 
 use crate::chaos::faults::Group;
 use crate::chaos::network::Kind;
-use crate::chaos::{self, Limits};
-use crate::cluster::{Cluster, START_PATIENCE};
+use crate::chaos::{self, ChaosTimeouts};
+use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::naming;
 use crate::node::Node;
-use crate::verdict::{Report, Verdict, tell};
+use crate::verdict::{Report, Verdict, log_progress};
 
 /// A bug, its effect, and the faults that reveal it.
 #[derive(Debug, Clone, Copy)]
@@ -24,14 +25,14 @@ pub struct Bug {
     /// Description of the wrong behaviour.
     pub what: &'static str,
     /// Scenario that must find the bug.
-    pub finder: Finder,
+    pub finder: DetectingScenario,
     /// Faults that reveal the bug. Runs are limited to these to save time; ordinary runs include them, too.
     pub faults: &'static [Group],
 }
 
 /// Scenario that finds a bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Finder {
+pub enum DetectingScenario {
     /// Configs: [`chaos`].
     Chaos,
     /// Instances: [`naming`].
@@ -43,74 +44,74 @@ pub const BUGS: [Bug; 9] = [
     Bug {
         name: "stale-read",
         what: "a node serves linearizable reads from local state, without contacting the leader",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "lost-ack",
         what: "a leader acknowledges entries that are appended but not committed",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "double-apply",
         what: "a retried operation is applied twice",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "unsynced-ack",
         what: "followers acknowledge, and a leader counts its own copy, before fsync",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill, Group::Power],
     },
     Bug {
         name: "applied-apart",
         what: "a node stores a different publish time than the other nodes: only the state digests reveal it",
-        finder: Finder::Chaos,
+        finder: DetectingScenario::Chaos,
         faults: &[Group::Kill],
     },
     Bug {
         name: "no-grace",
         what: "the instances of a failed node are dropped immediately",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[Group::Kill],
     },
     Bug {
         name: "empty-at-once",
         what: "a starting node serves instance lists before it has loaded any instances",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[Group::Kill],
     },
     Bug {
         name: "not-deregistered",
         what: "deregistration reports success but does nothing",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[],
     },
     Bug {
         name: "never-told",
         what: "subscribers are not notified of changes",
-        finder: Finder::Naming,
+        finder: DetectingScenario::Naming,
         faults: &[],
     },
 ];
 
 /// Message that a server with seeded bugs prints at its start.
-const CONFESSION: &str = "built with seeded bugs";
+const SEEDED_BUGS_BANNER: &str = "built with seeded bugs";
 
 /// Parameters of the search.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Bugs to look for; all if empty.
     pub only: Vec<String>,
-    /// Seed of the first run. Each further run uses the next number.
+    /// Seed of the first run. Each additional run uses the next number.
     pub first_seed: u64,
-    /// Duration of the part with faults.
+    /// Duration of the fault phase.
     pub duration: Duration,
-    /// Maximum number of runs until a bug must be found.
+    /// Maximum number of runs to detect each bug.
     pub runs: u64,
-    /// Method to cut links.
+    /// How partitions are simulated.
     pub network: Kind,
 }
 
@@ -118,15 +119,15 @@ pub struct Plan {
 pub async fn run(server: &Path, scratch: &Scratch, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("seeded");
     report.figure("first seed", plan.first_seed);
-    demand_a_wrong_server(server, scratch).await?;
+    require_seeded_build(server, scratch).await?;
     let wanted = |bug: &&Bug| plan.only.is_empty() || plan.only.iter().any(|only| only == bug.name);
     for bug in BUGS.iter().filter(wanted) {
-        look_for(bug, server, scratch, output, plan, &mut report).await?;
+        detect_bug(bug, server, scratch, output, plan, &mut report).await?;
     }
     Ok(report)
 }
 
-async fn look_for(
+async fn detect_bug(
     bug: &Bug,
     server: &Path,
     scratch: &Scratch,
@@ -136,9 +137,9 @@ async fn look_for(
 ) -> anyhow::Result<()> {
     for run in 1..=plan.runs {
         let seed = plan.first_seed + run - 1;
-        tell(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.what));
+        log_progress(format!("seeded bug {} ({}): seed {seed}", bug.name, bug.what));
         let name = format!("{}-{seed}", bug.name);
-        let found = one(
+        let found = run_once(
             bug,
             server,
             &scratch.path().join(&name),
@@ -154,7 +155,7 @@ async fn look_for(
                 return Ok(());
             }
             Verdict::Void if found.figure_of("disks").starts_with("none") => {
-                report.void(format!(
+                report.mark_inconclusive(format!(
                     "{}: power cuts cannot be simulated on this host",
                     bug.name
                 ));
@@ -163,7 +164,7 @@ async fn look_for(
             Verdict::Void | Verdict::Passed => {}
         }
     }
-    report.violate(format!(
+    report.add_violation(format!(
         "{} was not found in {} runs starting at seed {}",
         bug.name, plan.runs, plan.first_seed
     ));
@@ -171,7 +172,7 @@ async fn look_for(
 }
 
 /// Performs one run against a server with the bug.
-async fn one(
+async fn run_once(
     bug: &Bug,
     server: &Path,
     directory: &Path,
@@ -180,14 +181,14 @@ async fn one(
     seed: u64,
 ) -> anyhow::Result<Report> {
     let environment = vec![("SEEDED_BUG".to_owned(), bug.name.to_owned())];
-    if bug.finder == Finder::Naming {
+    if bug.finder == DetectingScenario::Naming {
         let one = naming::Plan {
             seed,
             duration: plan.duration,
             nodes: 3,
             faults: bug.faults.to_vec(),
             network: plan.network,
-            limits: Limits::default(),
+            limits: ChaosTimeouts::default(),
             patience: 1,
             rest: Duration::ZERO,
             environment,
@@ -200,25 +201,25 @@ async fn one(
         nodes: 3,
         faults: Some(bug.faults.to_vec()),
         network: plan.network,
-        // Always uses the long write timeout, whatever the seed is: a server that retries for longer has more chances
-        // to apply a write twice.
+        // Use the long write timeout regardless of the seed: a server that retries for longer has more chances to apply
+        // a write twice.
         write_timeout: Some(chaos::LONG_WRITE_TIMEOUT),
         environment,
-        limits: Limits::default(),
+        limits: ChaosTimeouts::default(),
     };
     chaos::run(server, directory, output, &one).await
 }
 
 /// Checks that the server was built with seeded bugs. An ordinary server would pass every run, which would prove
 /// nothing.
-async fn demand_a_wrong_server(server: &Path, scratch: &Scratch) -> anyhow::Result<()> {
+async fn require_seeded_build(server: &Path, scratch: &Scratch) -> anyhow::Result<()> {
     let specs = Cluster::specs(server, 1, &scratch.path().join("confession"))?;
     for spec in specs {
         let mut node = Node::new(spec);
         node.start()?;
-        node.wait_until_it_writes(START_PATIENCE).await?;
+        node.wait_until_writable(START_TIMEOUT).await?;
         anyhow::ensure!(
-            node.said().contains(CONFESSION),
+            node.output().contains(SEEDED_BUGS_BANNER),
             "{} has no seeded bugs: build the server with --features seeded-bugs, in a separate target directory",
             server.display()
         );

@@ -1,8 +1,8 @@
-//! The applications of a company through a working day, against any server with the gRPC protocol of Nacos 2.
+//! Simulates a company's applications over a working day, against any server that speaks the Nacos 2 gRPC protocol.
 //!
 //! Each application has one connection, one instance, 30 subscriptions and 10 listeners. Ten applications form a
-//! service. They arrive, idle, change their instances, and lose a node. Every list that they get is compared with what
-//! was registered (`lists`).
+//! service. The phases are startup, idle, instance changes, and loss of a node. Every list that the applications
+//! receive is compared with the registered instances (`lists`).
 
 mod application;
 mod lists;
@@ -16,15 +16,15 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::Company;
-use crate::content::Dice;
+use crate::content::SeededRng;
 use crate::figures::Latency;
 use crate::grpc::wait_until_open;
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
-/// Time limit for all lists to become right.
-const PATIENCE: Duration = Duration::from_secs(300);
-/// Interval at which they are checked meanwhile.
+/// Time limit for all instance lists to converge.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(300);
+/// Interval at which convergence is checked.
 const POLL: Duration = Duration::from_millis(10);
 
 /// Parameters of a run.
@@ -32,17 +32,17 @@ const POLL: Duration = Duration::from_millis(10);
 pub struct CompanyPlan {
     /// Name of the server.
     pub name: String,
-    /// HTTP addresses of its nodes.
+    /// HTTP addresses of the nodes.
     pub addresses: Vec<String>,
-    /// Its processes, in the order of the nodes if a node is to be lost.
+    /// Process IDs of the server, in node order if a node is to be killed.
     pub pids: Vec<u32>,
     /// Number of applications.
     pub applications: usize,
-    /// Duration of idling, and of the changes.
+    /// Duration of the idle phase, and of the change phase.
     pub phase: Duration,
-    /// Changed instances a second.
+    /// Instance changes per second.
     pub changes_per_second: f64,
-    /// Time for which lists are watched after the loss of a node. Servers keep its instances for a while.
+    /// How long lists are observed after the loss of a node. Servers retain its instances for a while.
     pub after_loss: Duration,
 }
 
@@ -53,7 +53,7 @@ pub struct CompanyFigures {
     pub name: String,
     /// Number of applications.
     pub applications: usize,
-    /// The phases in their order.
+    /// The phases, in order.
     pub phases: Vec<Phase>,
 }
 
@@ -64,26 +64,26 @@ pub struct Phase {
     pub name: &'static str,
     /// Duration in seconds.
     pub seconds: f64,
-    /// Seconds from the last action until every application is connected and every list right; `None` if that did not
-    /// happen in time.
+    /// Seconds from the last action until every application is connected and every list is correct; `None` on timeout.
     pub right_after_s: Option<f64>,
-    /// Lists that were received, in answers and pushes.
+    /// Number of lists received, in responses and pushes.
     pub lists: u64,
     /// Time from a change until a subscriber has it, in µs.
     pub delay_us: Latency,
     /// CPU time of all running nodes, in seconds.
     pub cpu_s: f64,
-    /// Their resident memory at the end, in MiB.
+    /// Resident memory of all running nodes at the end, in MiB.
     pub rss_mib: f64,
-    /// Requests and connections that a running node has refused or not answered.
+    /// Number of requests and connections that a running node rejected or did not respond to.
     pub refusals: u64,
-    /// The first of them.
+    /// Description of the first rejection.
     pub first_refusal: Option<String>,
-    /// Lists that lacked an instance which an earlier list had. No application ever ends, so all are alive.
+    /// Number of lists that were missing an instance contained in an earlier list. No application ever stops, so all
+    /// instances are alive.
     pub short_lists: u64,
 }
 
-/// Runs all phases. `kill` ends the node at a position; without it, or with fewer than three nodes, none is lost.
+/// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, no node is lost.
 pub async fn run(
     plan: &CompanyPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
@@ -93,35 +93,35 @@ pub async fn run(
     let company = Arc::new(Company::new(plan.applications, &nodes));
     let mut phases = Vec::new();
 
-    let measure = Measure::begin(&company, &plan.pids)?;
-    // Dropping this ends the applications.
+    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
+    // Dropping this stops the applications.
     let mut running = JoinSet::new();
     for number in 0..plan.applications {
-        running.spawn(application::live(Arc::clone(&company), number));
+        running.spawn(application::run_application(Arc::clone(&company), number));
     }
-    phases.push(measure.end("arrive", until_right(&company).await)?);
+    phases.push(measure.end("arrive", wait_for_convergence(&company).await)?);
 
-    let measure = Measure::begin(&company, &plan.pids)?;
+    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
     sleep(plan.phase).await;
-    phases.push(measure.end("idle", until_right(&company).await)?);
+    phases.push(measure.end("idle", wait_for_convergence(&company).await)?);
 
-    let measure = Measure::begin(&company, &plan.pids)?;
-    let (begun, mut dice) = (Instant::now(), Dice::new(1));
+    let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
+    let (begun, mut dice) = (Instant::now(), SeededRng::new(1));
     for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
         sleep_until(begun + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
         company.change(dice.below(plan.applications));
     }
-    phases.push(measure.end("change", until_right(&company).await)?);
+    phases.push(measure.end("change", wait_for_convergence(&company).await)?);
 
     if let Some(kill) = kill.filter(|_| nodes.len() >= 3) {
         let lost = nodes.len() - 1;
-        let measure = Measure::begin(&company, plan.pids.get(..lost).unwrap_or_default())?;
-        company.lose(lost);
+        let measure = PhaseMeasurement::begin(&company, plan.pids.get(..lost).unwrap_or_default())?;
+        company.mark_node_lost(lost);
         kill(lost)?;
         let watched_until = Instant::now() + plan.after_loss;
-        let right_after = until_right(&company).await;
+        let right_after = wait_for_convergence(&company).await;
         sleep_until(watched_until).await;
-        let is_still_right = right_after.is_some() && until_right(&company).await.is_some();
+        let is_still_right = right_after.is_some() && wait_for_convergence(&company).await.is_some();
         phases.push(measure.end("lose a node", right_after.filter(|_| is_still_right))?);
     }
     Ok(CompanyFigures {
@@ -131,12 +131,12 @@ pub async fn run(
     })
 }
 
-/// Waits until every application is connected and has the right lists. Returns how long that took.
-async fn until_right(company: &Company) -> Option<Duration> {
+/// Waits until every application is connected and has the correct lists. Returns how long that took.
+async fn wait_for_convergence(company: &Company) -> Option<Duration> {
     let (begun, mut from) = (Instant::now(), 0);
-    while begun.elapsed() < PATIENCE {
-        // Waiting for one application after the other is cheap. At the end, all are checked together.
-        match company.first_wrong(from) {
+    while begun.elapsed() < CONVERGENCE_TIMEOUT {
+        // Waiting for the applications sequentially is cheap. At the end, all are checked together.
+        match company.first_unconverged(from) {
             None if from == 0 => return Some(begun.elapsed()),
             None => from = 0,
             Some(wrong) => {
@@ -149,14 +149,14 @@ async fn until_right(company: &Company) -> Option<Duration> {
 }
 
 /// A phase that is being measured.
-struct Measure<'a> {
+struct PhaseMeasurement<'a> {
     company: &'a Company,
     pids: &'a [u32],
     before: Usage,
     begun: Instant,
 }
 
-impl<'a> Measure<'a> {
+impl<'a> PhaseMeasurement<'a> {
     fn begin(company: &'a Company, pids: &'a [u32]) -> anyhow::Result<Self> {
         Ok(Self {
             company,
@@ -169,7 +169,7 @@ impl<'a> Measure<'a> {
     fn end(self, name: &'static str, right_after: Option<Duration>) -> anyhow::Result<Phase> {
         let (used, tally) = (
             procfs::usage(self.pids)?.since(self.before),
-            self.company.take_tally(),
+            self.company.take_stats(),
         );
         Ok(Phase {
             name,
@@ -187,9 +187,9 @@ impl<'a> Measure<'a> {
 }
 
 impl CompanyFigures {
-    /// True if nothing was refused, no list was short, and all lists became right in each phase.
+    /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
     #[must_use]
-    pub fn is_well(&self) -> bool {
+    pub fn is_ok(&self) -> bool {
         let is_well =
             |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
         self.phases.iter().all(is_well)

@@ -1,9 +1,9 @@
-//! Compares servers that are described in a small file. They are measured in turn, A B A B, and the result contains
-//! ratios.
+//! Compares servers that are described in a small file. They are measured alternately (A B A B), and the result
+//! contains ratios.
 //!
-//! On a machine with much other load only two results are meaningful: the CPU time per operation, and ratios between
-//! measurements that directly followed each other. So each round measures every peer for a short time per kind of
-//! work. The report has the medians, and the range of the ratios of all rounds.
+//! On a busy machine only two results are meaningful: the CPU time per operation, and ratios between consecutive
+//! measurements. Each round therefore measures every peer briefly for each workload. The report has the medians, and
+//! the range of the ratios over all rounds.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -14,9 +14,9 @@ use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
 use crate::figures::Figures;
-use crate::peers::{Peer, Running};
+use crate::peers::{Peer, RunningServer};
 use crate::process::Scratch;
-use crate::run::{Plan, Work, run};
+use crate::run::{Plan, Workload, run};
 
 /// A comparison, as described in the file.
 #[derive(Debug, Clone, Deserialize)]
@@ -31,13 +31,13 @@ pub struct Comparison {
     /// Duration of the load before each measurement, in seconds.
     #[serde(default = "default_warm_up")]
     pub warm_up_seconds: f64,
-    /// Numbers of connections, each measured on its own.
+    /// Connection counts, each measured separately.
     #[serde(default = "default_connections")]
     pub connections: Vec<usize>,
-    /// Kinds of work, each measured on its own.
+    /// Workloads, each measured separately.
     #[serde(default = "default_work")]
-    pub work: Vec<Work>,
-    /// Size of a content in bytes.
+    pub work: Vec<Workload>,
+    /// Content size in bytes.
     #[serde(default = "default_size")]
     pub size: usize,
     /// Number of different configs.
@@ -59,8 +59,8 @@ fn default_warm_up() -> f64 {
 fn default_connections() -> Vec<usize> {
     vec![32]
 }
-fn default_work() -> Vec<Work> {
-    vec![Work::Write, Work::Read]
+fn default_work() -> Vec<Workload> {
+    vec![Workload::Write, Workload::Read]
 }
 fn default_size() -> usize {
     1024
@@ -73,7 +73,7 @@ fn default_keys() -> u32 {
 pub struct Report {
     /// All runs in the order in which they took place.
     pub runs: Vec<Figures>,
-    /// One row for each combination of kind of work, number of connections and peer.
+    /// One row for each combination of workload, number of connections and peer.
     pub rows: Vec<Row>,
 }
 
@@ -82,18 +82,18 @@ pub struct Report {
 pub struct Row {
     /// Name of the peer.
     pub name: String,
-    /// Kind of work.
+    /// Workload.
     pub work: &'static str,
     /// Number of connections.
     pub connections: usize,
-    /// Median number of correct answers per second.
+    /// Median number of correct responses per second.
     pub per_second: f64,
     /// Median CPU time of the server per operation, in µs, for all processes of the peer.
     pub cpu_us_per_op: f64,
     /// Ratio of this CPU time to that of the first peer in the same round: lowest, median and highest. Below 1 is
     /// better.
     pub cpu_ratio: [f64; 3],
-    /// Wrong, refused, missing and lost answers in all rounds.
+    /// Number of wrong, rejected, missing and lost responses in all rounds.
     pub errors: u64,
 }
 
@@ -118,7 +118,7 @@ impl Comparison {
     }
 
     /// Removes all peers but these; keeps all if `names` is empty. Fails if a name does not exist.
-    pub fn keep(&mut self, names: &[String]) -> anyhow::Result<()> {
+    pub fn retain_peers(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             anyhow::ensure!(
                 self.peers.iter().any(|peer| peer.name == *name),
@@ -131,11 +131,13 @@ impl Comparison {
         Ok(())
     }
 
-    /// Starts the peers, measures them in turn, and returns the report. `tell` gets a line after each run.
+    /// Starts the peers, measures them alternately, and returns the report. `tell` receives a progress line after each
+    /// run.
     pub async fn run(&self, scratch: &Scratch, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {
-            let started = Running::start(peer, &scratch.path().join(format!("peer{}", number + 1))).await;
+            let started =
+                RunningServer::start(peer, &scratch.path().join(format!("peer{}", number + 1))).await;
             running.push(started.with_context(|| format!("failed to start {}", peer.name))?);
             tell(&format!("{} is ready and serves acknowledged writes", peer.name));
         }
@@ -147,7 +149,7 @@ impl Comparison {
                         let figures = run(self.plan(peer, *work, *connections, round)).await?;
                         tell(&figures.line());
                         runs.push(figures);
-                        peer.still_alive()?;
+                        peer.check_alive()?;
                     }
                 }
             }
@@ -156,7 +158,7 @@ impl Comparison {
         Ok(Report { runs, rows })
     }
 
-    fn plan(&self, running: &Running, work: Work, connections: usize, round: usize) -> Plan {
+    fn plan(&self, running: &RunningServer, work: Workload, connections: usize, round: usize) -> Plan {
         Plan {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
@@ -251,13 +253,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_field_is_an_error() {
+    fn unknown_field_is_rejected() {
         let wrong = r#"{"peers": [], "round": 3}"#;
         assert!(serde_json::from_str::<Comparison>(wrong).is_err());
     }
 
     #[test]
-    fn the_median_is_the_middle_of_the_sorted_values() {
+    fn median_is_middle_of_sorted_values() {
         assert!((median(&mut [3.0, 1.0, 2.0]) - 2.0).abs() < f64::EPSILON);
         assert!(median(&mut []).abs() < f64::EPSILON);
     }

@@ -1,19 +1,19 @@
 //! Keys and contents that can be checked without being stored.
 //!
-//! A content is a pure function of seed, key and version. So the generator can compare every answer byte by byte, and
-//! only has to remember versions. The contents are random, so that compression gives a server no advantage.
+//! Each content is a pure function of seed, key and version, so the generator can compare every response byte by byte
+//! while storing only versions. The contents are random, so that compression gives a server no advantage.
 
-/// Number of random bytes beyond the size of a content. Each content is a section of them.
+/// Size of the random pool beyond the content size. Each content is a slice of the pool.
 const POOL_BYTES: usize = 256 << 10;
 
 /// Characters that need no encoding in a form, which saves the generator CPU time.
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// A small random generator (splitmix64). The same seed always gives the same numbers on every machine.
+/// A small PRNG (splitmix64). The same seed yields the same sequence on every machine.
 #[derive(Debug, Clone)]
-pub struct Dice(u64);
+pub struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     /// Creates a generator with this seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
@@ -21,7 +21,7 @@ impl Dice {
     }
 
     /// Returns the next 64 random bits.
-    pub fn roll(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         mix(self.0)
     }
@@ -29,17 +29,17 @@ impl Dice {
     /// Returns a number below `bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: usize) -> usize {
         let bound = bound.max(1) as u64;
-        usize::try_from(self.roll() % bound).unwrap_or(0)
+        usize::try_from(self.next_u64() % bound).unwrap_or(0)
     }
 
     /// Returns a number in `from..to`, or `from` if the range is empty.
     pub fn between(&mut self, from: u64, to: u64) -> u64 {
-        from + self.roll() % to.saturating_sub(from).max(1)
+        from + self.next_u64() % to.saturating_sub(from).max(1)
     }
 
     /// Returns true with a probability of `percent`.
     pub fn chance(&mut self, percent: u64) -> bool {
-        self.roll() % 100 < percent
+        self.next_u64() % 100 < percent
     }
 
     /// Returns one of the given values, or `None` if there are none.
@@ -56,19 +56,19 @@ fn mix(value: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// Creates and recognises contents of one size.
+/// Generates and verifies contents of one size.
 #[derive(Debug)]
-pub struct Contents {
+pub struct ContentGenerator {
     seed: u64,
     size: usize,
     pool: Vec<u8>,
 }
 
-impl Contents {
+impl ContentGenerator {
     /// Contents of `size` bytes each. The minimum is the length of their header, about 40 bytes.
     #[must_use]
     pub fn new(seed: u64, size: usize) -> Self {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let pool = (0..POOL_BYTES + size)
             .map(|_| ALPHABET[dice.below(ALPHABET.len())])
             .collect();
@@ -106,15 +106,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_content_is_known_again_and_only_that_one() {
-        let contents = Contents::new(7, 1024);
+    fn content_matches_only_its_key_and_version() {
+        let contents = ContentGenerator::new(7, 1024);
         let mut body = Vec::new();
         contents.write(3, 9, &mut body);
         assert_eq!(body.len(), 1024);
         assert!(contents.matches(3, 9, &body));
         assert!(!contents.matches(3, 8, &body));
         assert!(!contents.matches(4, 9, &body));
-        assert!(!Contents::new(8, 1024).matches(3, 9, &body));
+        assert!(!ContentGenerator::new(8, 1024).matches(3, 9, &body));
         body[700] ^= 1;
         assert!(!contents.matches(3, 9, &body));
     }

@@ -1,7 +1,7 @@
-//! The CPU time and the latency of a DNS question, beside those of a server that only sends datagrams back.
+//! Measures the CPU time and latency of DNS queries, compared with a UDP echo server.
 //!
-//! Questions are sent in bursts, and their answers are checked after each burst. So the echo and a node get their datagrams
-//! at the same pace, although the answers of a node take longer to check.
+//! Queries are sent in bursts, and the responses are checked after each burst. The echo server and a node therefore
+//! receive datagrams at the same rate, although a node's responses take longer to check.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -13,20 +13,20 @@ use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode}
 use hickory_proto::rr::{Name, RecordType};
 
 use crate::capacity::register;
-use crate::grpc::{Sdk, beside, silent};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes};
 use crate::naming::{GROUP, ip};
 use crate::procfs;
 
 /// Time after which a datagram counts as lost.
-const PATIENCE: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of connections that register the instances.
 const CONNECTIONS: usize = 16;
-/// A prime. Steps of this size visit all services, in an order that does not follow the server's memory.
+/// A prime stride that visits all services in an order unrelated to the server's memory layout.
 const STEP: usize = 1_000_003;
-/// Any answer of this test fits.
-const ANSWER_BYTES_MAX: usize = 512;
+/// Receive buffer size, sufficient for any response in this test.
+const RESPONSE_BYTES_MAX: usize = 512;
 
-/// Sends each datagram back. Like the server, it runs as one task on the workers of the runtime.
+/// Runs a UDP echo server. Like the DNS server, it runs as one task on the runtime's workers.
 pub async fn echo(port: u16) -> anyhow::Result<()> {
     let socket = tokio::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).await?;
     let task = tokio::spawn(async move {
@@ -39,10 +39,11 @@ pub async fn echo(port: u16) -> anyhow::Result<()> {
     task.await?
 }
 
-/// Registers services with `each` instances at the node with this HTTP address. They stay while the connections are kept.
+/// Registers services with `each` instances on the node with this HTTP address. They stay registered while the returned
+/// connections are open.
 pub async fn fill(address: SocketAddr, services: usize, each: usize) -> anyhow::Result<Vec<Sdk>> {
     let filling = (0..CONNECTIONS).map(async |connection| {
-        let mut sdk = Sdk::open(beside(address), silent()).await?;
+        let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
         for service in (connection..services).step_by(CONNECTIONS) {
             register(&mut sdk, &name(service), service * each..(service + 1) * each, "").await?;
         }
@@ -55,42 +56,42 @@ fn name(service: usize) -> String {
     format!("service-{service:07}")
 }
 
-/// Asks one server for the addresses of all its services in turn.
+/// Queries one server for the addresses of all its services, round-robin.
 #[derive(Debug)]
-pub struct Asker {
+pub struct DnsLoadClient {
     socket: UdpSocket,
     pid: u32,
-    /// The question for each service.
+    /// The encoded query for each service.
     questions: Vec<Vec<u8>>,
-    /// Instances of each service; `None` for the echo.
+    /// Number of instances per service; `None` for the echo server.
     each: Option<usize>,
-    /// The service that was asked for last.
+    /// The service that was queried last.
     last: usize,
 }
 
-/// What one turn has measured.
+/// Result of one measurement.
 #[derive(Debug)]
-pub struct Turn {
-    /// Number of questions.
+pub struct DnsMeasurement {
+    /// Number of queries.
     pub questions: usize,
     /// CPU time of the server.
     pub cpu: Duration,
-    /// Length of the turn.
+    /// Duration of the measurement.
     pub elapsed: Duration,
-    /// Time from the first question of a burst to its last answer, µs.
+    /// Time from the first query of a burst to its last response, in microseconds.
     pub latency_us: Histogram<u64>,
 }
 
-impl Asker {
-    /// `pid` is the process that listens on this port of loopback.
-    pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<Asker> {
+impl DnsLoadClient {
+    /// Creates a client. `pid` is the process that listens on this loopback port.
+    pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<DnsLoadClient> {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
         socket.connect((Ipv4Addr::LOCALHOST, port))?;
-        socket.set_read_timeout(Some(PATIENCE))?;
-        Ok(Asker {
+        socket.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+        Ok(DnsLoadClient {
             socket,
             pid,
-            questions: (0..services).map(question).collect::<anyhow::Result<_>>()?,
+            questions: (0..services).map(encode_query).collect::<anyhow::Result<_>>()?,
             each,
             last: 0,
         })
@@ -101,9 +102,9 @@ impl Asker {
         Ok(procfs::threads(self.pid)?.into_values().sum())
     }
 
-    /// Asks about `count` questions, `burst` at a time. Fails if an answer is wrong or missing. Blocks.
-    pub fn ask(&mut self, count: usize, burst: usize) -> anyhow::Result<Turn> {
-        let mut answers = vec![([0; ANSWER_BYTES_MAX], 0); burst];
+    /// Sends about `count` queries, `burst` at a time. Fails if a response is wrong or missing. This call blocks.
+    pub fn measure(&mut self, count: usize, burst: usize) -> anyhow::Result<DnsMeasurement> {
+        let mut answers = vec![([0; RESPONSE_BYTES_MAX], 0); burst];
         let (mut latency_us, mut asked) = (Histogram::new(3)?, Vec::new());
         let (bursts, before, began) = (count.div_ceil(burst), self.cpu()?, Instant::now());
         for _ in 0..bursts {
@@ -122,7 +123,7 @@ impl Asker {
                 self.check(*service, &buffer[..*length])?;
             }
         }
-        Ok(Turn {
+        Ok(DnsMeasurement {
             questions: bursts * burst,
             cpu: self.cpu()?.saturating_sub(before),
             elapsed: began.elapsed(),
@@ -150,8 +151,8 @@ impl Asker {
     }
 }
 
-/// A question with EDNS, as resolvers send it.
-fn question(service: usize) -> anyhow::Result<Vec<u8>> {
+/// Encodes a query with EDNS, as resolvers send it.
+fn encode_query(service: usize) -> anyhow::Result<Vec<u8>> {
     let mut message = Message::new(service as u16, MessageType::Query, OpCode::Query);
     let name = Name::from_ascii(format!("{}.{GROUP}.nacos.", name(service)))?;
     message.add_query(Query::query(name, RecordType::A));

@@ -1,4 +1,4 @@
-//! The subcommand `dns`.
+//! The `dns` subcommand.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -7,18 +7,18 @@ use anyhow::Context as _;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use hdrhistogram::Histogram;
-use loadtest::dns::{self, Asker, Turn};
+use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
 use loadtest::grpc::Sdk;
 use loadtest::ports;
 use loadtest::process::{Child, Program, Scratch};
 use tokio::time::sleep;
 
-use crate::{lone_node, say, serving};
+use crate::{print_line, single_node, start_and_wait};
 
-/// Time for which the CPU of the idle servers is measured. A registry looks at all its services once within it.
+/// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
 const IDLE: Duration = Duration::from_secs(10);
-/// Time for a server to begin answering.
-const START_WITHIN: Duration = Duration::from_secs(60);
+/// Maximum time until a server starts to respond.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
     RangedU64ValueParser::new().range(1..=most)
@@ -26,22 +26,23 @@ fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
 
 #[derive(Debug, Args)]
 pub(super) struct DnsArguments {
-    /// Server binary. It is started on a fresh folder for each number of services.
+    /// Path to the server binary. It is started with an empty data directory for each number of services.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Services of a node; several numbers are several nodes.
+    /// Number of services per node; one node per value.
     #[arg(long, value_delimiter = ',', default_values_t = [1_000, 100_000], value_parser = from_1_to(1_000_000))]
     services: Vec<usize>,
-    /// Instances of each service. With more than 7, the server would limit the answers to this one address.
+    /// Number of instances per service. With more than 7, the server would rate-limit responses to this single client
+    /// address.
     #[arg(long, default_value_t = 3, value_parser = from_1_to(7))]
     instances: usize,
-    /// Questions that are sent at once; several numbers are several runs.
+    /// Number of queries per burst; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [1, 32], value_parser = from_1_to(128))]
     burst: Vec<usize>,
-    /// Questions of a turn.
+    /// Number of queries per measurement.
     #[arg(long, default_value_t = 20_000, value_parser = from_1_to(100_000_000))]
     questions: usize,
-    /// The echo and the nodes take this many turns each. The median counts.
+    /// Number of measurements for the echo server and each node. The median is reported.
     #[arg(long, default_value_t = 15, value_parser = from_1_to(1_000))]
     turns: usize,
 }
@@ -54,10 +55,10 @@ pub(super) struct EchoArguments {
 }
 
 /// A running server. The fields are dropped in this order.
-struct Side {
+struct MeasuredServer {
     title: String,
-    asker: Asker,
-    /// Share of a processor that it uses without questions.
+    asker: DnsLoadClient,
+    /// Fraction of a CPU that the server uses while idle.
     idle: f64,
     _clients: Vec<Sdk>,
     server: Child,
@@ -78,13 +79,13 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
         side.idle = side.asker.cpu()?.saturating_sub(before).div_duration_f64(IDLE);
     }
     for burst in &arguments.burst {
-        say(&format!("bursts of {burst}:"))?;
+        print_line(&format!("bursts of {burst}:"))?;
         compare(&mut sides, &arguments, *burst)?;
     }
     Ok(())
 }
 
-async fn start_echo(port: u16) -> anyhow::Result<Side> {
+async fn start_echo(port: u16) -> anyhow::Result<MeasuredServer> {
     let scratch = Scratch::new(None, "loadtest-echo")?;
     let program = Program {
         path: std::env::current_exe()?,
@@ -94,9 +95,9 @@ async fn start_echo(port: u16) -> anyhow::Result<Side> {
         output: scratch.path().join("output.log"),
     };
     let server = program.start()?;
-    let mut asker = Asker::new(port, server.pid(), 1_000, None)?;
-    until_it_answers(&mut asker).await?;
-    Ok(Side {
+    let mut asker = DnsLoadClient::new(port, server.pid(), 1_000, None)?;
+    wait_until_ready(&mut asker).await?;
+    Ok(MeasuredServer {
         title: "UDP echo".to_owned(),
         asker,
         idle: 0.0,
@@ -111,24 +112,24 @@ async fn start_node(
     services: usize,
     port: u16,
     dns_port: u16,
-) -> anyhow::Result<Side> {
+) -> anyhow::Result<MeasuredServer> {
     let scratch = Scratch::new(None, "loadtest-dns")?;
-    let mut program = lone_node(&arguments.server, port, &scratch)?;
+    let mut program = single_node(&arguments.server, port, &scratch)?;
     program
         .environment
         .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
     let address = format!("127.0.0.1:{port}");
-    let server = serving(&program, &address).await?;
+    let server = start_and_wait(&program, &address).await?;
     let clients = dns::fill(address.parse()?, services, arguments.instances).await?;
-    let mut asker = Asker::new(dns_port, server.pid(), services, Some(arguments.instances))?;
-    until_it_answers(&mut asker).await?;
-    let first = asker.ask(services, 32)?;
+    let mut asker = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
+    wait_until_ready(&mut asker).await?;
+    let first = asker.measure(services, 32)?;
     let title = format!("{services} services");
     let first_us = cpu_us(&first, 0.0);
-    say(&format!(
+    print_line(&format!(
         "{title}: the first query for each service costs {first_us:.2} µs of CPU"
     ))?;
-    Ok(Side {
+    Ok(MeasuredServer {
         title,
         asker,
         idle: 0.0,
@@ -138,32 +139,33 @@ async fn start_node(
     })
 }
 
-async fn until_it_answers(asker: &mut Asker) -> anyhow::Result<()> {
-    let deadline = Instant::now() + START_WITHIN;
+async fn wait_until_ready(asker: &mut DnsLoadClient) -> anyhow::Result<()> {
+    let deadline = Instant::now() + START_TIMEOUT;
     loop {
-        match asker.ask(1, 1) {
+        match asker.measure(1, 1) {
             Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(100)).await,
             result => return result.map(drop),
         }
     }
 }
 
-/// The servers take turns, and each is compared with the echo of the same round, so that a busy moment hits both.
-fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow::Result<()> {
+/// Measures the servers alternately, and compares each with the echo server in the same round, so that load spikes
+/// affect both.
+fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize) -> anyhow::Result<()> {
     let mut costs_us = vec![Vec::new(); sides.len()];
     let mut latencies_us = vec![Histogram::<u64>::new(3)?; sides.len()];
     for _ in 0..arguments.turns {
         for (number, side) in sides.iter_mut().enumerate() {
-            let turn = side.asker.ask(arguments.questions, burst);
+            let turn = side.asker.measure(arguments.questions, burst);
             let turn =
-                turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.said()))?;
+                turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.output()))?;
             costs_us[number].push(cpu_us(&turn, side.idle));
             latencies_us[number].add(turn.latency_us)?;
         }
     }
     for ((side, own), latency_us) in sides.iter().zip(&costs_us).zip(&latencies_us) {
         let ratios = own.iter().zip(&costs_us[0]).map(|(own, echo)| own / echo);
-        say(&format!(
+        print_line(&format!(
             "  {:>16}: {:.2} µs of CPU per query, {:.2} × the echo; a burst takes {} µs, p99 {} µs; idle {:.1} % of \
              a core",
             side.title,
@@ -177,8 +179,8 @@ fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow
     Ok(())
 }
 
-/// CPU time of a question, without what the server would have used anyway.
-fn cpu_us(turn: &Turn, idle: f64) -> f64 {
+/// Returns the CPU time per query, excluding the server's idle usage.
+fn cpu_us(turn: &DnsMeasurement, idle: f64) -> f64 {
     (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.questions as f64
 }
 

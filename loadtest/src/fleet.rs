@@ -1,9 +1,9 @@
-//! A fleet of applications that log in at once with one account, as after a restart of all of them, and what others
-//! notice of it.
+//! Measures a login storm and its effect on other clients: a fleet of applications logs in simultaneously with one
+//! account, as after a mass restart.
 //!
-//! Each application does what an SDK does: it logs in over HTTP, connects over gRPC, and reads a config with its token.
-//! Meanwhile somebody else reads at a constant rate. Kinds of accounts take turns, so that other programs on the machine
-//! disturb all of them alike.
+//! Each application behaves like an SDK: it logs in over HTTP, connects over gRPC, and reads a config with its token.
+//! Meanwhile another client reads at a constant rate. Account types are measured alternately, so that background load
+//! affects all of them equally.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -20,25 +20,25 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{Sdk, beside, silent, understood};
+use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success};
 use crate::http::Connection;
 use crate::logins::{login, publish, read_request};
-use crate::sessions::{FILES_BESIDES, allow_files};
+use crate::sessions::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
 
-/// Timeout of an application, from its login to its config.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Time limit for an application to log in and read its config.
+const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of connections of the reader, and reads per second of each.
-const LINES: u32 = 16;
-const READS: f64 = 100.0;
+const READER_CONNECTIONS: u32 = 16;
+const READS_PER_SECOND: f64 = 100.0;
 
-/// Time for which the reader goes on after the last application has its config.
-const AFTER: Duration = Duration::from_millis(200);
+/// How long the reader continues after the last application has its config.
+const READER_COOL_DOWN: Duration = Duration::from_millis(200);
 
-/// Accounts of one kind, such as those of a directory.
+/// Accounts of one type, such as LDAP accounts.
 #[derive(Debug, Clone)]
 pub struct Accounts {
-    /// Name of the kind, for the report.
+    /// Name of the account type, for the report.
     pub kind: String,
     /// Names and passwords. Each is used for one round.
     pub logins: Vec<(String, String)>,
@@ -49,26 +49,26 @@ pub struct Accounts {
 pub struct FleetPlan {
     /// HTTP address of the server.
     pub address: SocketAddr,
-    /// Password of its administrator `nacos`, who reads beside the fleet.
+    /// Password of the administrator `nacos`, whose account the background reader uses.
     pub password: String,
     /// Number of applications.
     pub clients: usize,
-    /// The kinds that take turns.
+    /// The account types, which are measured alternately.
     pub accounts: Vec<Accounts>,
 }
 
-/// Results for one kind of accounts.
+/// Results for one account type.
 #[derive(Debug, Clone, Serialize)]
 pub struct FleetFigures {
-    /// Name of the kind.
+    /// Name of the account type.
     pub kind: String,
-    /// Number of applications that log in at once.
+    /// Number of applications that log in simultaneously.
     pub clients: usize,
-    /// Number of rounds, each with another account.
+    /// Number of rounds, each with a different account.
     pub rounds: usize,
-    /// Time from the first login until the last application has its config: median of the rounds, ms.
+    /// Time from the first login until the last application has its config: median of the rounds, in milliseconds.
     pub all_ms: u64,
-    /// Latency of reads beside the fleet.
+    /// Latency of the background reads.
     pub reads_us: Latency,
 }
 
@@ -89,12 +89,12 @@ impl fmt::Display for FleetFigures {
     }
 }
 
-/// Lets the fleet log in, once with each account.
+/// Runs one login storm with each account.
 ///
 /// # Errors
-/// An application does not get its config, or a read fails.
+/// Fails if an application does not get its config, or a read fails.
 pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
-    allow_files(2 * plan.clients as u64 + FILES_BESIDES)?;
+    raise_open_file_limit(2 * plan.clients as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let admin = login(plan.address, "nacos", &plan.password).await?;
     publish(plan.address, &admin).await?;
     let mut found: Vec<_> = plan.accounts.iter().map(|_| (histogram(), Vec::new())).collect();
@@ -105,9 +105,9 @@ pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
                 continue;
             };
             let is_over = Arc::new(AtomicBool::new(false));
-            let reading = read_aside(plan.address, read_request(&admin), Arc::clone(&is_over));
-            let arrived = arrive(plan, account).await;
-            tokio::time::sleep(AFTER).await;
+            let reading = spawn_reader(plan.address, read_request(&admin), Arc::clone(&is_over));
+            let arrived = start_fleet(plan, account).await;
+            tokio::time::sleep(READER_COOL_DOWN).await;
             is_over.store(true, Ordering::Relaxed);
             reads.add(reading.await??)?;
             times.push(arrived.with_context(|| format!("account {} ({})", account.0, kind.kind))?);
@@ -128,17 +128,17 @@ pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
 }
 
 /// All applications start at the same moment. Returns the time until the last one has its config.
-async fn arrive(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<Duration> {
+async fn start_fleet(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     let mut starting = JoinSet::new();
     for _ in 0..plan.clients {
         let (address, (user, password)) = (plan.address, account.clone());
         starting.spawn(async move {
-            let started = timeout(PATIENCE, start(address, &user, &password)).await;
+            let started = timeout(APPLICATION_TIMEOUT, start(address, &user, &password)).await;
             started.context("request timed out")?
         });
     }
-    // They stay connected until all are there.
+    // The applications stay connected until all have started.
     let mut open = Vec::with_capacity(plan.clients);
     while let Some(started) = starting.join_next().await {
         open.push(started.context("a task")??);
@@ -148,7 +148,7 @@ async fn arrive(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<
 
 async fn start(address: SocketAddr, user: &str, password: &str) -> anyhow::Result<Sdk> {
     let token = login(address, user, password).await?;
-    let mut sdk = Sdk::open(beside(address), silent()).await?;
+    let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
     let request = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),
@@ -157,12 +157,12 @@ async fn start(address: SocketAddr, user: &str, password: &str) -> anyhow::Resul
     let answer = sdk
         .call(request_frame(&request, &[("accessToken", &token)], ""))
         .await?;
-    understood::<ConfigQueryResponse<'_>>(&answer)?;
+    parse_success::<ConfigQueryResponse<'_>>(&answer)?;
     Ok(sdk)
 }
 
-/// As [`read`], on a thread of its own: reads would otherwise wait until this process has served its applications.
-fn read_aside(
+/// Runs [`read`] on a dedicated thread, so that reads are not delayed by the applications in this process.
+fn spawn_reader(
     address: SocketAddr,
     request: Vec<u8>,
     is_over: Arc<AtomicBool>,
@@ -175,7 +175,7 @@ fn read_aside(
     })
 }
 
-/// Reads at a constant rate until the fleet is there. A late answer counts for each read that it delays.
+/// Reads at a constant rate until the fleet has started. A late response counts for each read that it delays.
 async fn read(
     address: SocketAddr,
     request: Vec<u8>,
@@ -183,13 +183,13 @@ async fn read(
 ) -> anyhow::Result<Histogram<u64>> {
     let begin = Instant::now();
     let mut lines = JoinSet::new();
-    for line in 0..LINES {
+    for line in 0..READER_CONNECTIONS {
         let (request, is_over) = (request.clone(), Arc::clone(&is_over));
         lines.spawn(async move {
             let mut connection = Connection::open(address).await?;
-            let (mut times, mut number) = (histogram(), f64::from(line) / f64::from(LINES));
+            let (mut times, mut number) = (histogram(), f64::from(line) / f64::from(READER_CONNECTIONS));
             while !is_over.load(Ordering::Relaxed) {
-                let due = begin + Duration::from_secs_f64(number / READS);
+                let due = begin + Duration::from_secs_f64(number / READS_PER_SECOND);
                 sleep_until(due).await;
                 let answer = connection.exchange(&request).await?;
                 anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());

@@ -1,12 +1,12 @@
-//! A minimal server that serves as a lower bound for the cost of any server. It uses hyper with two threads, returns
-//! prepared answers, and stores writes with shared appends and an fdatasync for each append.
+//! A minimal server that gives a lower bound for the cost of any server. It uses hyper with two threads, returns
+//! precomputed responses, and stores writes with group commit: one fdatasync per batched append.
 //!
-//! What a real server costs *beyond this* is its own overhead. The minimal server stays as it is; it must not be
-//! slowed down to make comparisons look better.
+//! Any cost of a real server *above this baseline* is its own overhead. The minimal server must not be slowed down to
+//! make comparisons look better.
 //!
-//! It answers requests to publish and read configs, and to register, beat and list instances. Every config has the
-//! same content. A publish is answered with `true` once its body is on disk. Registrations and beats are accepted
-//! without being read, and every service has the same ten instances. gRPC is served on the port 1,000 above
+//! It handles config publishes and reads, and instance registrations, heartbeats and list queries. Every config has the
+//! same content. A publish returns `true` once its body is on disk. Registrations and heartbeats are accepted without
+//! being parsed, and every service has the same ten instances. gRPC is served on the HTTP port plus 1,000
 //! (`floor_grpc`).
 
 use std::convert::Infallible;
@@ -28,12 +28,12 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-use crate::floor_grpc::{self, Answers};
+use crate::floor_grpc::{self, EncodedResponses};
 use crate::naming::{INSTANCE, list_json};
 use crate::ports::GRPC_OFFSET;
 use crate::run::CONFIGS;
 
-/// Maximum number of bytes in one append. Further writes wait for the next one.
+/// Maximum number of bytes in one append. Additional writes wait for the next one.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum number of writes that wait for the log thread. Beyond it connections wait.
@@ -42,8 +42,8 @@ const QUEUE_MAX: usize = 64 << 10;
 /// Number of instances in every service.
 pub(crate) const INSTANCES: u32 = 10;
 
-/// Answer to beats.
-const BEAT: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
+/// Response to heartbeats.
+const HEARTBEAT_RESPONSE: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
 
 /// A write that is not on disk yet.
 struct Write {
@@ -71,7 +71,7 @@ pub struct FloorPlan {
     pub pushes: bool,
 }
 
-/// Serves on 127.0.0.1 until the process ends.
+/// Serves on 127.0.0.1 until the process exits.
 pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
     let path = directory.join("floor.log");
@@ -93,7 +93,11 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
         syncs,
     });
 
-    let answers = Arc::new(Answers::new(Arc::clone(&floor), plan.content_bytes, plan.pushes));
+    let answers = Arc::new(EncodedResponses::new(
+        Arc::clone(&floor),
+        plan.content_bytes,
+        plan.pushes,
+    ));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
     tokio::spawn(floor_grpc::serve(grpc, answers));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
@@ -102,7 +106,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
         stream.set_nodelay(true)?;
         let floor = Arc::clone(&floor);
         tokio::spawn(async move {
-            let service = service_fn(move |request| answer(Arc::clone(&floor), request));
+            let service = service_fn(move |request| handle_request(Arc::clone(&floor), request));
             // An error here means that the client has disconnected, which is normal.
             let _ = hyper::server::conn::http1::Builder::new()
                 .pipeline_flush(true)
@@ -112,7 +116,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
     }
 }
 
-/// The log thread: it waits for a write, takes all others that are waiting, appends them, syncs, and answers all of
+/// The log thread. Waits for a write, drains all other queued writes, appends them, syncs, and acknowledges all of
 /// them.
 fn write_log(mut file: File, queue: &mpsc::Receiver<Write>, sync: bool, syncs: &AtomicU64) {
     let mut batch = Vec::with_capacity(BATCH_BYTES_MAX);
@@ -139,12 +143,15 @@ fn write_log(mut file: File, queue: &mpsc::Receiver<Write>, sync: bool, syncs: &
     }
 }
 
-async fn answer(floor: Arc<Floor>, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn handle_request(
+    floor: Arc<Floor>,
+    request: Request<Incoming>,
+) -> Result<Response<Full<Bytes>>, Infallible> {
     let path_is_configs = request.uri().path() == CONFIGS;
     if let Some(below) = request.uri().path().strip_prefix(INSTANCE) {
         return Ok(match (request.method().clone(), below) {
             (Method::GET, "/list") => text(StatusCode::OK, floor.list.clone()),
-            (Method::PUT, "/beat") => text(StatusCode::OK, Bytes::from_static(BEAT)),
+            (Method::PUT, "/beat") => text(StatusCode::OK, Bytes::from_static(HEARTBEAT_RESPONSE)),
             (Method::POST, "") => match request.into_body().collect().await {
                 Ok(_) => text(StatusCode::OK, Bytes::from_static(b"ok")),
                 Err(_) => text(StatusCode::BAD_REQUEST, Bytes::new()),

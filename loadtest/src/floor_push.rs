@@ -1,7 +1,7 @@
 //! The part of the minimal server that keeps services and pushes their lists, as a lower bound for `loadtest company`.
 //!
-//! A list is encoded once for each change, and every subscriber gets the same bytes. Acknowledgements are read and dropped.
-//! Nothing is repeated, merged or removed.
+//! A list is encoded once per change, and every subscriber gets the same bytes. Acknowledgements are read and
+//! discarded. Nothing is retried, coalesced or removed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ use crate::locked;
 use crate::naming::GROUP;
 
 /// The stream on which a client gets pushes, once it has opened it.
-pub(crate) type Outlet = Mutex<Option<SendStream<Bytes>>>;
+pub(crate) type PushStream = Mutex<Option<SendStream<Bytes>>>;
 
 /// All services, by their names.
 #[derive(Default)]
@@ -30,13 +30,13 @@ struct Service {
     /// The last registration of each address.
     registrations: BTreeMap<String, Payload>,
     changes: i64,
-    /// The answer to a subscription.
+    /// The response to a subscription.
     answer: Bytes,
-    subscribers: Vec<Arc<Outlet>>,
+    subscribers: Vec<Arc<PushStream>>,
 }
 
 impl Services {
-    /// Stores an instance, and pushes its service. `None` if the request cannot be read.
+    /// Stores an instance, and pushes its service. Returns `None` if the request cannot be decoded.
     pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
         let request: InstanceRequest<'_> = payload.read().ok()?;
         let mut services = locked(&self.0);
@@ -51,8 +51,8 @@ impl Services {
         Some(())
     }
 
-    /// Adds a subscriber, and returns its answer. `None` if the request cannot be read.
-    pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<Outlet>) -> Option<Bytes> {
+    /// Adds a subscriber, and returns the response. Returns `None` if the request cannot be decoded.
+    pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<PushStream>) -> Option<Bytes> {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
         let mut services = locked(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
@@ -64,13 +64,13 @@ impl Services {
     }
 }
 
-/// The answer to a client that listens to configs.
-pub(crate) fn listened() -> Bytes {
+/// Returns the response to a config listen request.
+pub(crate) fn listen_response() -> Bytes {
     nacos::frame(&ConfigChangeBatchListenResponse::ok())
 }
 
 impl Service {
-    /// Renews the answer to subscriptions, and returns the push.
+    /// Re-encodes the subscription response, and returns the push.
     fn encode(&mut self, name: &str) -> Bytes {
         self.changes += 1;
         let requests = self.registrations.values().map(Payload::read);
@@ -107,7 +107,7 @@ mod tests {
     use crate::company::{CompanyPlan, run};
 
     #[tokio::test]
-    async fn a_small_company_gets_the_right_lists() {
+    async fn small_company_workload_gets_correct_lists() {
         let port = crate::ports::pairs(1).expect("a free port")[0];
         let folder = crate::process::Scratch::new(None, "floor").expect("a folder");
         let plan = CompanyPlan {
@@ -127,6 +127,6 @@ mod tests {
             ended = crate::floor::serve(port, folder.path(), pushing) => panic!("{ended:?}"),
             figures = Box::pin(run(&plan, None::<fn(usize) -> anyhow::Result<()>>)) => figures.expect("runs"),
         };
-        assert!(figures.is_well() && figures.phases[2].lists > 0, "{figures}");
+        assert!(figures.is_ok() && figures.phases[2].lists > 0, "{figures}");
     }
 }

@@ -1,8 +1,8 @@
 //! Measures what a node needs to store many configs: memory, disk space, and the time of a restart.
 //!
 //! Every config is published once, so it has one row in the history. The contents are random, so compression has no
-//! effect. After the last write the node gets some time without requests, since what it uses afterwards is its
-//! permanent cost. Then every config is read.
+//! effect. After the last write the node is left idle for a while, so that the measurement shows its steady-state cost.
+//! Then every config is read.
 
 use std::fs;
 use std::io;
@@ -13,12 +13,12 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use crate::content::Contents;
+use crate::content::ContentGenerator;
 use crate::procfs;
 use crate::run::{Plan, resolve};
 use crate::stored::{publish_all, read_back};
 
-/// Interval at which memory and disk space are measured during this time.
+/// Interval at which memory and disk usage are sampled while the node is idle.
 const SAMPLE: Duration = Duration::from_secs(1);
 
 /// Results for a filled node.
@@ -26,48 +26,48 @@ const SAMPLE: Duration = Duration::from_secs(1);
 pub struct Footprint {
     /// Number of published configs.
     pub configs: u32,
-    /// Size of a content in bytes.
+    /// Content size in bytes.
     pub content_bytes: usize,
     /// Duration of publishing them, in seconds.
     pub fill_seconds: f64,
     /// CPU time of the server per config, in µs.
     pub server_cpu_us_per_write: f64,
-    /// Time without requests after the last write, in seconds.
+    /// Idle time after the last write, in seconds.
     pub settle_seconds: f64,
-    /// Resident memory after this time.
+    /// Resident memory after the idle time.
     pub rss_mib: f64,
-    /// Highest resident memory until then.
+    /// Peak resident memory until the end of the idle time.
     pub rss_peak_mib: f64,
-    /// Disk space of the data folder after this time.
+    /// Disk usage of the data directory after the idle time.
     pub disk_mib: f64,
-    /// Largest disk space of the data folder since the last write.
+    /// Peak disk usage of the data directory since the last write.
     pub disk_peak_mib: f64,
     /// Configs that were not returned as published.
     pub unreadable: u64,
     /// Measurements of the empty server; known if the harness has started it.
-    pub empty: Option<Start>,
-    /// Measurements after a restart with the same folder; known if the harness has started the server.
-    pub again: Option<Start>,
+    pub empty: Option<StartupFigures>,
+    /// Measurements after a restart with the same data directory; known if the harness has started the server.
+    pub again: Option<StartupFigures>,
 }
 
-/// A start of the server.
+/// Measurements of one server start.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct Start {
+pub struct StartupFigures {
     /// Time from the start of the process until it returned acknowledged data, in seconds.
     pub seconds: f64,
     /// Resident memory some seconds later.
     pub rss_mib: f64,
-    /// Disk space of the data folder.
+    /// Disk usage of the data directory.
     pub disk_mib: f64,
     /// Configs that were not returned as published.
     pub unreadable: u64,
 }
 
 /// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `folder` are its processes and data
-/// folder. Fails if the node cannot be filled. Configs that it does not return are counted.
+/// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
 pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Result<Footprint> {
     let addresses = resolve(&plan.addresses)?;
-    let contents = Contents::new(plan.seed, plan.size);
+    let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;
     let started = Instant::now();
     publish_all(plan, &addresses, &contents).await?;
@@ -97,23 +97,28 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
     })
 }
 
-/// Measures a server that needed `seconds` from its start to the first answer.
-pub async fn measure_start(plan: &Plan, folder: &Path, seconds: f64, filled: bool) -> anyhow::Result<Start> {
-    let mut start = Start {
+/// Measures a server that took `seconds` from its start to its first response.
+pub async fn measure_start(
+    plan: &Plan,
+    folder: &Path,
+    seconds: f64,
+    filled: bool,
+) -> anyhow::Result<StartupFigures> {
+    let mut start = StartupFigures {
         seconds,
         rss_mib: mib(procfs::usage(&plan.pids)?.rss_bytes),
         disk_mib: mib(disk_bytes(folder)?),
         unreadable: 0,
     };
     if filled {
-        let contents = Contents::new(plan.seed, plan.size);
+        let contents = ContentGenerator::new(plan.seed, plan.size);
         start.unreadable = unreadable(plan, &contents).await?;
     }
     Ok(start)
 }
 
 /// Number of configs that are not returned as published.
-async fn unreadable(plan: &Plan, contents: &Contents) -> anyhow::Result<u64> {
+async fn unreadable(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
     let errors = read_back(plan, &resolve(&plan.addresses)?, contents, &published).await?;
     Ok(errors.lost)
@@ -122,7 +127,7 @@ async fn unreadable(plan: &Plan, contents: &Contents) -> anyhow::Result<u64> {
 impl Footprint {
     /// Number of configs that were not returned, in all checks.
     #[must_use]
-    pub fn wrong(&self) -> u64 {
+    pub fn total_unreadable(&self) -> u64 {
         self.unreadable + self.again.map_or(0, |start| start.unreadable)
     }
 
@@ -154,7 +159,7 @@ impl Footprint {
     }
 }
 
-/// Disk space of all files below `folder`, in bytes, without the holes of sparse files.
+/// Disk usage of all files under `folder`, in bytes, excluding the holes of sparse files.
 pub fn disk_bytes(folder: &Path) -> io::Result<u64> {
     let mut sum = 0;
     for entry in fs::read_dir(folder)? {
@@ -188,7 +193,7 @@ mod tests {
     use crate::process::Scratch;
 
     #[test]
-    fn blocks_of_all_files_are_counted_and_holes_are_not() {
+    fn disk_usage_counts_blocks_but_not_holes() {
         let scratch = Scratch::new(None, "loadtest-footprint").expect("scratch");
         fs::create_dir(scratch.path().join("in")).expect("a folder");
         fs::write(scratch.path().join("in/full"), vec![7; 256 << 10]).expect("a file");

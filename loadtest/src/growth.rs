@@ -1,8 +1,8 @@
 //! Measures how the costs of writes, list pages and memory grow with the number of configs.
 //!
-//! They should not rise between 100,000 and a million configs. So a node is filled in steps, and after each step it
-//! gets the same requests. The measure is the CPU time of the server, since elapsed time says little on a machine
-//! with other load. Each value is the lowest of several, because other load can only increase them.
+//! The costs should not rise between 100,000 and a million configs. A node is filled in steps, and receives the same
+//! requests after each step. The metric is the CPU time of the server, since wall-clock time is unreliable on a busy
+//! machine. Each value is the minimum of several samples, because background load can only increase them.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -15,65 +15,64 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::content::{Contents, Dice};
+use crate::content::{ContentGenerator, SeededRng};
 use crate::http::{Connection, encode, write_request};
 use crate::procfs;
-use crate::run::{CONFIGS, GROUP, PATIENCE, Plan, data_id, resolve};
+use crate::run::{CONFIGS, GROUP, Plan, REQUEST_TIMEOUT, data_id, resolve};
 use crate::stored::publish;
 
 /// Maximum growth of a cost between the first step and the last ones. Smaller changes are noise.
 pub const GROWTH_MAX: f64 = 1.3;
 
-/// The same for requests of a config's history. These read the disk and look into every stored run, and the number of
-/// runs grows.
+/// Maximum growth of the cost of a config history query. These queries read from disk and search every sorted run, and
+/// the number of runs grows.
 pub const HISTORY_GROWTH_MAX: f64 = 2.0;
 
-/// Number of configs that are written again for a measurement.
+/// Number of configs that are overwritten for a measurement.
 const OVERWRITTEN: usize = 10_000;
 
-/// Config that was used to check whether the server answers.
+/// Number of extra configs that the readiness probe has published.
 const PROBE: u32 = 1;
 
 /// Number of entries on a page.
 const PAGE: u32 = 100;
 
-/// A measurement ends when the server has used this much CPU time, twenty ticks of the kernel's clock, or after this
-/// number of requests.
-const READING: Duration = Duration::from_millis(200);
-const QUESTIONS_MAX: u32 = 10_000;
+/// A measurement ends when the server has used this much CPU time (twenty kernel clock ticks), or after this number of
+/// requests.
+const SAMPLE_CPU_TIME: Duration = Duration::from_millis(200);
+const REQUESTS_MAX: u32 = 10_000;
 
-/// Number of connections that ask, and of their requests between two looks at the CPU time. For a single request, waking
-/// idle cores costs up to four times as much as the answer.
-const AT_ONCE: u32 = 16;
-const IN_SEQUENCE: u32 = 8;
+/// Number of concurrent connections, and of requests per connection between two CPU time samples. For a single request,
+/// waking idle cores costs up to four times as much as the response.
+const CONCURRENCY: u32 = 16;
+const REQUESTS_PER_BATCH: u32 = 8;
 
-/// Number of measurements of a write, and of a read, of which the lowest counts. The reads take turns, so that a few busy
-/// seconds do not spoil all measurements of one.
-const WRITINGS: u32 = 3;
-const READINGS: u32 = 3;
+/// Number of samples for a write and for a read; the minimum is used. The reads are interleaved, so that a few busy
+/// seconds do not spoil all samples of one read.
+const WRITE_SAMPLES: u32 = 3;
+const READ_SAMPLES: u32 = 3;
 
 /// Path of a config's history on every Nacos-compatible server.
 const HISTORY: &str = "/nacos/v1/cs/history";
 
-/// Maximum time to wait after a step until the server has completed its merges, which belong to none of the
-/// measurements.
+/// Maximum time to wait after a step for the server to finish its compactions, which must not affect the measurements.
 const SETTLE: Duration = Duration::from_secs(30);
 
 /// A server that is filled in steps.
 #[derive(Debug)]
-pub struct Grown {
+pub struct GrowingServer {
     /// Name in the report.
     pub name: String,
     /// Parameters of the load: one address, one process, and in the end `keys` configs.
     pub plan: Plan,
     /// Resident memory of the empty server.
     empty_bytes: u64,
-    contents: Contents,
+    contents: ContentGenerator,
     address: SocketAddr,
     filled: u32,
 }
 
-/// Selects configs of the run.
+/// Selects a subset of the configs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Half {
     Overwritten,
@@ -87,7 +86,7 @@ pub struct Step {
     pub name: String,
     /// Number of configs.
     pub configs: u32,
-    /// CPU time to create a config, including merges.
+    /// CPU time to create a config, including compactions.
     pub insert_us: f64,
     /// CPU time to overwrite a config.
     pub update_us: f64,
@@ -95,9 +94,9 @@ pub struct Step {
     pub first_page_us: f64,
     /// CPU time of a page in the middle.
     pub middle_page_us: f64,
-    /// CPU time of a search for a data id in one group.
+    /// CPU time of a search for a Data ID in one group.
     pub exact_us: f64,
-    /// CPU time of a search for a data id in all groups.
+    /// CPU time of a search for a Data ID in all groups.
     pub data_id_us: f64,
     /// CPU time of a request for a config's history.
     pub history_us: f64,
@@ -134,7 +133,7 @@ impl fmt::Display for Step {
 /// Describes what has grown more than [`GROWTH_MAX`] allows. The median of the last three steps is compared with the
 /// first step.
 #[must_use]
-pub fn grown(steps: &[Step]) -> Vec<String> {
+pub fn excessive_growth(steps: &[Step]) -> Vec<String> {
     let Some(first) = steps.first() else {
         return Vec::new();
     };
@@ -160,7 +159,7 @@ pub fn grown(steps: &[Step]) -> Vec<String> {
     found
 }
 
-impl Grown {
+impl GrowingServer {
     /// Creates the description of an empty server.
     pub fn new(plan: Plan) -> anyhow::Result<Self> {
         let address = *resolve(&plan.addresses)?
@@ -169,7 +168,7 @@ impl Grown {
         Ok(Self {
             name: plan.name.clone(),
             empty_bytes: procfs::usage(&plan.pids)?.rss_bytes,
-            contents: Contents::new(plan.seed, plan.size),
+            contents: ContentGenerator::new(plan.seed, plan.size),
             address,
             filled: 0,
             plan,
@@ -187,7 +186,7 @@ impl Grown {
         })
     }
 
-    /// Goes on with another process, which has the same configs.
+    /// Switches to another server process that has the same configs.
     pub fn move_to(&mut self, name: String, address: SocketAddr, pid: u32) {
         (self.name, self.address) = (name, address);
         (self.plan.addresses, self.plan.pids) = (vec![address.to_string()], vec![pid]);
@@ -198,9 +197,9 @@ impl Grown {
         let configs = self.filled;
         self.settle().await?;
         let rss_bytes = procfs::usage(&self.plan.pids)?.rss_bytes;
-        let dice = RefCell::new(Dice::new(u64::from(configs)));
+        let dice = RefCell::new(SeededRng::new(u64::from(configs)));
         let mut update_us = f64::INFINITY;
-        for version in 1..=WRITINGS {
+        for version in 1..=WRITE_SAMPLES {
             let keys: Vec<u32> = (0..OVERWRITTEN)
                 .map(|_| self.any_key(&dice, Half::Overwritten))
                 .collect();
@@ -211,7 +210,7 @@ impl Grown {
         let any = || [String::new(), String::new()];
         let one = || data_id(&self.plan, self.any_key(&dice, Half::Overwritten));
         let mut lowest = [f64::INFINITY; 5];
-        for _ in 0..READINGS {
+        for _ in 0..READ_SAMPLES {
             let read = [
                 self.page(any, 1, total).await?,
                 self.page(any, total / PAGE / 2, total).await?,
@@ -239,7 +238,7 @@ impl Grown {
     }
 
     /// Every second config is written several times, the others once.
-    fn any_key(&self, dice: &RefCell<Dice>, half: Half) -> u32 {
+    fn any_key(&self, dice: &RefCell<SeededRng>, half: Half) -> u32 {
         let pairs = (self.filled / 2).max(1);
         let pair = dice.borrow_mut().between(0, u64::from(pairs));
         u32::try_from(pair * 2).unwrap_or(0) + u32::from(half == Half::Overwritten)
@@ -253,7 +252,7 @@ impl Grown {
         Ok(cpu.as_secs_f64() * 1e6 / f64::from(u32::try_from(keys.len())?.max(1)))
     }
 
-    /// CPU time of the server for a page of configs. The answer must report this total number.
+    /// CPU time of the server for a page of configs. The response must report this total count.
     async fn page(&self, name: impl Fn() -> [String; 2], number: u32, total: u32) -> anyhow::Result<f64> {
         let (number, size) = (number.max(1).to_string(), PAGE.to_string());
         let target = || {
@@ -267,44 +266,49 @@ impl Grown {
             ]);
             format!("{CONFIGS}?{query}")
         };
-        self.ask(target, total).await
+        self.measure_query(target, total).await
     }
 
     /// CPU time of the server for the history of a config that was written once.
-    async fn history(&self, dice: &RefCell<Dice>) -> anyhow::Result<f64> {
+    async fn history(&self, dice: &RefCell<SeededRng>) -> anyhow::Result<f64> {
         let target = || {
             let data_id = data_id(&self.plan, self.any_key(dice, Half::Untouched));
             let query = encode(&[("search", "accurate"), ("dataId", &data_id), ("group", GROUP)]);
             format!("{HISTORY}?{query}")
         };
-        self.ask(target, 1).await
+        self.measure_query(target, 1).await
     }
 
     /// CPU time of the server for a page of a list with this total length.
-    async fn ask(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
-        let open = std::iter::repeat_with(|| Connection::open(self.address)).take(AT_ONCE as usize);
+    async fn measure_query(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
+        let open = std::iter::repeat_with(|| Connection::open(self.address)).take(CONCURRENCY as usize);
         let mut connections = try_join_all(open).await?;
         let before = procfs::usage(&self.plan.pids)?;
         let (mut cpu, mut asked) = (Duration::ZERO, 0);
-        while cpu < READING && asked < QUESTIONS_MAX {
-            try_join_all(connections.iter_mut().map(|one| self.ask_on(one, &target, total))).await?;
-            asked += AT_ONCE * IN_SEQUENCE;
+        while cpu < SAMPLE_CPU_TIME && asked < REQUESTS_MAX {
+            try_join_all(
+                connections
+                    .iter_mut()
+                    .map(|one| self.query_on(one, &target, total)),
+            )
+            .await?;
+            asked += CONCURRENCY * REQUESTS_PER_BATCH;
             cpu = procfs::usage(&self.plan.pids)?.since(before).cpu;
         }
         Ok(cpu.as_secs_f64() * 1e6 / f64::from(asked))
     }
 
-    async fn ask_on(
+    async fn query_on(
         &self,
         connection: &mut Connection,
         target: &impl Fn() -> String,
         total: u32,
     ) -> anyhow::Result<()> {
         let mut request = Vec::new();
-        for _ in 0..IN_SEQUENCE {
+        for _ in 0..REQUESTS_PER_BATCH {
             let target = target();
             write_request(&mut request, "GET", &self.plan.addresses[0], &target);
-            let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
+            let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             let found: Value = serde_json::from_slice(answer.body)
                 .with_context(|| format!("{target}: {} {}", answer.status, answer.text()))?;
             let items = found["pageItems"].as_array().map_or(0, Vec::len);
@@ -317,7 +321,7 @@ impl Grown {
         Ok(())
     }
 
-    /// Waits until the server uses no CPU time without requests.
+    /// Waits until the server is idle.
     async fn settle(&self) -> anyhow::Result<()> {
         let until = Instant::now() + SETTLE;
         while Instant::now() < until {
@@ -336,7 +340,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_grows_is_named_and_noise_is_not() {
+    fn growth_is_reported_and_noise_is_ignored() {
         let step = |update_us, bytes_per_config| Step {
             insert_us: 50.0,
             update_us,
@@ -349,15 +353,15 @@ mod tests {
             step(75.0, 410.0),
             step(300.0, 420.0),
         ];
-        assert_eq!(grown(&steps), [""; 0], "one of three is a disturbance");
+        assert_eq!(excessive_growth(&steps), [""; 0], "one of three is a disturbance");
         let steps = [
             step(60.0, 400.0),
             step(200.0, 400.0),
             step(75.0, 410.0),
             step(300.0, 420.0),
         ];
-        assert_eq!(grown(&steps), ["update: 200 instead of 60, 3.3 times"]);
-        assert_eq!(grown(&[]), [""; 0]);
-        assert_eq!(grown(&steps[..1]), [""; 0]);
+        assert_eq!(excessive_growth(&steps), ["update: 200 instead of 60, 3.3 times"]);
+        assert_eq!(excessive_growth(&[]), [""; 0]);
+        assert_eq!(excessive_growth(&steps[..1]), [""; 0]);
     }
 }

@@ -1,8 +1,8 @@
-//! The subcommand `instructions`: counts the instructions that a server executes for a publish.
+//! The `instructions` subcommand: counts the instructions that a server executes for a publish.
 //!
-//! Unlike CPU time, this number hardly depends on the machine and its other load. It leaves out the kernel. Each server
-//! runs twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference of the
-//! two counts has no start and no stop in it, but the storing and merging of the rows.
+//! Unlike CPU time, this number hardly depends on the machine and its load. It excludes the kernel. Each server runs
+//! twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference between the
+//! two counts excludes startup and shutdown, but includes flushing and compacting the rows.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,37 +10,37 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::content::Contents;
+use loadtest::content::ContentGenerator;
 use loadtest::process::{Program, Scratch};
-use loadtest::run::{Check, Plan, Work};
+use loadtest::run::{Check, Plan, Workload};
 use loadtest::{ports, stored};
 
-use crate::{SYNC_METRIC, lone_node, say, serving};
+use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
 
-/// File in which valgrind leaves its counts.
+/// File to which valgrind writes its counts.
 const COUNTS: &str = "counts";
 
-/// Time for a stop, which waits for a running merge.
-const STOP_PATIENCE: Duration = Duration::from_secs(600);
+/// Shutdown timeout. Shutdown waits for a running compaction.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Args)]
 pub(super) struct InstructionsArguments {
-    /// Server binaries. The others are compared with the first one.
+    /// Server binaries. The first is the baseline for the others.
     #[arg(required = true)]
     servers: Vec<PathBuf>,
     /// Number of configs.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
     configs: u32,
-    /// How often each config is overwritten.
+    /// Number of times each config is overwritten.
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Bytes of a content.
+    /// Content size in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
-    /// Fail if a server needs more than so many percent of the instructions of the first one.
+    /// Fail if a server's instruction count exceeds this percentage of the baseline.
     #[arg(long)]
     percent_max: Option<u64>,
-    /// Where the servers' folders are made; the system's temporary folder if not given.
+    /// Directory for the servers' data [default: the system's temporary directory].
     #[arg(long)]
     scratch: Option<PathBuf>,
 }
@@ -56,7 +56,7 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
         anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to measure");
         let percent = (each * 100).div_ceil(*first.get_or_insert(each));
         highest = highest.max(percent);
-        say(&format!(
+        print_line(&format!(
             "{}: {each} instructions per publish over {publishes} publishes, {percent} %",
             server.display()
         ))?;
@@ -68,16 +68,16 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// All instructions of a server that creates the configs, overwrites each so many times, and stops.
+/// Counts the instructions of a server that creates the configs, overwrites each `rounds` times, and stops.
 async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) -> anyhow::Result<u64> {
     let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let address = SocketAddr::from(([127, 0, 0, 1], ports::pairs(1)?[0]));
-    let program = under_valgrind(lone_node(server, address.port(), &scratch)?);
-    let mut child = serving(&program, &address.to_string()).await?;
+    let program = under_valgrind(single_node(server, address.port(), &scratch)?);
+    let mut child = start_and_wait(&program, &address.to_string()).await?;
     let plan = Plan {
         name: server.display().to_string(),
         addresses: vec![address.to_string()],
-        work: Work::Write,
+        work: Workload::Write,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,
@@ -89,15 +89,18 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
         pids: Vec::new(),
         sync_metric: SYNC_METRIC.to_owned(),
     };
-    let (contents, keys) = (Contents::new(plan.seed, plan.size), Vec::from_iter(0..plan.keys));
+    let (contents, keys) = (
+        ContentGenerator::new(plan.seed, plan.size),
+        Vec::from_iter(0..plan.keys),
+    );
     for version in 0..=rounds {
         stored::publish(&plan, &[address], &contents, &keys, version).await?;
     }
-    let status = child.terminate(STOP_PATIENCE)?;
+    let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(
         status.is_some_and(|status| status.success()),
         "the server did not shut down cleanly ({status:?}); output:\n{}",
-        child.said()
+        child.output()
     );
     let counts =
         std::fs::read_to_string(scratch.path().join(COUNTS)).context("failed to read the valgrind output")?;
@@ -110,8 +113,8 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
 
 /// valgrind runs one thread at a time. With its fair scheduler, no thread has to wait for long.
 ///
-/// strace lets `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise learn the address of the
-/// vDSO from it, and crash, because valgrind has unmapped that. strace stops the server at no other call.
+/// strace makes `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise get the address of the
+/// vDSO from it and crash, because valgrind has unmapped the vDSO. strace intercepts no other call.
 fn under_valgrind(mut node: Program) -> Program {
     let words = format!(
         "-DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \
@@ -122,7 +125,7 @@ fn under_valgrind(mut node: Program) -> Program {
     node.arguments.push(server.into());
     let limits = [
         ("RNACOS_WRITE_TIMEOUT_MS", 60_000),
-        ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", STOP_PATIENCE.as_secs()),
+        ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", SHUTDOWN_TIMEOUT.as_secs()),
     ];
     node.environment
         .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));

@@ -1,4 +1,4 @@
-//! The subcommands `logins`, which starts two servers, one of which requires logins, and `fleet`.
+//! The `logins` and `fleet` subcommands. `logins` starts two servers, one of which enforces authentication.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -6,26 +6,26 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::fleet::{Accounts, FleetPlan, fleet};
-use loadtest::logins::{LoginsPlan, Subject, logins, require_logins};
+use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, logins};
 use loadtest::ports;
 use loadtest::process::Scratch;
 
-use crate::{lone_node, say, serving};
+use crate::{print_line, single_node, start_and_wait};
 
 const PASSWORD: &str = "correct horse battery";
 
 #[derive(Debug, Args)]
 pub(super) struct LoginsArguments {
-    /// Server binary to start twice on fresh folders.
+    /// Path to the server binary. It is started twice, with empty data directories.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// API tokens that are used in turn.
+    /// Number of API tokens, used round-robin.
     #[arg(long, default_value_t = 10_000)]
     tokens: usize,
-    /// Requests that each kind of token is checked with.
+    /// Number of requests per token type.
     #[arg(long, default_value_t = 1_000_000)]
     checks: usize,
-    /// Print the figures as JSON.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -34,15 +34,15 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
     let mut running = Vec::new();
     for (port, applications) in ports::pairs(2)?.into_iter().zip([None, Some("false")]) {
         let scratch = Scratch::new(None, "loadtest-logins")?;
-        let mut program = lone_node(&arguments.server, port, &scratch)?;
+        let mut program = single_node(&arguments.server, port, &scratch)?;
         let password = ("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned());
         program.environment.push(password);
         let applications =
             applications.map(|value| ("RNACOS_ENABLE_OPEN_API_AUTH".to_owned(), value.to_owned()));
         program.environment.extend(applications);
         let address = format!("127.0.0.1:{port}");
-        let child = serving(&program, &address).await?;
-        let subject = Subject {
+        let child = start_and_wait(&program, &address).await?;
+        let subject = ServerUnderTest {
             address: address.parse().context("invalid address")?,
             pid: child.pid(),
         };
@@ -53,7 +53,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         .next()
         .zip(subjects.next())
         .context("expected two servers")?;
-    require_logins(guarded.address, PASSWORD).await?;
+    enforce_authentication(guarded.address, PASSWORD).await?;
     let plan = LoginsPlan {
         guarded,
         open,
@@ -62,7 +62,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         checks: arguments.checks,
     };
     let figures = logins(&plan).await?;
-    Ok(say(&if arguments.json {
+    Ok(print_line(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {
         figures.to_string()
@@ -71,20 +71,21 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
 
 #[derive(Debug, Args)]
 pub(super) struct FleetArguments {
-    /// HTTP address of a node that requires logins, `127.0.0.1:8848`. gRPC is looked for 1,000 ports above.
+    /// HTTP address of a node that enforces authentication, such as `127.0.0.1:8848`. The gRPC port is the HTTP port
+    /// plus 1,000.
     #[arg(long)]
     address: SocketAddr,
-    /// Password of its administrator `nacos`, who reads beside the fleet.
+    /// Password of the administrator `nacos`, used for the background reads.
     #[arg(long)]
     password: String,
-    /// Accounts, as `KIND=FILE`. Each line of the file has a name, a tab, and a password, and is used once. Several kinds
-    /// take turns.
+    /// Accounts, as `KIND=FILE`. Each line of the file has a name, a tab, and a password, and is used once. Several
+    /// kinds are measured alternately.
     #[arg(long, required = true)]
     accounts: Vec<String>,
-    /// Applications that log in at once.
+    /// Number of applications that log in simultaneously.
     #[arg(long, default_value_t = 500)]
     clients: usize,
-    /// Print the figures as JSON, one object for each kind and line.
+    /// Print the results as JSON, one line per account kind.
     #[arg(long)]
     json: bool,
 }
@@ -98,7 +99,7 @@ pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
         accounts: accounts.collect::<anyhow::Result<_>>()?,
     };
     for figures in fleet(&plan).await? {
-        say(&if arguments.json {
+        print_line(&if arguments.json {
             serde_json::to_string(&figures)?
         } else {
             figures.to_string()

@@ -9,7 +9,7 @@ use rand_chacha::rand_core::Rng;
 use crate::bugs::Bug;
 use crate::config::Config;
 use crate::conflict::Conflict;
-use crate::effects::{Effects, Load, LoadWhat, Persist, ReadOutcome};
+use crate::effects::{Effects, Load, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::inflight::Sizes;
@@ -17,18 +17,18 @@ use crate::input::Loaded;
 use crate::log::Log;
 use crate::membership::{Configuration, Memberships};
 use crate::message::{Body, Message, Proposal, ProposalOutcome, Sender, SnapshotMeta};
-use crate::read::AskedReads;
+use crate::read::ForwardedReads;
 use crate::recovered::Identity;
-use crate::replication::are_ours;
+use crate::replication::entries_match_log;
 use crate::types::{
     Boot, Checksum, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId, ProposalId, ReadId,
     Space, Term, Token,
 };
 use crate::writes::Writes;
 
-/// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are refused, because
+/// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are rejected, because
 /// incrementing them could overflow.
-pub(crate) const PLAUSIBLE_MAX: u64 = u64::MAX / 2;
+pub(crate) const TERM_AND_INDEX_MAX: u64 = u64::MAX / 2;
 
 /// State common to all roles.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub(crate) struct Core {
     pub(crate) config: Config,
     pub(crate) identity: Identity,
     pub(crate) rng: ChaCha8Rng,
-    /// Ticks since the start. The core has no other clock.
+    /// Ticks since startup. The core has no other clock.
     pub(crate) now: u64,
 
     /// Highest term seen.
@@ -49,7 +49,7 @@ pub(crate) struct Core {
 
     /// Commit index. committed <= last; it may be ahead of what is durable on this node.
     pub(crate) committed: Index,
-    /// Last entry given out to be applied. applied <= applying <= min(committed, durable).
+    /// Last entry passed to the state machine. applied <= applying <= min(committed, durable).
     pub(crate) applying: Index,
     /// Last entry confirmed as applied.
     pub(crate) applied: Index,
@@ -57,72 +57,73 @@ pub(crate) struct Core {
     pub(crate) unapplied: Sizes,
     /// Set while the next entries to apply are being read from disk.
     pub(crate) apply_load: Option<LoadId>,
-    /// Tick before which they are not read again, after a read returned nothing usable.
+    /// Tick until which loading entries to apply is paused, after a read returned nothing usable.
     pub(crate) apply_paused_until: u64,
 
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
     /// number at which this was detected.
     pub(crate) suspicion: Option<Boot>,
-    /// The write that clears the suspicion.
+    /// The write that clears the suspect state.
     pub(crate) clearing: Option<Token>,
-    /// The term in which this node has last acknowledged an append, and the index up to which it did.
+    /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
-    /// Set if the leader's log lacks committed entries of this node.
+    /// Set if committed entries of this node are missing from the leader's log.
     pub(crate) conflict: Option<Conflict>,
     /// Free space on this node's disk.
     pub(crate) space: Space,
 
     /// The newest complete snapshot file of this node.
     pub(crate) snapshot: Option<SnapshotMeta>,
-    /// Set while the owner is making a snapshot.
-    pub(crate) making: Option<Making>,
+    /// Set while the driver is creating a snapshot.
+    pub(crate) making: Option<PendingSnapshot>,
     /// The snapshot being received or installed.
-    pub(crate) receiving: Option<crate::receive::Receiving>,
+    pub(crate) receiving: Option<crate::receive::IncomingSnapshot>,
     /// A compaction that waits for the checksum of its last entry, which is being read from disk.
     pub(crate) cutting: Option<(LoadId, EntryId)>,
 
-    /// The newest boot seen of each member; replies of earlier boots are ignored. Boot numbers start again with each
-    /// incarnation.
+    /// The latest known boot number of each member; replies from earlier boots are ignored. Boot numbers restart with
+    /// each incarnation.
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
-    /// The newest index up to which the owner allows compaction, while members still need some of the entries.
+    /// Target index of a compaction that the driver allowed but that is deferred, because members still need some of
+    /// the entries.
     pub(crate) put_off: Option<Index>,
-    /// Maximum size of the log kept for such members.
+    /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
-    /// Every member has the log up to this index, as far as the leader knew when it last said so.
+    /// Index up to which every member has the log, as last reported by the leader.
     pub(crate) everywhere: Index,
     /// Purpose of each pending read from disk.
-    pub(crate) loads: BTreeMap<LoadId, LoadFor>,
+    pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
     pub(crate) next_load: LoadId,
-    /// Proposals collected in this turn, to be sent to the leader together.
+    /// Proposals collected in this step batch, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
-    /// Readers of this node that wait for the leader's answer.
-    pub(crate) asked: AskedReads,
+    /// Local reads that are waiting for a read index from the leader.
+    pub(crate) asked: ForwardedReads,
 
-    /// Effects of this turn.
+    /// Effects of the current step batch.
     pub(crate) out: Effects,
-    /// The write of this turn.
+    /// The write being assembled in the current step batch.
     pub(crate) draft: Persist,
-    /// Whether anything has happened since effects were last taken.
+    /// Whether any input was processed since the effects were last taken.
     pub(crate) is_dirty: bool,
 }
 
-/// A snapshot that the owner is making.
+/// A snapshot that the driver is creating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Making {
+pub(crate) struct PendingSnapshot {
     /// Tick of the last request.
     pub(crate) asked: u64,
-    /// The applied index at that time. The snapshot will end at this index or later.
+    /// The applied index at the time of the request. The snapshot will end at this index or later.
     pub(crate) from: Index,
 }
 
 /// Purpose of a read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LoadFor {
+pub(crate) enum LoadPurpose {
     /// Entries to apply.
     Apply,
     /// Entries for this peer.
     Peer(NodeId),
-    /// A piece of a snapshot for this peer.
+    /// A snapshot chunk for this peer.
     Chunk(NodeId),
     /// The last entry to be removed by a compaction, for its checksum.
     Cut,
@@ -146,12 +147,12 @@ impl Core {
         false
     }
 
-    /// The membership in force.
+    /// The current membership.
     pub(crate) fn configuration(&self) -> &Configuration {
         self.memberships.current()
     }
 
-    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the same id
+    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the same ID
     /// (R30).
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
@@ -173,26 +174,26 @@ impl Core {
         })
     }
 
-    /// Returns whether this node can decide alone.
+    /// Returns whether this node is the only voter.
     pub(crate) fn is_sole_voter(&self) -> bool {
         let me = self.id();
         self.is_voter() && self.configuration().has_quorum(|id| id == me)
     }
 
-    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node may lack entries
-    /// that it helped to commit; a node that is installing a snapshot has no state to serve; and a node without disk
-    /// space could not even append its no-op.
+    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node may be missing
+    /// entries that it helped to commit; a node that is installing a snapshot has no state to serve; and a node without
+    /// disk space could not even append its no-op.
     pub(crate) fn may_campaign(&self) -> bool {
         (self.is_voter() || self.was_voter())
             && self.suspicion.is_none()
             && !self.is_installing()
             // The only voter must lead even then, because reads need a leader.
             && (self.space != Space::Critical || self.configuration().has_quorum(|id| id == self.id()))
-            && self.term.0 < PLAUSIBLE_MAX
+            && self.term.0 < TERM_AND_INDEX_MAX
     }
 
-    /// Draws a new election timeout (paper §5.2, thesis §3.4).
-    pub(crate) fn draw_timeout(&mut self) -> u32 {
+    /// Picks a new randomized election timeout (paper §5.2, thesis §3.4).
+    pub(crate) fn random_election_timeout(&mut self) -> u32 {
         let ticks = self.config.election_ticks;
         ticks + self.rng.next_u32() % ticks
     }
@@ -220,19 +221,19 @@ impl Core {
         self.out.send.push((to, message));
     }
 
-    /// Sends a message after this turn's write, and all earlier ones, are durable.
-    pub(crate) fn send_durably(&mut self, to: NodeId, body: Body) {
+    /// Sends a message once the current write and all earlier ones are durable.
+    pub(crate) fn send_after_persist(&mut self, to: NodeId, body: Body) {
         let message = self.message(body);
         self.draft.then_send.push((to, message));
     }
 
-    /// Sends an answer in the current term. Receivers rely on the term in it, so it is sent only after term and vote
-    /// are durable, which they usually are already.
+    /// Sends a reply in the current term. Receivers rely on that term, so the reply is sent only once term and vote are
+    /// durable, which they usually are already.
     pub(crate) fn reply(&mut self, to: NodeId, body: Body) {
-        if self.writes.is_promise_durable(self.term, self.vote) {
+        if self.writes.is_vote_durable(self.term, self.vote) {
             self.send(to, body);
         } else {
-            self.send_durably(to, body);
+            self.send_after_persist(to, body);
         }
     }
 
@@ -244,7 +245,7 @@ impl Core {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
-    pub(crate) fn load(&mut self, purpose: LoadFor, what: LoadWhat) -> LoadId {
+    pub(crate) fn load(&mut self, purpose: LoadPurpose, what: LoadTarget) -> LoadId {
         let id = self.next_load;
         self.next_load = LoadId(id.0 + 1);
         self.loads.insert(id, purpose);
@@ -255,20 +256,20 @@ impl Core {
     // --- the log ------------------------------------------------------------------------------
 
     /// Appends an entry created by this node as the leader.
-    pub(crate) fn append_own(&mut self, kind: EntryKind, payload: Bytes) -> EntryId {
+    pub(crate) fn append_as_leader(&mut self, kind: EntryKind, payload: Bytes) -> EntryId {
         let entry = self.log.seal_next(self.term, kind, payload);
         let id = entry.id;
         self.append(entry);
         id
     }
 
-    /// Appends an entry to memory and to this turn's write.
+    /// Appends an entry to the in-memory log and to the current write.
     pub(crate) fn append(&mut self, entry: Entry) {
         self.draft.entries.push(entry.clone());
         self.log.append(entry);
     }
 
-    /// Puts the membership in the entry at `index` into force.
+    /// Activates the membership in the entry at `index`.
     pub(crate) fn adopt(&mut self, index: Index, configuration: Configuration) {
         self.memberships.push(index, configuration);
         self.configuration_changed();
@@ -311,7 +312,7 @@ impl Core {
         }
     }
 
-    /// Restarts the log after a snapshot whose file is complete and durable.
+    /// Resets the log to start after a snapshot whose file is complete and durable.
     pub(crate) fn reset_to(&mut self, meta: &SnapshotMeta) {
         // Committed entries are included in the snapshot. Everything else is no longer claimed to be durable.
         let promised = self.log.durable().min(self.committed);
@@ -345,11 +346,11 @@ impl Core {
         self.committed = self.committed.max(index);
     }
 
-    // --- the end of a turn --------------------------------------------------------------------
+    // --- end of a step batch ------------------------------------------------------------------
 
-    /// Gives out entries to be applied: those that are committed and durable on this node, up to the limit. More follow
-    /// when the owner has confirmed some.
-    pub(crate) fn hand_out_applies(&mut self) {
+    /// Emits entries to apply: those that are committed and locally durable, up to the limit. More follow once the
+    /// driver confirms progress.
+    pub(crate) fn emit_committed_entries(&mut self) {
         if self.is_installing() || self.apply_load.is_some() {
             return;
         }
@@ -360,18 +361,18 @@ impl Core {
         };
         let end = self.committed.min(durable);
         while self.applying < end {
-            let Some(room) = self.apply_room() else { return };
+            let Some(room) = self.apply_budget() else { return };
             let next = self.applying.next();
             match self.log.cached_from(next, end.next(), room) {
                 Some(entries) => self.apply(entries),
                 None if self.now < self.apply_paused_until => return,
                 None => {
                     let stop = self.log.first_cached().min(end.next());
-                    let what = LoadWhat::Entries {
+                    let what = LoadTarget::Entries {
                         range: next..stop,
                         bytes_max: room,
                     };
-                    self.apply_load = Some(self.load(LoadFor::Apply, what));
+                    self.apply_load = Some(self.load(LoadPurpose::Apply, what));
                     return;
                 }
             }
@@ -386,7 +387,7 @@ impl Core {
         self.apply_load = None;
         match loaded {
             Loaded::Entries(entries)
-                if !self.is_installing() && are_ours(self, self.applying.next(), &entries) =>
+                if !self.is_installing() && entries_match_log(self, self.applying.next(), &entries) =>
             {
                 self.apply(entries);
             }
@@ -396,8 +397,8 @@ impl Core {
         }
     }
 
-    /// Size of the entries that may still be given out to be applied; `None` if the limit is reached.
-    fn apply_room(&self) -> Option<usize> {
+    /// Remaining budget for entries to apply, in bytes; `None` if the limit is reached.
+    fn apply_budget(&self) -> Option<usize> {
         let room = self
             .config
             .unapplied_bytes_max
@@ -423,7 +424,7 @@ impl Core {
         }
     }
 
-    /// The owner has applied everything up to `index`.
+    /// Records that the driver has applied all entries up to `index`.
     pub(crate) fn on_applied(&mut self, index: Index) {
         assert!(
             index <= self.applying,
@@ -436,10 +437,10 @@ impl Core {
         }
     }
 
-    /// Completes this turn's write if there is anything to write or any message to send after it.
-    pub(crate) fn seal_draft(&mut self) {
+    /// Finalizes the current write, if there is anything to write or any message to send after it.
+    pub(crate) fn finalize_write(&mut self) {
         let promise = (self.term, self.vote);
-        let is_promised = self.writes.is_promised(promise.0, promise.1);
+        let is_promised = self.writes.is_vote_submitted(promise.0, promise.1);
         let is_log_touched = !self.draft.entries.is_empty()
             || self.draft.truncate_from.is_some()
             || self.draft.reset_to.is_some()
@@ -471,8 +472,9 @@ impl Core {
 
     // --- compaction ---------------------------------------------------------------------------
 
-    /// Removes entries up to `limit`, except for those kept for members that may still need them. While the log is short and
-    /// the volume has room, it keeps its first entry, so that a new member or a damaged state can be restored from the log alone.
+    /// Removes entries up to `limit`, except those retained for members that may still need them. While the log is
+    /// short and the volume has free space, the log keeps its first entry, so that a new member or a corrupt state can
+    /// be restored from the log alone.
     ///
     /// If the checksum of the last removed entry is not in memory, it is read from disk first, since the next entry's
     /// checksum depends on it.
@@ -484,9 +486,9 @@ impl Core {
         let retained = self.config.retained_bytes_max;
         let cut = if self.log.base().id.index > Index(0) || self.space != Space::Ample {
             let needed_by_none = limit.min(self.everywhere);
-            self.log.cut_before(limit, retained).max(needed_by_none)
+            self.log.compaction_index(limit, retained).max(needed_by_none)
         } else {
-            self.log.cut_before(limit, retained + retained / 4)
+            self.log.compaction_index(limit, retained + retained / 4)
         };
         if cut <= self.log.base().id.index {
             return;
@@ -494,19 +496,19 @@ impl Core {
         let term = self.log.term(cut).expect("the compaction index is in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
-            Some(checksum) => self.cut_at(LogBase { id, checksum }),
+            Some(checksum) => self.compact_log_to(LogBase { id, checksum }),
             None => {
-                let what = LoadWhat::Entries {
+                let what = LoadTarget::Entries {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.cutting = Some((self.load(LoadFor::Cut, what), id));
+                self.cutting = Some((self.load(LoadPurpose::Cut, what), id));
             }
         }
     }
 
     /// Handles the last entry to be removed by a compaction.
-    pub(crate) fn on_cut_loaded(&mut self, id: LoadId, loaded: &Loaded) {
+    pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &Loaded) {
         let Some((_, cut)) = self.cutting.take_if(|cutting| cutting.0 == id) else {
             return;
         };
@@ -514,7 +516,7 @@ impl Core {
         let Some(entry) = entries.first() else { return };
         let is_due = cut.index > self.log.base().id.index && !self.is_installing();
         if is_due && entry.id == cut && self.log.holds(cut) && entry.is_intact() {
-            self.cut_at(LogBase {
+            self.compact_log_to(LogBase {
                 id: cut,
                 checksum: entry.checksum,
             });
@@ -522,7 +524,7 @@ impl Core {
     }
 
     /// Removes all entries up to `base`.
-    pub(crate) fn cut_at(&mut self, base: LogBase) {
+    pub(crate) fn compact_log_to(&mut self, base: LogBase) {
         assert!(
             base.id.index <= self.applied,
             "compaction at {} is beyond the applied index {}",
@@ -540,8 +542,8 @@ impl Core {
 
     // --- memory -------------------------------------------------------------------------------
 
-    /// Removes durable entries from memory: those beyond the limit, and all of them if there are no other members to
-    /// send them to. Entries that still have to be applied stay in memory within the limit.
+    /// Evicts durable entries from the cache: those beyond the limit, or all of them if there are no other members to
+    /// send them to. Unapplied entries stay cached within the limit.
     pub(crate) fn evict(&mut self) {
         if self.configuration().members.len() <= 1 {
             self.log.forget(self.applying);

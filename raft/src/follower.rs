@@ -1,7 +1,7 @@
-//! Following a leader: appends, heartbeats, votes, and requests to the leader.
+//! Follower logic: appends, heartbeats, votes, and requests to the leader.
 
 use crate::bugs::Bug;
-use crate::core::{Core, PLAUSIBLE_MAX};
+use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::membership::Configuration;
@@ -18,7 +18,7 @@ use crate::types::{Index, NodeId, Space};
 pub(crate) struct Follower {
     /// The leader of the term, if it is known.
     pub(crate) leader: Option<NodeId>,
-    /// Election timer. Reset by messages of the leader and by granting a vote.
+    /// Election timer. Reset by messages from the leader and by granting a vote.
     pub(crate) timer: Timer,
 }
 
@@ -26,18 +26,18 @@ impl Follower {
     pub(crate) fn new(core: &mut Core, leader: Option<NodeId>) -> Follower {
         Follower {
             leader,
-            timer: Timer::new(core.draw_timeout()),
+            timer: Timer::new(core.random_election_timeout()),
         }
     }
 
-    /// Called when a message of the leader has arrived.
-    pub(crate) fn hear(&mut self, leader: NodeId) {
+    /// Records that a message from the leader has arrived.
+    pub(crate) fn on_leader_contact(&mut self, leader: NodeId) {
         self.leader = Some(leader);
         self.timer.elapsed = 0;
     }
 
-    /// Returns whether a leader was heard from within the shortest election timeout. Until that has passed, this node
-    /// votes for no other candidate. So a node that cannot reach the leader does not depose it (thesis §4.2.3).
+    /// Returns whether a leader was heard from within the minimum election timeout. During that time this node votes
+    /// for no other candidate, so a node that cannot reach the leader does not disrupt it (thesis §4.2.3).
     pub(crate) fn has_live_leader(&self, election_ticks: u32) -> bool {
         self.leader.is_some() && self.timer.elapsed < election_ticks
     }
@@ -46,11 +46,11 @@ impl Follower {
 impl Core {
     // --- votes --------------------------------------------------------------------------------
 
-    /// Returns whether this node would grant the vote. It never does while it is suspect, because its log may lack
-    /// entries that were committed with its help. It never does before it knows any membership; otherwise two nodes
-    /// that have lost their data could elect each other. A learner may vote, because the candidate's log may already
-    /// contain the entry that makes it a voter (R6).
-    fn may_grant(&self, request: &VoteRequest) -> bool {
+    /// Returns whether this node would grant the vote. A suspect node never does, because its log may be missing
+    /// entries that it helped to commit. Neither does a node that knows no membership yet; otherwise two nodes that
+    /// have lost their data could elect each other. A learner may vote, because the candidate's log may already contain
+    /// the entry that promotes it (R6).
+    fn may_grant_vote(&self, request: &VoteRequest) -> bool {
         let is_barred = self.has_bug(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
             && !self.configuration().members.is_empty()
@@ -59,9 +59,8 @@ impl Core {
     }
 
     pub(crate) fn on_pre_vote(&mut self, from: NodeId, request: VoteRequest, has_live_leader: bool) {
-        let granted = request.term > self.term && !has_live_leader && self.may_grant(&request);
-        // A pre-vote makes no promise, so the answer need not wait for the disk. A refusal tells the candidate this
-        // node's term.
+        let granted = request.term > self.term && !has_live_leader && self.may_grant_vote(&request);
+        // A pre-vote is not binding, so the reply need not wait for the disk. A rejection carries this node's term.
         self.send(
             from,
             Body::PreVoteReply(VoteReply {
@@ -77,7 +76,7 @@ impl Core {
             Some(vote) => vote == from,
             None => leader.is_none(),
         };
-        let granted = is_free && self.may_grant(&request);
+        let granted = is_free && self.may_grant_vote(&request);
         if granted {
             self.vote = Some(from);
         }
@@ -97,29 +96,29 @@ impl Core {
 
     /// Handles an append of the current leader, which may be empty (paper §5.3).
     pub(crate) fn on_append(&mut self, from: NodeId, append: Append) {
-        let Some(configurations) = checked(&append, self) else {
+        let Some(configurations) = validate_append(&append, self) else {
             return;
         };
         let end = Index(append.previous.index.0 + append.entries.len() as u64);
         let (base, is_empty) = (self.log.base().id.index, append.entries.is_empty());
-        if self.notes_conflict(from, &append) {
+        if self.detect_conflict(from, &append) {
             return;
         }
         if append.previous.index >= base && !self.log.holds(append.previous) {
-            let hint = self.log.agreeable(append.previous);
+            let hint = self.log.last_possible_match(append.previous);
             let asked = append.previous.index;
             self.reply(from, Body::AppendReply(AppendReply::Rejected { asked, hint }));
             return;
         }
         // Entries up to the base are committed, so the leader's log contains the same ones.
-        let skipped = self.matching(&append.entries, base);
+        let skipped = self.count_existing_entries(&append.entries, base);
         let fresh = &append.entries[skipped..];
         if let Some(first) = fresh.first() {
-            if !self.takes(&append.entries) {
+            if !self.has_space_for_entries(&append.entries) {
                 self.reply(from, Body::AppendReply(AppendReply::NoSpace));
                 return;
             }
-            if !self.chains(first) {
+            if !self.continues_checksum_chain(first) {
                 // A correct leader does not send this.
                 return;
             }
@@ -150,18 +149,18 @@ impl Core {
         let is_notice = is_empty && commit > self.committed && self.acknowledged == (self.term, end);
         self.commit_to(self.committed.max(commit));
         if end >= base {
-            self.settle_conflict(end);
+            self.clear_conflict_up_to(end);
         }
-        // An append that only raises the commit index needs no second acknowledgement of the same entries. If the first
-        // one was lost, the leader asks again after its next heartbeat, and that append is answered.
+        // An append that only advances the commit index needs no second acknowledgement of the same entries. If the
+        // first one was lost, the leader retries after its next heartbeat, and that append gets a reply.
         if !is_notice {
             self.acknowledge(from, end.max(base));
         }
     }
 
-    /// Number of leading entries that are already in the log. For an old or repeated append these are all entries; it
-    /// must change nothing, and in particular not truncate the log (R12).
-    fn matching(&self, entries: &[Entry], base: Index) -> usize {
+    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of them; such
+    /// an append must change nothing, and in particular must not truncate the log (R12).
+    fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.holds(entry.id);
         entries
             .iter()
@@ -171,7 +170,7 @@ impl Core {
 
     /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not lower than
     /// that of the entry before. The append does not contain that term if it begins before the base.
-    fn chains(&self, first: &Entry) -> bool {
+    fn continues_checksum_chain(&self, first: &Entry) -> bool {
         let before = first.index().prev();
         let is_linked = self
             .log
@@ -181,9 +180,9 @@ impl Core {
     }
 
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
-    /// essential. So a follower with little space accepts all small entries, which includes deletions, trims and
+    /// essential, so a follower that is low on space accepts all small entries, which include deletions, trims and
     /// memberships; the disk reserve covers other small entries. At the critical level it accepts none.
-    fn takes(&self, entries: &[Entry]) -> bool {
+    fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
             Space::Ample => true,
             Space::Low => {
@@ -194,25 +193,25 @@ impl Core {
         }
     }
 
-    /// Acknowledges that the log equals the leader's up to `matched`. Sent after the entries are durable (R2).
+    /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable (R2).
     fn acknowledge(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
         if matched <= self.log.durable() || self.has_bug(Bug::R2) {
             self.reply(to, reply);
         } else {
-            self.send_durably(to, reply);
+            self.send_after_persist(to, reply);
         }
     }
 
     pub(crate) fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat) {
-        if heartbeat.held.is_some_and(|held| self.lacks(held)) {
+        if heartbeat.held.is_some_and(|held| self.has_lost_entry(held)) {
             self.raise_suspicion();
         }
         self.everywhere = heartbeat.everywhere;
-        // The leader has limited the commit index to what it knows to be in this log. A suspect node may lack these
-        // entries, or have others from an older copy of its folder. It gets the commit index from appends instead,
-        // which identify the preceding entry.
+        // The leader has capped the commit index at what it knows to be in this log. A suspect node may be missing
+        // these entries, or have different ones from an older copy of its data directory. It gets the commit index from
+        // appends instead, which identify the preceding entry.
         if self.suspicion.is_none() {
             self.commit_to(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }
@@ -226,7 +225,7 @@ impl Core {
         );
     }
 
-    /// Answers a leader with an older term with the current one. Otherwise it would continue to lead, while this node
+    /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while this node
     /// could neither follow it nor be elected, because of pre-vote and check-quorum (R7).
     pub(crate) fn on_outdated_leader(&mut self, from: NodeId) {
         if self.has_bug(Bug::R7) {
@@ -236,10 +235,10 @@ impl Core {
         self.reply(from, Body::HeartbeatReply(HeartbeatReply { round: 0, durable }));
     }
 
-    // --- what travels to the leader -----------------------------------------------------------
+    // --- requests to the leader ---------------------------------------------------------------
 
-    /// Sends this turn's proposals and read requests to the leader, if it is known.
-    pub(crate) fn ask_leader(&mut self, leader: Option<NodeId>) {
+    /// Forwards the collected proposals and read requests to the leader, if it is known.
+    pub(crate) fn flush_requests_to_leader(&mut self, leader: Option<NodeId>) {
         let proposals = std::mem::take(&mut self.forwards);
         let Some(leader) = leader else {
             for proposal in proposals {
@@ -273,8 +272,8 @@ impl Core {
         }
     }
 
-    /// Refuses proposals that were sent to the wrong node. This is definite: they are in no log.
-    pub(crate) fn refuse_forward(&mut self, to: NodeId, proposals: &[Proposal], refusal: Refusal) {
+    /// Rejects proposals that were forwarded to the wrong node. The rejection is definitive: they are in no log.
+    pub(crate) fn reject_forwarded(&mut self, to: NodeId, proposals: &[Proposal], refusal: Refusal) {
         let result = Err(refusal);
         let refused = proposals
             .iter()
@@ -286,12 +285,12 @@ impl Core {
         self.send(to, Body::ForwardReply(refused));
     }
 
-    /// Handles the leader's answer for readers of this node.
+    /// Handles the leader's reply to local read index requests.
     pub(crate) fn on_read_index_reply(&mut self, reply: ReadIndexReply) {
         if reply.asker != self.identity.boot {
             return;
         }
-        // That node was no longer the leader. The readers keep waiting, and the next leader is asked.
+        // That node was no longer the leader. The reads stay pending and are sent to the next leader.
         if matches!(reply.result, Err(Refusal::NoLeader | Refusal::NotLeader(_))) {
             return;
         }
@@ -302,7 +301,7 @@ impl Core {
         }
     }
 
-    /// Repeats requests that may have been lost, and refuses readers that have waited too long.
+    /// Retries read index requests that may have been lost, and rejects reads that have timed out.
     pub(crate) fn tick_reads(&mut self) {
         if self.asked.count() == 0 {
             return;
@@ -318,11 +317,11 @@ impl Core {
     }
 }
 
-/// Checks an append before anything is changed: indices, terms, chain and memberships. Returns its memberships, or
-/// `None` if a correct leader cannot have sent it or if it was damaged on the way.
-fn checked(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
+/// Validates an append before any state changes: indices, terms, checksum chain and memberships. Returns its
+/// memberships, or `None` if a correct leader cannot have sent it or if it was corrupted in transit.
+fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
     let mut before = append.previous;
-    if before.index.0 >= PLAUSIBLE_MAX || before.term > core.term {
+    if before.index.0 >= TERM_AND_INDEX_MAX || before.term > core.term {
         return None;
     }
     let mut checksum = None;
@@ -334,8 +333,8 @@ fn checked(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> 
         if !is_next || !is_chained || entry.term() > core.term || core.is_too_large(&entry.payload) {
             return None;
         }
-        // Entries that are already in the log are only compared by id. After the first new entry all others are new as
-        // well, because it replaces everything at its index and after it.
+        // Entries that are already in the log are only compared by ID. All entries after the first new one are new as
+        // well, because that one replaces everything from its index on.
         is_new |= !core.log.holds(entry.id);
         if is_new {
             if !entry.is_intact() {

@@ -1,4 +1,4 @@
-//! Leading: proposals, acknowledgements, the commit rule, check-quorum and membership changes.
+//! Leader logic: proposals, acknowledgements, the commit rule, check-quorum and membership changes.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::membership::{Change, Configuration};
 use crate::message::{
     AppendReply, Body, Cleared, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
 };
-use crate::progress::{Belief, Mode, Progress};
+use crate::progress::{Mode, Progress, StaleAckBugs};
 use crate::read::{LeaderReads, Reader};
 use crate::transfer::Transfer;
 use crate::types::{Boot, EntryId, Index, NodeId, ProposalId, ReadId, Space};
@@ -34,12 +34,12 @@ pub(crate) struct Leader {
     pub(crate) transfer: Option<Transfer>,
     /// Sizes of the entries appended by this leader but not committed.
     uncommitted: Sizes,
-    /// Set when the leader must step down at the end of the turn, because no quorum answers or because it was removed.
+    /// Set when the leader must step down at the end of the step batch, because it has lost its quorum or was removed.
     is_over: bool,
 }
 
 impl Leader {
-    /// Begins a term. Appends the no-op (paper §8, R4) and first assumes that every peer has the whole log.
+    /// Starts a term. Appends the no-op (paper §8, R4) and initially assumes that every peer has the complete log.
     pub(crate) fn new(core: &mut Core) -> Leader {
         let mut leader = Leader {
             peers: BTreeMap::new(),
@@ -51,7 +51,7 @@ impl Leader {
             uncommitted: Sizes::default(),
             is_over: false,
         };
-        leader.meet_members(core);
+        leader.update_peers(core);
         leader.noop = leader.append(core, EntryKind::Noop, Bytes::new()).index;
         for id in core.asked.take_all() {
             leader.read(core, Reader { asker: None, id });
@@ -59,7 +59,7 @@ impl Leader {
         leader
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn must_step_down(&self) -> bool {
         self.is_over
     }
 
@@ -72,7 +72,7 @@ impl Leader {
     }
 
     /// Updates `peers` to the members of the current membership.
-    fn meet_members(&mut self, core: &mut Core) {
+    fn update_peers(&mut self, core: &mut Core) {
         let last = core.log.last().index;
         let members = &core.memberships.current().members;
         self.peers.retain(|id, _| members.contains_key(id));
@@ -86,7 +86,7 @@ impl Leader {
 
     fn append(&mut self, core: &mut Core, kind: EntryKind, payload: Bytes) -> EntryId {
         let size = payload.len() + Entry::OVERHEAD_BYTES;
-        let id = core.append_own(kind, payload);
+        let id = core.append_as_leader(kind, payload);
         self.uncommitted.push(id.index, size);
         id
     }
@@ -104,15 +104,15 @@ impl Leader {
         self.check_quorum(core);
     }
 
-    /// Refuses readers that could not be included in a round in time. They can safely ask again.
+    /// Rejects reads that timed out waiting for a heartbeat round. They are safe to retry.
     fn tick_reads(&mut self, core: &mut Core) {
         let late = self
             .reads
             .take_expired(core.now, 2 * u64::from(core.config.election_ticks));
-        answer_readers(core, late, Err(Refusal::TermNotCommitted));
+        respond_to_reads(core, late, Err(Refusal::TermNotCommitted));
     }
 
-    /// Steps down if no quorum has answered within an election timeout. Another node may already be the leader, and
+    /// Steps down if no quorum has responded within an election timeout. Another node may already be the leader, and
     /// clients should not wait for this one (thesis §6.2).
     fn check_quorum(&mut self, core: &Core) {
         let is_heard = |id: NodeId| {
@@ -126,16 +126,16 @@ impl Leader {
         }
     }
 
-    /// Sends a heartbeat. It prevents elections, announces the commit index, and confirms leadership for readers.
+    /// Sends a heartbeat. It prevents elections, announces the commit index, and confirms leadership for pending reads.
     fn heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
-        let everywhere = self.everywhere(core);
+        let everywhere = self.min_match_index(core);
         for (id, peer) in &self.peers {
             let heartbeat = Heartbeat {
                 commit: core.committed.min(peer.matched),
                 round: self.round,
-                held: core.held_by(*id, peer.promised.max(peer.matched)),
+                held: core.last_acknowledged_by(*id, peer.promised.max(peer.matched)),
                 everywhere,
             };
             core.send(*id, Body::Heartbeat(heartbeat));
@@ -143,17 +143,17 @@ impl Leader {
     }
 
     /// The index up to which every member has acknowledged the log.
-    pub(crate) fn everywhere(&self, core: &Core) -> Index {
+    pub(crate) fn min_match_index(&self, core: &Core) -> Index {
         let matched = self.peers.values().map(|peer| peer.matched);
         matched.min().unwrap_or(core.log.last().index)
     }
 
     // --- proposals ----------------------------------------------------------------------------
 
-    /// Appends the proposals that can be accepted. Refusals are sent to `from`, or reported to local clients.
+    /// Appends the proposals that can be accepted. Rejections are sent to `from`, or reported to local clients.
     pub(crate) fn propose(&mut self, core: &mut Core, proposals: Vec<Proposal>, from: Option<NodeId>) {
-        let ample = self.space_refusal(core, false);
-        let scarce = self.space_refusal(core, true);
+        let ample = self.space_rejection(core, false);
+        let scarce = self.space_rejection(core, true);
         let mut refused = Vec::new();
         for proposal in proposals {
             let space = if proposal.essential { scarce } else { ample };
@@ -190,15 +190,14 @@ impl Leader {
             return space;
         }
         let bytes = self.uncommitted.bytes() + proposal.payload.len() + Entry::OVERHEAD_BYTES;
-        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest ones might have to wait for
-        // ever.
+        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest ones could starve.
         let is_over = bytes > core.config.uncommitted_bytes_max && !self.uncommitted.is_empty();
         is_over.then_some(Refusal::Overloaded)
     }
 
-    /// Returns the reason if there is not enough disk space for another entry, on this node or on too many members. In
-    /// the latter case the entry could not be committed, so it is refused before it is appended.
-    fn space_refusal(&self, core: &Core, essential: bool) -> Option<Refusal> {
+    /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
+    /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
+    fn space_rejection(&self, core: &Core, essential: bool) -> Option<Refusal> {
         let takes = |space: Space| match space {
             Space::Ample => true,
             Space::Low => essential,
@@ -229,7 +228,7 @@ impl Leader {
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
         };
-        if let Some(refusal) = self.change_refusal(core) {
+        if let Some(refusal) = self.change_rejection(core) {
             return Err(refusal);
         }
         Ok(self.adopt(core, next))
@@ -238,7 +237,7 @@ impl Leader {
     /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new leader,
     /// which does not know the commit index yet, could start a change that overlaps with one of its predecessor (R4,
     /// R5; Ongaro's note of 2015).
-    fn change_refusal(&self, core: &Core) -> Option<Refusal> {
+    fn change_rejection(&self, core: &Core) -> Option<Refusal> {
         if !self.is_noop_committed(core) && !core.has_bug(Bug::R4) {
             return Some(Refusal::TermNotCommitted);
         }
@@ -249,18 +248,18 @@ impl Leader {
         if is_pending && !core.has_bug(Bug::R5) {
             return Some(Refusal::ChangeInProgress);
         }
-        self.space_refusal(core, true)
+        self.space_rejection(core, true)
     }
 
-    /// Appends a configuration, which is in force at once.
+    /// Appends a configuration, which takes effect immediately.
     fn adopt(&mut self, core: &mut Core, next: Configuration) -> EntryId {
         let id = self.append(core, EntryKind::Configuration, next.encode());
         core.adopt(id.index, next);
-        self.meet_members(core);
+        self.update_peers(core);
         id
     }
 
-    /// Makes changes that need no request: ends a joint configuration, and promotes a learner that has caught up.
+    /// Performs automatic membership changes: leaves a joint configuration, and promotes a learner that has caught up.
     fn advance_membership(&mut self, core: &mut Core) {
         if !self.is_noop_committed(core) || core.memberships.index() > core.committed {
             return;
@@ -269,12 +268,12 @@ impl Leader {
             return;
         }
         if core.configuration().is_joint() {
-            let next = core.configuration().left();
+            let next = core.configuration().leave_joint();
             self.adopt(core, next);
             self.maybe_commit(core);
             return;
         }
-        if self.change_refusal(core).is_some() {
+        if self.change_rejection(core).is_some() {
             return;
         }
         let is_ready = |id: &NodeId| {
@@ -298,8 +297,8 @@ impl Leader {
 
     // --- acknowledgements ---------------------------------------------------------------------
 
-    /// Updates what is known about a member from the sender data of any message. Only replies prove that the member has
-    /// received this leader's messages.
+    /// Updates a member's progress from the sender data of any message. Only replies prove that the member has received
+    /// this leader's messages.
     pub(crate) fn observe(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
         let target = self.is_noop_committed(core).then_some(core.log.last().index);
         let Some(peer) = self.peers.get_mut(&sender.id) else {
@@ -308,7 +307,7 @@ impl Leader {
         if sender.boot < peer.boot {
             return;
         }
-        let belief = Belief {
+        let belief = StaleAckBugs {
             in_restarts: core.has_bug(Bug::R44) || core.has_bug(Bug::R53),
             in_suspects: core.has_bug(Bug::R44),
         };
@@ -330,12 +329,12 @@ impl Leader {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
-                // The next heartbeat asks again, or in snapshot mode the next query. An earlier retry is useless,
+                // The next heartbeat retries, or in snapshot mode the next progress query. An earlier retry is useless,
                 // because free space does not change that fast.
                 if matches!(peer.mode, Mode::Snapshot(_)) {
                     return;
                 }
-                peer.start_over();
+                peer.restart_replication();
                 peer.mode = Mode::Probe {
                     is_waiting: true,
                     is_retry: true,
@@ -368,13 +367,13 @@ impl Leader {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.catch_up(last, core.now, core.config.election_ticks);
         }
-        self.maybe_clear(core, id);
+        self.maybe_clear_suspicion(core, id);
         self.maybe_commit(core);
     }
 
-    /// Tells a suspect peer that its suspicion is cleared, after its log again contains everything that it can have
-    /// acknowledged. Repeated until its messages confirm it.
-    fn maybe_clear(&mut self, core: &mut Core, id: NodeId) {
+    /// Notifies a suspect peer that it is no longer suspect, once its log again contains everything it could have
+    /// acknowledged. Repeated until the peer's messages confirm it.
+    fn maybe_clear_suspicion(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
         let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
@@ -405,7 +404,7 @@ impl Leader {
                 self.peers.get(&id).map_or(Index(0), Progress::counted)
             }
         };
-        let Some(agreed) = core.configuration().agreed(matched) else {
+        let Some(agreed) = core.configuration().quorum_value(matched) else {
             return;
         };
         if agreed <= core.committed {
@@ -421,8 +420,8 @@ impl Leader {
             self.on_noop_committed(core);
         }
         if core.memberships.index() <= core.committed && !core.is_voter() {
-            // The leader itself was removed, and this change is committed (thesis §4.2.2). The others are told in this
-            // turn's messages.
+            // The leader's own removal is committed (thesis §4.2.2). The messages of this step batch notify the other
+            // members.
             self.is_over = true;
         }
     }
@@ -449,7 +448,7 @@ impl Leader {
         }
         peer.echoed = peer.echoed.max(reply.round);
         if !core.has_bug(Bug::R14) {
-            self.wake(core, from, reply);
+            self.resume_replication(core, from, reply);
         }
         // On an idle cluster no acknowledgements arrive, so a learner's catch-up round may also end with a heartbeat
         // reply.
@@ -458,14 +457,15 @@ impl Leader {
         self.retry_transfer(from);
     }
 
-    /// Adds a reader. It waits until the no-op is committed (thesis §6.4) and a quorum has answered a later heartbeat.
+    /// Queues a read. It waits until the no-op is committed (thesis §6.4) and a quorum has acknowledged a later
+    /// heartbeat.
     pub(crate) fn read(&mut self, core: &mut Core, reader: Reader) {
         if let Err(refusal) = self.reads.add(reader, core.now, core.config.readers_max) {
-            answer_readers(core, vec![reader], Err(refusal));
+            respond_to_reads(core, vec![reader], Err(refusal));
         }
     }
 
-    /// Handles a follower's request for its readers.
+    /// Handles a read index request from a follower.
     pub(crate) fn on_read_index(&mut self, core: &mut Core, from: NodeId, boot: Boot, ids: Vec<ReadId>) {
         let mut refused = Vec::new();
         for id in ids {
@@ -477,7 +477,7 @@ impl Leader {
                 refused.push(reader);
             }
         }
-        answer_readers(core, refused, Err(Refusal::Overloaded));
+        respond_to_reads(core, refused, Err(Refusal::Overloaded));
     }
 
     fn start_reads(&mut self, core: &mut Core) {
@@ -506,23 +506,23 @@ impl Leader {
             if id == core.id() {
                 self.round
             } else {
-                self.peers.get(&id).map_or(0, Progress::counted_echo)
+                self.peers.get(&id).map_or(0, Progress::counted_heartbeat_round)
             }
         };
-        if let Some(agreed) = core.configuration().agreed(echoed) {
+        if let Some(agreed) = core.configuration().quorum_value(echoed) {
             self.serve(core, agreed);
         }
     }
 
     fn serve(&mut self, core: &mut Core, echoed: u64) {
         for (index, readers) in self.reads.take_served(echoed) {
-            answer_readers(core, readers, Ok(index));
+            respond_to_reads(core, readers, Ok(index));
         }
     }
 
-    // --- the end of a turn, and of a leadership -----------------------------------------------
+    // --- end of a step batch, and stepping down -----------------------------------------------
 
-    /// Does everything that follows from the inputs of a turn, once for all of them.
+    /// Performs the follow-up work for all inputs of a step batch, once per batch.
     pub(crate) fn finish(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);
@@ -530,15 +530,15 @@ impl Leader {
         self.replicate(core);
     }
 
-    /// Steps down. Readers of other nodes are refused; the readers of this node wait for the next leader.
-    pub(crate) fn resign(mut self, core: &mut Core, leader: Option<NodeId>) {
+    /// Steps down. Forwarded reads are rejected; local reads wait for the next leader.
+    pub(crate) fn step_down(mut self, core: &mut Core, leader: Option<NodeId>) {
         let refusal = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
         let (own, others) = self
             .reads
             .take_all()
             .into_iter()
             .partition(|reader| reader.asker.is_none());
-        answer_readers(core, others, Err(refusal));
+        respond_to_reads(core, others, Err(refusal));
         let own: Vec<Reader> = own;
         for reader in own {
             core.asked.add(reader.id, core.now);
@@ -546,8 +546,8 @@ impl Leader {
     }
 }
 
-/// Answers readers: those of this node directly, all others with one message per node and boot.
-fn answer_readers(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
+/// Responds to reads: local ones directly, forwarded ones with one message per node and boot.
+fn respond_to_reads(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {
         match reader.asker {

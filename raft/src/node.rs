@@ -8,7 +8,7 @@ use rand_chacha::rand_core::SeedableRng;
 use crate::bugs::Bug;
 use crate::candidate::Candidate;
 use crate::config::Config;
-use crate::core::{Core, LoadFor, PLAUSIBLE_MAX};
+use crate::core::{Core, LoadPurpose, TERM_AND_INDEX_MAX};
 use crate::effects::{Effects, Persist, RoleChange, RoleKind};
 use crate::error::{ConfigError, Refusal};
 use crate::follower::Follower;
@@ -20,14 +20,14 @@ use crate::membership::{Change, Configuration, Memberships};
 use crate::message::{Body, Cleared, Message, Proposal, ReadIndexReply, VoteReply};
 use crate::progress::Mode;
 use crate::quorum::Tally;
-use crate::read::{AskedReads, Reader};
+use crate::read::{ForwardedReads, Reader};
 use crate::recovered::{Identity, Recovered};
 use crate::role::{Role, Timer};
 use crate::status::{PeerStatus, Status};
 use crate::types::{Boot, Index, LoadId, NodeId, ProposalId, ReadId, Space, Term, Token};
 use crate::writes::Writes;
 
-/// One node of a raft group. See the crate documentation for the contract with its owner.
+/// One node of a Raft group. See the crate documentation for the contract with its driver.
 #[derive(Debug)]
 pub struct Raft {
     pub(crate) core: Core,
@@ -43,7 +43,7 @@ impl Raft {
     /// Two settings contradict each other.
     ///
     /// # Panics
-    /// If `recovered` is inconsistent. `storage` checks it before, so that would be a bug.
+    /// If `recovered` is inconsistent. `storage` validates it first, so that would be a bug.
     pub fn new(
         config: Config,
         identity: Identity,
@@ -100,7 +100,7 @@ impl Raft {
             loads: BTreeMap::new(),
             next_load: LoadId(1),
             forwards: Vec::new(),
-            asked: AskedReads::default(),
+            asked: ForwardedReads::default(),
             out: Effects::default(),
             draft: Persist::default(),
             is_dirty: true,
@@ -117,11 +117,11 @@ impl Raft {
         let mut raft = Raft { core, role, reported };
         raft.seed_bugs(base);
         raft.role = Role::Follower(Follower::new(&mut raft.core, None));
-        raft.reported = raft.role_now();
+        raft.reported = raft.current_role();
         Ok(raft)
     }
 
-    /// Removes safeguards of the start if a test asks for it.
+    /// Disables startup safeguards if a test has enabled the corresponding bug.
     fn seed_bugs(&mut self, base: Index) {
         if self.core.has_bug(Bug::R16) {
             self.core.applying = base;
@@ -147,16 +147,16 @@ impl Raft {
             Input::Applied(index) => self.core.on_applied(index),
             Input::Compact(index) => self.on_compact(index),
             Input::Loaded { id, result } => self.on_loaded(id, result),
-            Input::SnapshotMade(meta) => self.core.on_snapshot_made(meta),
+            Input::SnapshotMade(meta) => self.core.on_snapshot_created(meta),
             Input::Installed(meta) => self.on_installed(&meta),
-            Input::SnapshotRefused(meta) => self.core.on_snapshot_refused(&meta),
+            Input::SnapshotRefused(meta) => self.core.on_snapshot_rejected(&meta),
             Input::Unreachable(id) => self.on_unreachable(id),
             Input::Space(space) => self.on_space(space),
             Input::KeepMax(bytes) => self.core.keep_bytes_max = bytes,
         }
     }
 
-    /// True if [`Raft::take_effects`] may return effects, so after every step until the next call of it.
+    /// True if [`Raft::take_effects`] may return effects, that is, from any step until the effects are taken.
     pub fn has_effects(&self) -> bool {
         self.core.is_dirty
     }
@@ -170,8 +170,8 @@ impl Raft {
         std::mem::take(&mut self.core.out)
     }
 
-    /// True while this node leads other members and has appended entries that are not committed yet. Until it is
-    /// false the driver may hold back further proposals, so that they share one write and one message.
+    /// True while this node leads other members and has uncommitted entries. During that time the driver may delay
+    /// additional proposals, so that they share one write and one message.
     pub fn is_committing(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => !leader.peers.is_empty() && leader.uncommitted_bytes() > 0,
@@ -179,8 +179,8 @@ impl Raft {
         }
     }
 
-    /// The membership that was in force at `index`, which must not lie before the base of the log. A snapshot that
-    /// ends at `index` must contain this membership.
+    /// The membership that was in effect at `index`, which must not be before the base of the log. A snapshot that ends
+    /// at `index` must contain this membership.
     pub fn configuration_at(&self, index: Index) -> Option<&Configuration> {
         self.core.memberships.at(index)
     }
@@ -188,7 +188,7 @@ impl Raft {
     /// Current status of the node.
     pub fn status(&self) -> Status {
         let core = &self.core;
-        let now = self.role_now();
+        let now = self.current_role();
         let mut status = Status {
             term: core.term,
             role: now.role,
@@ -229,8 +229,8 @@ impl Raft {
     fn on_tick(&mut self) {
         self.core.now += 1;
         self.core.tick_reads();
-        // A compaction may have been postponed because members still needed the entries. Try it again here, since the
-        // driver's next permission to compact may come much later.
+        // A compaction may have been deferred because members still needed the entries. Retry it here, since the
+        // driver's next compaction request may come much later.
         if self
             .core
             .now
@@ -259,7 +259,7 @@ impl Raft {
 
     fn campaign_if_able(&mut self) {
         if self.core.may_campaign() {
-            self.role = Role::Candidate(Candidate::pre(&mut self.core));
+            self.role = Role::Candidate(Candidate::start_pre_vote(&mut self.core));
             self.count_votes();
         } else if matches!(self.role, Role::Candidate(_)) {
             self.follow(self.core.term, None);
@@ -267,7 +267,7 @@ impl Raft {
     }
 
     fn campaign(&mut self, transfer: bool) {
-        self.role = Role::Candidate(Candidate::real(&mut self.core, transfer));
+        self.role = Role::Candidate(Candidate::start_election(&mut self.core, transfer));
         self.count_votes();
     }
 
@@ -301,7 +301,7 @@ impl Raft {
         }
         let next = Role::Follower(Follower::new(&mut self.core, leader));
         if let Role::Leader(deposed) = std::mem::replace(&mut self.role, next) {
-            deposed.resign(&mut self.core, leader);
+            deposed.step_down(&mut self.core, leader);
         }
     }
 
@@ -329,16 +329,16 @@ impl Raft {
         if self.is_ignored(&message) {
             return;
         }
-        self.note_sender(&message);
-        if self.passes_term(&message) {
+        self.record_sender(&message);
+        if self.apply_term_rules(&message) {
             self.dispatch(message);
         }
     }
 
-    /// True for messages that must not have any effect, not even that of their term.
+    /// True for messages that must have no effect at all, not even on the term.
     fn is_ignored(&self, message: &Message) -> bool {
         let sender = &message.sender;
-        if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > PLAUSIBLE_MAX {
+        if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > TERM_AND_INDEX_MAX {
             return true;
         }
         let is_sound = match &message.body {
@@ -351,16 +351,16 @@ impl Raft {
         }
         let is_reply = is_reply(&message.body);
         match self.core.configuration().incarnation_of(sender.id) {
-            // A sender that is no member here may have been added by an entry that this node does not have yet. So
-            // messages of leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
-            None => is_reply || is_client_like(&message.body),
+            // An unknown sender may have been added by an entry that this node does not have yet. So messages from
+            // leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
+            None => is_reply || is_client_request(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.
             //
-            // Messages of leaders and candidates are accepted all the same. A leader was elected by a quorum that
-            // knew its new incarnation, and a candidate is judged by its log. Otherwise a voter that lacks the entry
-            // by which the member was added again would refuse that member for ever. If that member leads, the voter
-            // could never receive the entry.
+            // Messages from leaders and candidates are still accepted. A leader was elected by a quorum that knew its
+            // new incarnation, and a candidate is judged by its log. Otherwise a voter that is missing the entry that
+            // re-added the member would reject that member forever. If that member is the leader, the voter could never
+            // receive the entry.
             Some(incarnation) if incarnation != sender.incarnation => {
                 !is_from_leader(&message.body)
                     && !is_from_candidate(&message.body)
@@ -379,8 +379,8 @@ impl Raft {
         }
     }
 
-    /// Records what every message says about its sender.
-    fn note_sender(&mut self, message: &Message) {
+    /// Records the sender data that every message carries.
+    fn record_sender(&mut self, message: &Message) {
         let sender = &message.sender;
         let known = self.core.configuration().incarnation_of(sender.id);
         if known.is_none() || (known != Some(sender.incarnation) && !self.core.has_bug(Bug::R30)) {
@@ -397,14 +397,14 @@ impl Raft {
         }
     }
 
-    /// Applies the rule of terms (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if the
-    /// message is to be processed further.
-    fn passes_term(&mut self, message: &Message) -> bool {
+    /// Applies the term rules (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
+    /// processing of the message should continue.
+    fn apply_term_rules(&mut self, message: &Message) -> bool {
         let from = message.sender.id;
         if message.term > self.core.term {
             return match &message.body {
                 Body::PreVote(_) => true,
-                // The higher term is ignored, too. Otherwise a node that cannot hear the leader would depose it.
+                // The higher term is ignored, too. Otherwise a node that cannot reach the leader would disrupt it.
                 Body::Vote(request) if !request.transfer && self.has_live_leader() => false,
                 body => {
                     let leader = is_from_leader(body).then_some(from);
@@ -429,8 +429,8 @@ impl Raft {
                 self.core.reply(from, Body::VoteReply(reply));
                 false
             }
-            // These messages are valid in any term: pre-votes, which leave terms unchanged, and requests of clients
-            // to the leader with their answers.
+            // These messages are valid in any term: pre-votes, which leave terms unchanged, and client requests to the
+            // leader with their replies.
             Body::PreVote(_)
             | Body::PreVoteReply(_)
             | Body::Forward(_)
@@ -449,7 +449,7 @@ impl Raft {
     fn dispatch(&mut self, message: Message) {
         let sender = message.sender;
         let from = sender.id;
-        if is_from_leader(&message.body) && !self.recognise(from) {
+        if is_from_leader(&message.body) && !self.accept_leader(from) {
             return;
         }
         match message.body {
@@ -490,13 +490,13 @@ impl Raft {
 
     /// Handles a message that only the leader of the current term may send. Returns false if `from` cannot be that
     /// leader.
-    fn recognise(&mut self, from: NodeId) -> bool {
+    fn accept_leader(&mut self, from: NodeId) -> bool {
         match &mut self.role {
             // One term cannot have two leaders (paper §5.2), so this node or the sender is faulty.
             Role::Leader(_) => false,
             Role::Follower(follower) if follower.leader.is_some_and(|leader| leader != from) => false,
             Role::Follower(follower) => {
-                follower.hear(from);
+                follower.on_leader_contact(from);
                 true
             }
             Role::Candidate(_) => {
@@ -525,7 +525,7 @@ impl Raft {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.propose(&mut self.core, proposals, Some(from)),
-            _ => self.core.refuse_forward(from, &proposals, not_leader(leader)),
+            _ => self.core.reject_forwarded(from, &proposals, not_leader(leader)),
         }
     }
 
@@ -550,8 +550,8 @@ impl Raft {
         }
     }
 
-    /// The leader has confirmed that this node again has everything that it may have acknowledged. The suspicion ends
-    /// once this is also recorded on this node's disk.
+    /// Handles the leader's confirmation that this node again has everything it may have acknowledged. The node stops
+    /// being suspect once this is persisted locally.
     fn on_cleared(&mut self, from: NodeId, cleared: Cleared) {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
@@ -645,7 +645,7 @@ impl Raft {
     fn on_compact(&mut self, index: Index) {
         let limit = match &mut self.role {
             Role::Leader(leader) => {
-                self.core.everywhere = leader.everywhere(&self.core);
+                self.core.everywhere = leader.min_match_index(&self.core);
                 leader.compaction_limit(&self.core, index)
             }
             _ => index,
@@ -657,12 +657,12 @@ impl Raft {
     fn on_loaded(&mut self, id: LoadId, result: Loaded) {
         match self.core.loads.remove(&id) {
             None => {}
-            Some(LoadFor::Apply) => self.core.on_apply_loaded(id, result),
-            Some(LoadFor::Cut) => self.core.on_cut_loaded(id, &result),
-            Some(LoadFor::Peer(peer)) => {
+            Some(LoadPurpose::Apply) => self.core.on_apply_loaded(id, result),
+            Some(LoadPurpose::Cut) => self.core.on_compaction_entry_loaded(id, &result),
+            Some(LoadPurpose::Peer(peer)) => {
                 self.as_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
             }
-            Some(LoadFor::Chunk(peer)) => {
+            Some(LoadPurpose::Chunk(peer)) => {
                 self.as_leader(|leader, core| leader.on_chunk_loaded(core, peer, id, result));
             }
         }
@@ -673,7 +673,7 @@ impl Raft {
             return;
         }
         if let (Role::Follower(_), Some(leader)) = (&self.role, self.leader()) {
-            self.core.tell_installed(leader, meta);
+            self.core.reply_installed(leader, meta);
         }
     }
 
@@ -685,11 +685,11 @@ impl Raft {
         let is_worse = self.core.space == Space::Ample && space != Space::Ample;
         self.core.space = space;
         if is_worse {
-            self.as_leader(|leader, core| leader.hand_over(core));
+            self.as_leader(|leader, core| leader.transfer_on_low_space(core));
         }
     }
 
-    // --- the end of a turn --------------------------------------------------------------------
+    // --- end of a step batch ------------------------------------------------------------------
 
     /// Completes the effects of all inputs since the last call of [`Raft::take_effects`].
     fn finish(&mut self) {
@@ -701,24 +701,24 @@ impl Raft {
                     role.propose(&mut self.core, forwards, None);
                 }
                 role.finish(&mut self.core);
-                if role.is_over() {
-                    role.part(&mut self.core);
+                if role.must_step_down() {
+                    role.transfer_on_removal(&mut self.core);
                     self.follow(self.core.term, None);
                 }
             }
-            _ => self.core.ask_leader(leader),
+            _ => self.core.flush_requests_to_leader(leader),
         }
-        self.core.hand_out_applies();
+        self.core.emit_committed_entries();
         self.core.evict();
-        self.core.seal_draft();
-        let now = self.role_now();
+        self.core.finalize_write();
+        let now = self.current_role();
         if now != self.reported {
             self.reported = now;
             self.core.out.role = Some(now);
         }
     }
 
-    fn role_now(&self) -> RoleChange {
+    fn current_role(&self) -> RoleChange {
         let role = match &self.role {
             Role::Leader(_) => RoleKind::Leader,
             Role::Candidate(candidate) if candidate.is_pre => RoleKind::PreCandidate,
@@ -748,7 +748,7 @@ fn is_from_candidate(body: &Body) -> bool {
     matches!(body, Body::PreVote(_) | Body::Vote(_))
 }
 
-/// Replies by which the receiver counts votes or copies of entries.
+/// Replies that the receiver counts as votes or as replicas of entries.
 fn is_reply(body: &Body) -> bool {
     matches!(
         body,
@@ -761,6 +761,6 @@ fn is_reply(body: &Body) -> bool {
 }
 
 /// Requests that only members may send to a leader.
-fn is_client_like(body: &Body) -> bool {
+fn is_client_request(body: &Body) -> bool {
     matches!(body, Body::Forward(_) | Body::ReadIndex(_))
 }

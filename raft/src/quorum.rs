@@ -12,9 +12,9 @@ use crate::types::NodeId;
 pub enum Tally {
     /// A quorum has granted its vote.
     Won,
-    /// So many voters have refused that a quorum is impossible.
+    /// So many voters have rejected the candidate that a quorum is impossible.
     Lost,
-    /// Neither yet.
+    /// The election is undecided.
     Open,
 }
 
@@ -29,7 +29,7 @@ fn is_majority(voters: &BTreeSet<NodeId>, yes: &impl Fn(NodeId) -> bool) -> bool
 }
 
 /// The highest value reached by more than half of the voters; `None` for an empty set.
-fn agreed_by<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -> T) -> Option<T> {
+fn majority_value<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -> T) -> Option<T> {
     let needed = majority(voters.len());
     // Quadratic, because there are only a few voters, and sorting would need a buffer.
     voters
@@ -40,21 +40,22 @@ fn agreed_by<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -
 }
 
 impl Configuration {
-    /// Returns whether a quorum agrees: a majority, in a joint configuration of both sets. Always false without voters.
+    /// Returns whether a quorum agrees: a majority of the voters, or of both sets in a joint configuration. Always
+    /// false without voters.
     pub fn has_quorum(&self, yes: impl Fn(NodeId) -> bool) -> bool {
         !self.voters.is_empty() && is_majority(&self.voters, &yes) && is_majority(&self.outgoing, &yes)
     }
 
     /// The highest value reached by a quorum; `None` without voters.
-    pub fn agreed<T: Ord + Copy>(&self, value: impl Fn(NodeId) -> T) -> Option<T> {
-        let incoming = agreed_by(&self.voters, &value)?;
-        match agreed_by(&self.outgoing, &value) {
+    pub fn quorum_value<T: Ord + Copy>(&self, value: impl Fn(NodeId) -> T) -> Option<T> {
+        let incoming = majority_value(&self.voters, &value)?;
+        match majority_value(&self.outgoing, &value) {
             Some(outgoing) => Some(incoming.min(outgoing)),
             None => Some(incoming),
         }
     }
 
-    /// Counts the votes. `None` stands for a voter that has not answered.
+    /// Counts the votes. `None` stands for a voter that has not replied.
     pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
         if self.has_quorum(|id| vote(id) == Some(true)) {
             return Tally::Won;

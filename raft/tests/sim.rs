@@ -1,6 +1,6 @@
-//! Whole clusters of the core in virtual time, from a seed: first everything breaks, then nothing does,
-//! and all must be well again. See `sim/invariants` for what is checked after every step, `sim/plan.rs`
-//! for what a seed decides, `sim/heal.rs` for the second phase.
+//! Deterministic simulation of entire clusters in virtual time. The first phase injects faults; in the second, the
+//! faults stop and the cluster must recover. See `sim/invariants` for the checks after every step, `sim/plan.rs` for
+//! the parameters derived from a seed, and `sim/heal.rs` for the second phase.
 //!
 //! ```text
 //! cargo test -p raft --test sim                                    what CI runs
@@ -11,14 +11,13 @@
 //! cargo test -p raft --test sim --features seeded-bugs seeded      the simulator finds its seeded bugs
 //! ```
 //!
-//! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not
-//! count. A batch in which one of the counted events never happened is void and fails.
+//! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not count. A batch
+//! fails if one of the counted events never occurred.
 
 mod sim {
     pub(crate) mod batch;
     pub(crate) mod bug;
     pub(crate) mod counters;
-    pub(crate) mod dice;
     pub(crate) mod disk;
     mod drive;
     mod faults;
@@ -29,17 +28,18 @@ mod sim {
     mod node;
     mod oracle;
     mod plan;
+    pub(crate) mod rng;
     mod workload;
     pub(crate) mod world;
 }
 
 use sim::batch::{self, Batch, env_number};
-use sim::world::Wish;
+use sim::world::SimOptions;
 
-/// Steps of a seed before it heals.
+/// Number of steps per seed before the healing phase.
 const STEPS: u64 = 5_000;
 
-/// Seeds that are the same in every run of CI, and those that are new.
+/// Number of seeds that are the same in every CI run, and (below) of seeds that differ in each run.
 const FIXED_SEEDS: u64 = 2_000;
 const FRESH_SEEDS: u64 = 600;
 
@@ -53,7 +53,7 @@ fn fixed_seeds() {
         seeds: FIXED_SEEDS,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS),
     };
-    batch::demand("fixed", &batch);
+    batch::assert_batch_passes("fixed", &batch);
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn fresh_seeds() {
         seeds,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS),
     };
-    batch::demand("fresh", &batch);
+    batch::assert_batch_passes("fresh", &batch);
 }
 
 #[test]
@@ -80,28 +80,28 @@ fn one_seed() {
     let outcome = batch::run_seed(
         seed,
         steps,
-        Wish {
+        SimOptions {
             trace,
-            ..Wish::default()
+            ..SimOptions::default()
         },
     );
     if let Err(violation) = outcome.result {
         panic!("seed {seed}: {}: {}", violation.invariant, violation.text);
     }
-    // The same seed is the same run.
-    let again = batch::run_seed(seed, steps, Wish::default());
+    // The same seed must produce the same run.
+    let again = batch::run_seed(seed, steps, SimOptions::default());
     assert_eq!(format!("{:?}", outcome.counters), format!("{:?}", again.counters));
 }
 
-/// Each bug put into the simulated storage, state machine or runtime is found within CI's fixed seeds.
+/// Each bug injected into the simulated storage, state machine or runtime is detected within the fixed seeds of CI.
 #[test]
 fn seeded_bugs_around_the_core_are_found() {
     for bug in sim::bug::SimBug::ALL {
-        batch::demand_found(
+        batch::assert_bug_detected(
             &format!("{bug:?}"),
-            Wish {
+            SimOptions {
                 sim_bug: Some(bug),
-                ..Wish::default()
+                ..SimOptions::default()
             },
             FIXED_SEEDS,
             STEPS,
@@ -109,16 +109,16 @@ fn seeded_bugs_around_the_core_are_found() {
     }
 }
 
-/// The same for the bugs inside the core.
+/// Each bug injected into the core is detected within the fixed seeds of CI.
 #[cfg(feature = "seeded-bugs")]
 #[test]
 fn seeded_bugs_of_the_core_are_found() {
     for bug in raft::Bug::ALL {
-        batch::demand_found(
+        batch::assert_bug_detected(
             &format!("{bug:?}"),
-            Wish {
+            SimOptions {
                 core_bug: Some(bug),
-                ..Wish::default()
+                ..SimOptions::default()
             },
             FIXED_SEEDS,
             STEPS,

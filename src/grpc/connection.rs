@@ -8,33 +8,33 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::message_queue::MessageQueue;
 use super::push::Pushes;
-use crate::service::access::shown::ShownLogins;
+use crate::service::access::connection_credentials::ConnectionCredentials;
 use domain::config::ClientLabels;
-use engine::listener::Line;
+use engine::listener::ConnectionHandle;
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
 
 /// A registered client, that is, one that has sent its setup on the stream of its connection.
 ///
 /// It stays registered as long as the stream is open. Code that keeps a reference for longer must check
-/// [`Client::is_gone`].
+/// [`Client::is_unregistered`].
 #[derive(Debug)]
 pub struct Client {
     /// `<epochMillis>_<remoteIp>_<remotePort>`, known to the client and shown in consoles.
     pub id: Arc<str>,
-    /// Address of the connection's other end.
+    /// Remote address of the connection.
     pub remote: SocketAddr,
     /// Data sent by the client when it registered.
     pub setup: Setup,
-    /// Time of the registration, ms since the epoch.
+    /// Registration time, as Unix time in milliseconds.
     pub registered_ms: i64,
-    pub(super) line: Arc<Line>,
-    /// Time of the last message, as [`Line::age_ms`].
+    pub(super) line: Arc<ConnectionHandle>,
+    /// Time of the last message, as [`ConnectionHandle::age_ms`].
     heard_ms: AtomicU64,
     pub(super) pushes: Pushes,
-    /// The logins that the client has shown. They decide what it may be told of.
-    pub(super) logins: ShownLogins,
-    /// True if something is withheld from the client until it has the rights for it.
+    /// The credentials that the client has presented. They determine which pushes it may receive.
+    pub(super) logins: ConnectionCredentials,
+    /// True if pushes are withheld from the client until it has permission for them.
     pub(super) lacks_rights: AtomicBool,
     /// True once a lagging node has asked the client to move.
     pub(super) is_evacuated: AtomicBool,
@@ -46,8 +46,8 @@ pub struct Client {
 /// Data that a client sends when it registers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Setup {
-    /// The address that the client gives for itself, or the address of the socket if it gives none. Behind NAT, many
-    /// clients share the latter.
+    /// The address that the client reports, or the socket address if it reports none. Behind NAT, many clients share
+    /// the latter.
     pub client_ip: Box<str>,
     /// For example `Nacos-Java-Client:v2.5.1`.
     pub version: Box<str>,
@@ -62,7 +62,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// The value of a label. Upper and lower case are not distinguished in its name.
+    /// The value of a label. The name is case-insensitive.
     pub fn label(&self, name: &str) -> Option<&str> {
         let mut labels = self.labels.iter();
         labels
@@ -71,7 +71,7 @@ impl Setup {
     }
 
     /// Returns whether the client supports this feature.
-    pub fn can(&self, ability: &str) -> bool {
+    pub fn has_ability(&self, ability: &str) -> bool {
         let table = self.abilities.as_ref();
         table
             .and_then(|table| table.get(ability))
@@ -86,7 +86,7 @@ type Extensions = Vec<(TypeId, Arc<dyn Any + Send + Sync>)>;
 impl Client {
     pub(super) fn new(
         id: Arc<str>,
-        line: Arc<Line>,
+        line: Arc<ConnectionHandle>,
         setup: Setup,
         queue: Arc<MessageQueue>,
         metrics: Arc<Grpc>,
@@ -99,7 +99,7 @@ impl Client {
             heard_ms: AtomicU64::new(line.age_ms()),
             line,
             pushes: Pushes::new(queue, metrics),
-            logins: ShownLogins::default(),
+            logins: ConnectionCredentials::default(),
             lacks_rights: AtomicBool::new(false),
             is_evacuated: AtomicBool::new(false),
             is_to_be_reviewed: AtomicBool::new(false),
@@ -107,12 +107,11 @@ impl Client {
         }
     }
 
-    /// The state of type `T` kept for this client, created by `init` if there is none. It is dropped when the client is
-    /// unregistered, so everything that must end with the connection belongs here. `init` must not call this method
-    /// itself.
+    /// The state of type `T` for this client, created by `init` if there is none. It is dropped when the client is
+    /// unregistered, so all state that must end with the connection belongs here. `init` must not call this method.
     ///
-    /// Returns `None` if the client is already unregistered. Nothing may be kept for it then, and the request should be
-    /// answered with [`super::dispatch::Failure::unregistered`].
+    /// Returns `None` if the client is already unregistered. No state may be stored for it then, and the request should
+    /// fail with [`super::dispatch::Failure::unregistered`].
     pub fn extension<T: Any + Send + Sync>(&self, init: impl FnOnce() -> T) -> Option<Arc<T>> {
         let mut extensions = self.extensions();
         let extensions = extensions.as_mut()?;
@@ -135,31 +134,31 @@ impl Client {
     }
 
     /// Returns whether the client is unregistered.
-    pub fn is_gone(&self) -> bool {
+    pub fn is_unregistered(&self) -> bool {
         self.extensions().is_none()
     }
 
     /// Closes the connection. The state kept for the client is dropped soon after.
     pub fn close(&self) {
-        self.line.hang_up();
+        self.line.disconnect();
     }
 
     /// Milliseconds since the last message of the client.
-    pub fn silent_ms(&self) -> u64 {
-        self.line.age_ms().saturating_sub(self.heard_ms())
+    pub fn idle_ms(&self) -> u64 {
+        self.line.age_ms().saturating_sub(self.last_message_ms())
     }
 
-    /// Time of the last message, as [`Line::age_ms`].
-    pub(super) fn heard_ms(&self) -> u64 {
+    /// Time of the last message, as [`ConnectionHandle::age_ms`].
+    pub(super) fn last_message_ms(&self) -> u64 {
         self.heard_ms.load(Ordering::Relaxed)
     }
 
-    pub(super) fn heard(&self) {
+    pub(super) fn record_message(&self) {
         self.heard_ms.store(self.line.age_ms(), Ordering::Relaxed);
     }
 
     /// Drops all state kept for the client. Returns false if this has already happened.
-    fn forget(&self) -> bool {
+    fn drop_extensions(&self) -> bool {
         let kept = self.extensions().take();
         self.pushes.end();
         // Dropped after the lock is released, because destructors may access the client.
@@ -174,13 +173,13 @@ impl Client {
 /// The connections of all registered clients of this node.
 #[derive(Debug)]
 pub struct Connections {
-    /// By the id of the line. Limited by the number of connections.
+    /// Clients by connection handle ID. Bounded by the number of connections.
     clients: Mutex<HashMap<u64, Arc<Client>>>,
-    /// Clients whose rights must be checked again, because something was withheld from them and they have shown another
-    /// login.
+    /// Clients whose permissions must be rechecked, because pushes were withheld from them and they have presented new
+    /// credentials.
     to_review: Mutex<Vec<Arc<Client>>>,
     metrics: Arc<Grpc>,
-    /// Begins when clients are to be disconnected.
+    /// Triggered when clients are to be disconnected.
     stopping: Shutdown,
 }
 
@@ -194,32 +193,32 @@ impl Connections {
         }
     }
 
-    /// All clients registered at the moment.
+    /// All currently registered clients.
     pub fn clients(&self) -> Vec<Arc<Client>> {
         self.lock().values().cloned().collect()
     }
 
-    /// The client with this connection id.
+    /// The client with this connection ID.
     pub fn find(&self, id: &str) -> Option<Arc<Client>> {
         self.lock().values().find(|client| &*client.id == id).cloned()
     }
 
-    /// The client has shown a login that it had not shown before on its connection.
-    pub(super) fn has_shown_login(&self, client: &Arc<Client>) {
+    /// Records that the client has presented credentials that are new on its connection.
+    pub(super) fn on_new_credentials(&self, client: &Arc<Client>) {
         let lacks = client.lacks_rights.load(Ordering::Acquire);
         if lacks && !client.is_to_be_reviewed.swap(true, Ordering::AcqRel) {
             self.reviews().push(Arc::clone(client));
         }
     }
 
-    /// Something was withheld from the client because of a request. Its rights are checked once more, since they may
-    /// have changed in the meantime.
-    pub(super) fn withholds_from(&self, client: &Arc<Client>) {
+    /// Records that a request caused pushes to be withheld from the client. Its permissions are rechecked, since they
+    /// may have changed in the meantime.
+    pub(super) fn mark_withheld(&self, client: &Arc<Client>) {
         client.lacks_rights.store(true, Ordering::Release);
-        self.has_shown_login(client);
+        self.on_new_credentials(client);
     }
 
-    /// Clients whose rights must be checked again, since the last call.
+    /// Takes the clients that were queued for a permission recheck since the last call.
     pub(super) fn take_reviews(&self) -> Vec<Arc<Client>> {
         let clients = std::mem::take(&mut *self.reviews());
         for client in &clients {
@@ -271,7 +270,7 @@ impl Connections {
         if removed.is_some() {
             self.metrics.registered.fetch_sub(1, Ordering::Relaxed);
         }
-        client.forget();
+        client.drop_extensions();
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<Client>>> {

@@ -1,4 +1,4 @@
-//! Finds the handler for the type name of a request, and converts its result into an answer.
+//! Finds the handler for the type name of a request, and converts its result into a response.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -18,15 +18,15 @@ use super::admission;
 use super::connection::{Client, Connections};
 use super::frame::Frame;
 use super::gateway::Gateway;
-use super::rights::Rights;
+use super::permissions::ClientPermissions;
 use crate::api_code;
 use crate::service::access::{Area, Identity};
-use crate::service::caller::{Asked, Authorization};
+use crate::service::base::caller::{Authorization, RequestInfo};
 use crate::service::clients::Clients;
-use crate::service::clients::admission::{COST_BYTES, Seat};
-use crate::service::clients::busiest::Counted;
+use crate::service::clients::admission::{COST_BYTES, ConnectionSlot};
+use crate::service::clients::busiest::CountedRequest;
 use crate::service::{Caller, Services};
-use domain::access::{Kind, Visible};
+use domain::access::{Kind, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::clock;
 use engine::cluster::BoxFuture;
@@ -34,12 +34,12 @@ use engine::error::Error;
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
-/// A type of request and its handler. Handlers define their rows with `rows!`.
+/// A request type and its handler. Handlers define their rows with `rows!`.
 #[derive(Debug)]
 pub struct Row {
     /// Name of the type in the metadata of a payload.
     pub name: &'static str,
-    pub(super) run: fn(Call) -> BoxFuture<'static, EncodedAnswer>,
+    pub(super) run: fn(Call) -> BoxFuture<'static, EncodedResponse>,
 }
 
 /// A request of a registered client.
@@ -50,13 +50,13 @@ pub struct Call {
     /// The request as received: headers, and the JSON from which the parsed request borrows.
     pub payload: Payload,
     pub(super) gateway: Arc<Gateway>,
-    /// Whether the answer may be compressed.
+    /// Whether the response may be compressed.
     pub(super) takes_gzip: bool,
     /// The user determined by the access check.
     pub(super) who: OnceLock<Identity>,
     /// See [`Caller::authorization`].
     pub(super) authorization: OnceLock<Authorization>,
-    /// Time for which the request has waited, or why it must not be carried out.
+    /// How long the request waited for admission, or why it must not be executed.
     pub(super) admitted: Result<Duration, Failure>,
 }
 
@@ -88,8 +88,8 @@ impl Call {
         }
     }
 
-    /// Fails if the request was refused for load. Nothing may be done for it before this call.
-    pub(super) fn may_start(&self) -> Result<(), Failure> {
+    /// Fails if the request was shed due to load. Must be called before any work is done for the request.
+    pub(super) fn check_admitted(&self) -> Result<(), Failure> {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
@@ -102,14 +102,14 @@ impl Call {
         Ok(())
     }
 
-    /// The same for requests with resources that only the service knows. Their refusals are recorded there.
+    /// Like `caller`, for requests whose resources are known only to the service layer, which records their denials.
     pub fn observed_caller(&self) -> Caller {
         let mut caller = self.caller();
-        // The access check has recorded clients without a login.
-        let is_recorded =
-            caller.who != Identity::Nobody && self.gateway.access().is_some_and(|access| access.observes());
+        // The access check has already recorded clients without credentials.
+        let is_recorded = caller.who != Identity::Nobody
+            && self.gateway.access().is_some_and(|access| access.is_observing());
         caller.asked = is_recorded.then(|| {
-            Arc::new(Asked {
+            Arc::new(RequestInfo {
                 client: self.client.setup.version.to_string(),
                 application: self.client.setup.app_name.to_string(),
                 method: "gRPC",
@@ -119,29 +119,29 @@ impl Call {
         caller
     }
 
-    /// Restriction for lists of this kind in a namespace, according to the caller's permissions.
-    pub(super) fn visible(&self, kind: Kind, namespace: &NamespaceId) -> Result<Visible, Failure> {
+    /// The filter for lists of this kind in a namespace, according to the caller's permissions.
+    pub(super) fn visible(&self, kind: Kind, namespace: &NamespaceId) -> Result<VisibilityFilter, Failure> {
         let access = self
             .gateway
             .access()
-            .filter(|access| access.guards(Area::Applications));
+            .filter(|access| access.requires_auth(Area::Applications));
         let Some(access) = access else {
-            return Ok(Visible::everything());
+            return Ok(VisibilityFilter::everything());
         };
         let nobody = Identity::Nobody;
         let who = self.who.get().unwrap_or(&nobody);
         let visible = access.visible(who, kind, Some(namespace.as_str()));
-        visible.map_err(super::guard::refused)
+        visible.map_err(super::guard::denied_failure)
     }
 
-    /// What the client may be told of over its connection.
-    pub(super) fn rights(&self) -> Rights<'_> {
-        Rights::of(self.gateway.access(), &self.client)
+    /// The permissions that determine which pushes the client may receive on its connection.
+    pub(super) fn rights(&self) -> ClientPermissions<'_> {
+        ClientPermissions::of(self.gateway.access(), &self.client)
     }
 
-    /// Compresses JSON for [`Call::answer_with`] if the client takes that. Returns false if there was nothing to do.
+    /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if there was nothing to do.
     pub(super) async fn compress(&self, json: &SharedJson) -> bool {
-        let is_needed = self.takes_gzip && json.awaits_compression();
+        let is_needed = self.takes_gzip && json.needs_compression();
         if is_needed {
             // Boxed, because few requests need it.
             Box::pin(json.compress()).await;
@@ -149,21 +149,26 @@ impl Call {
         is_needed
     }
 
-    /// A successful answer with one more field, whose JSON is already encoded.
-    pub(super) fn answer_with(&self, answer: &impl Message, name: &str, json: &SharedJson) -> EncodedAnswer {
-        EncodedAnswer::framed(Frame::with(answer, name, json, self.takes_gzip))
+    /// A successful response with one additional field, whose JSON is already encoded.
+    pub(super) fn response_with_field(
+        &self,
+        answer: &impl Message,
+        name: &str,
+        json: &SharedJson,
+    ) -> EncodedResponse {
+        EncodedResponse::framed(Frame::with(answer, name, json, self.takes_gzip))
     }
 
     /// Stores the user determined by the access check.
-    pub(super) fn is_by(&self, who: Identity, authorization: Option<Authorization>) {
+    pub(super) fn set_identity(&self, who: Identity, authorization: Option<Authorization>) {
         // Each request is checked only once, so this never replaces a value.
         let _first = self.who.set(who);
         let _first = authorization.map(|authorization| self.authorization.set(authorization));
     }
 
-    /// Returns whether this node has applied everything that was acknowledged before it started. Before that, "not
-    /// found" may be wrong, and clients delete their local copies when they get it. So the answer must be
-    /// [`Failure::starting`] instead. (A node that finds no leader begins to serve after a while even though this is
+    /// Returns whether this node has applied everything that was acknowledged before it started. Until then, "not
+    /// found" may be wrong, and clients delete their local copies when they receive it, so the response must be
+    /// [`Failure::starting`] instead. (A node that finds no leader starts serving after a while even though this is
     /// false.)
     pub fn node_is_current(&self) -> bool {
         self.gateway.readiness.is_current()
@@ -173,21 +178,21 @@ impl Call {
 /// A failed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// Sent in the answer type of the request, with `resultCode` 500. The client treats it as a regular answer.
+    /// Sent in the response type of the request, with `resultCode` 500. The client treats it as a regular response.
     Answer {
         /// `errorCode`
         code: i32,
-        /// Text for the client.
+        /// Error message for the client.
         message: String,
     },
-    /// For requests about configs, sent as an `ErrorResponse` with the code in `resultCode`. Clients throw an
-    /// exception, retry, and then switch to another node. Other requests are answered as with [`Failure::Answer`],
-    /// unless the client is not registered: a naming client that switches nodes removes and registers its instances
-    /// again, which would not solve the problem.
+    /// For config requests, sent as an `ErrorResponse` with the code in `resultCode`. Clients throw an exception,
+    /// retry, and then switch to another node. Other requests are treated as with [`Failure::Answer`], unless the
+    /// client is not registered: a naming client that switches nodes removes and re-registers its instances, which
+    /// would not solve the problem.
     Exception {
         /// `resultCode` and `errorCode`
         code: i32,
-        /// Text for the client.
+        /// Error message for the client.
         message: String,
     },
 }
@@ -223,14 +228,14 @@ impl Failure {
         [code::STARTING, code::OVER_THRESHOLD].contains(code)
     }
 
-    /// The failure as an answer of type `R`.
+    /// Converts the failure into a response of type `R`.
     ///
     /// # Errors
     /// The `ErrorResponse` to be sent instead.
     pub(super) fn into_response<'a, R: Response<'a>>(self) -> Result<R, ErrorResponse<'a>> {
         match self {
             Failure::Exception { code, message }
-                if code == code::UNREGISTERED || is_about_configs(R::TYPE) =>
+                if code == code::UNREGISTERED || is_config_request(R::TYPE) =>
             {
                 Err(ErrorResponse::with_code(code, message))
             }
@@ -240,11 +245,11 @@ impl Failure {
         }
     }
 
-    /// Encodes the failure as the answer to a request whose answer type is `R`.
+    /// Encodes the failure as the response to a request whose response type is `R`.
     fn render<'a, R: Response<'a>>(self, request_id: Option<Text<'a>>) -> Bytes {
         match self.into_response::<R>() {
-            Ok(answer) => nacos::frame(&answer.answering(request_id)),
-            Err(error) => nacos::frame(&error.answering(request_id)),
+            Ok(answer) => nacos::frame(&answer.with_request_id(request_id)),
+            Err(error) => nacos::frame(&error.with_request_id(request_id)),
         }
     }
 }
@@ -260,49 +265,49 @@ impl From<Error> for Failure {
     }
 }
 
-/// An encoded answer.
+/// An encoded response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EncodedAnswer {
+pub struct EncodedResponse {
     /// The complete gRPC message.
     pub(super) frame: Frame,
     /// Whether the request succeeded, for the counters.
     pub(super) succeeded: bool,
-    /// Whether it was refused, and may succeed later.
+    /// Whether the request was rejected but may succeed later.
     pub(super) is_temporary: bool,
 }
 
-impl EncodedAnswer {
-    /// Encodes a result as an answer of type `R`, or as an `ErrorResponse`.
+impl EncodedResponse {
+    /// Encodes a result as a response of type `R`, or as an `ErrorResponse`.
     pub fn of<'a, R: Response<'a>>(
         result: Result<R, Failure>,
         request_id: Option<Text<'a>>,
-    ) -> EncodedAnswer {
+    ) -> EncodedResponse {
         match result {
-            Ok(answer) => EncodedAnswer::framed(nacos::frame(&answer.answering(request_id)).into()),
+            Ok(answer) => EncodedResponse::framed(nacos::frame(&answer.with_request_id(request_id)).into()),
             Err(failure) => {
                 let is_temporary = failure.is_temporary();
-                EncodedAnswer::failed(failure.render::<R>(request_id), is_temporary)
+                EncodedResponse::failed(failure.render::<R>(request_id), is_temporary)
             }
         }
     }
 
-    /// A successful answer that is already encoded.
-    pub(super) fn framed(frame: Frame) -> EncodedAnswer {
-        EncodedAnswer {
+    /// A successful response that is already encoded.
+    pub(super) fn framed(frame: Frame) -> EncodedResponse {
+        EncodedResponse {
             frame,
             succeeded: true,
             is_temporary: false,
         }
     }
 
-    /// The answer of a node that has not loaded its data yet.
-    pub(super) fn starting() -> EncodedAnswer {
-        EncodedAnswer::error(code::STARTING, STARTING)
+    /// The response of a node that has not loaded its data yet.
+    pub(super) fn starting() -> EncodedResponse {
+        EncodedResponse::error(code::STARTING, STARTING)
     }
 
     /// A failure that is already encoded.
-    pub(super) fn failed(frame: Bytes, is_temporary: bool) -> EncodedAnswer {
-        EncodedAnswer {
+    pub(super) fn failed(frame: Bytes, is_temporary: bool) -> EncodedResponse {
+        EncodedResponse {
             is_temporary,
             frame: frame.into(),
             succeeded: false,
@@ -310,8 +315,8 @@ impl EncodedAnswer {
     }
 
     /// An `ErrorResponse`, for any type of request.
-    pub(super) fn error(code: i32, message: &str) -> EncodedAnswer {
-        EncodedAnswer {
+    pub(super) fn error(code: i32, message: &str) -> EncodedResponse {
+        EncodedResponse {
             frame: nacos::frame(&ErrorResponse::with_code(code, message)).into(),
             succeeded: false,
             is_temporary: false,
@@ -319,7 +324,7 @@ impl EncodedAnswer {
     }
 }
 
-/// All types of requests with a handler.
+/// All request types that have a handler.
 #[derive(Debug)]
 pub(super) struct Table {
     rows: Vec<&'static Row>,
@@ -344,15 +349,16 @@ impl Table {
     }
 }
 
-/// Counts a request, and runs its handler when it may start. `is_full` says that the node has no room for further requests.
+/// Counts a request and runs its handler once it is admitted. `is_full` means that the node has no capacity for
+/// additional requests.
 pub(super) async fn run(
     row: &'static Row,
     call: Call,
-    seat: &Seat,
+    seat: &ConnectionSlot,
     clients: &Clients,
     is_full: bool,
-) -> EncodedAnswer {
-    let counted = Counted {
+) -> EncodedResponse {
+    let counted = CountedRequest {
         from: call.client.remote.ip().to_canonical(),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
@@ -374,17 +380,17 @@ pub(super) async fn run(
     answer
 }
 
-/// Runs a handler. If it panics, the client gets an error as an answer.
-pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
+/// Runs a handler. If it panics, the client receives an error response.
+pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedResponse {
     let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
-        Ok(work) => Caught(work).await,
+        Ok(work) => CatchPanic(work).await,
         Err(panic) => Err(panic),
     };
     caught.unwrap_or_else(|_panic| {
         // The panic hook has already logged the message.
         metrics.panics.fetch_add(1, Relaxed);
-        EncodedAnswer::error(
+        EncodedResponse::error(
             code::FAILED,
             "internal server error; the outcome of the request is unknown",
         )
@@ -392,10 +398,10 @@ pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
 }
 
 /// Converts panics of a future into errors.
-struct Caught(BoxFuture<'static, EncodedAnswer>);
+struct CatchPanic(BoxFuture<'static, EncodedResponse>);
 
-impl Future for Caught {
-    type Output = Result<EncodedAnswer, Box<dyn Any + Send>>;
+impl Future for CatchPanic {
+    type Output = Result<EncodedResponse, Box<dyn Any + Send>>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match catch_unwind(AssertUnwindSafe(|| self.0.as_mut().poll(cx))) {
@@ -409,14 +415,14 @@ impl Future for Caught {
 /// Defines rows of the table: `Request => Response: handler`, where the handler is `async fn(&Call, Request<'_>) ->
 /// Result<Response<'_>, Failure>`.
 ///
-/// The generated code parses the JSON (a body that cannot be parsed is answered with 502), repeats the request id, and
-/// converts a failure into an answer. The type name of the request is also the label of its metrics.
+/// The generated code parses the JSON (responding with 502 if it is malformed), echoes the request ID, and converts a
+/// failure into a response. The type name of the request is also the label of its metrics.
 macro_rules! rows {
     ($($request:ident => $response:ident: $handler:path;)*) => {
         &[$($crate::grpc::dispatch::Row {
             name: stringify!($request),
             run: |call| Box::pin(async move {
-                use $crate::grpc::dispatch::{EncodedAnswer, bad_body};
+                use $crate::grpc::dispatch::{EncodedResponse, bad_body};
                 let request: $request<'_> = match call.payload.read() {
                     Ok(request) => request,
                     Err(error) => return bad_body(&call, &error),
@@ -426,7 +432,7 @@ macro_rules! rows {
                     Ok(()) => $handler(&call, request).await,
                     Err(refused) => Err(refused),
                 };
-                EncodedAnswer::of(result, id)
+                EncodedResponse::of(result, id)
             }),
         },)*]
     };
@@ -434,23 +440,23 @@ macro_rules! rows {
 
 pub(super) use rows;
 
-/// The answer to a body that does not match its type.
-pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedAnswer {
+/// The response to a body that does not match its type.
+pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedResponse {
     let kind = call.payload.type_name();
     call.gateway
         .malformed(call.client.remote, &format_args!("{kind}: {error}"));
-    EncodedAnswer::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
+    EncodedResponse::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
 }
 
-/// Text sent by a node that has not loaded its data yet.
+/// Error message of a node that has not loaded its data yet.
 pub(super) const STARTING: &str = "Server is starting,please try later.";
 
 /// Returns whether the request needs data from the log. Such requests are only answered after this node has caught up.
-pub(super) fn is_about_configs(name: &str) -> bool {
+pub(super) fn is_config_request(name: &str) -> bool {
     name.starts_with("Config")
 }
 
-/// Types of requests that only nodes of the Java server send to each other.
+/// Whether this request type is only sent between nodes of the Java server.
 pub(super) fn is_node_only(name: &str) -> bool {
     matches!(
         name,

@@ -21,8 +21,8 @@ use proto::nacos::{Json, Payload};
 
 use super::dispatch::{Call, Failure};
 use crate::service::access::bugs;
-use crate::service::access::observed::Refusable;
-use crate::service::access::{Access, Area, Credentials, Denied, Identity, Needs};
+use crate::service::access::observed::UnauthorizedRequest;
+use crate::service::access::{Access, AccessRequirement, Area, Credentials, Denied, Identity};
 use crate::service::config::Name;
 use crate::service::naming::ServiceName;
 use domain::access::{Action, Kind, Resource};
@@ -33,26 +33,27 @@ const FORBIDDEN: i32 = 403;
 
 /// Defines the permissions that a type of request needs.
 pub(super) trait Guarded {
-    /// True if anybody may send the request. SDKs send no login with it, so it does not say who the client is.
+    /// True if the request needs no authentication. SDKs send no credentials with it, so it does not identify the
+    /// client.
     const IS_OPEN: bool = false;
 
-    /// Calls `check` for each resource that the request uses, and stops at the first refusal.
+    /// Calls `check` for each resource that the request uses, and stops at the first denial.
     fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied>;
 
-    /// Like [`Guarded::needs`], for a request about many resources whose handler leaves out those that the client may
-    /// not use: refused only if nothing is left.
+    /// Like [`Guarded::needs`], for a multi-resource request whose handler omits the resources that the client may not
+    /// use. The request is denied only if none remain.
     fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
         self.needs(check)
     }
 }
 
 /// Checks a single permission.
-pub(super) type Check<'c> = dyn FnMut(Needs<'_>) -> Result<(), Denied> + 'c;
+pub(super) type Check<'c> = dyn FnMut(AccessRequirement<'_>) -> Result<(), Denied> + 'c;
 
-/// Identifies the user and checks the permissions for the request. While logins are not required, the request is allowed
-/// in any case, and recorded if it would be refused.
+/// Identifies the user and checks the permissions for the request. While authentication is not required, the request is
+/// always allowed, and is recorded if it would be denied.
 pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Failure> {
-    call.may_start()?;
+    call.check_admitted()?;
     let Some(access) = call.gateway.access() else {
         return Ok(());
     };
@@ -61,24 +62,25 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
         true => access.authorize(Area::Applications, check).await?,
         false => (check().await?.0, None),
     };
-    call.is_by(who, authorization);
+    call.set_identity(who, authorization);
     Ok(())
 }
 
-/// Returns the client, and whether it has sent a password instead of a token.
+/// Returns the client's identity, and whether it sent a password instead of a token.
 async fn identify_and_check<R: Guarded>(
     call: &Call,
     access: &Access,
     request: &R,
 ) -> Result<(Identity, bool), Failure> {
-    let is_observed = access.observes();
-    if !is_observed && !access.guards(Area::Applications) {
+    let is_observed = access.is_observing();
+    if !is_observed && !access.requires_auth(Area::Applications) {
         return Ok((Identity::Nobody, false));
     }
     let credentials = credentials(&call.payload);
     if R::IS_OPEN {
         if credentials.token.is_some() {
-            // Refused or not, the request is served. A valid login counts for what the client has subscribed to.
+            // The request is served even if authentication fails. Valid credentials apply to the client's
+            // subscriptions.
             let _ = identify(call, access, &credentials).await;
         } else {
             bugs::request_without_login(&call.client.logins);
@@ -88,9 +90,9 @@ async fn identify_and_check<R: Guarded>(
     let check = async || -> (Identity, Result<(), Denied>) {
         match identify(call, access, &credentials).await {
             Ok(who) => {
-                let mut permits = |needs: Needs<'_>| access.permit(&who, &needs);
+                let mut permits = |needs: AccessRequirement<'_>| access.permit(&who, &needs);
                 let permitted = match is_observed {
-                    // Operators must learn of everything that will be left out.
+                    // Operators must be informed of every resource that will be omitted.
                     true => request.needs(&mut permits),
                     false => request.needs_some(&mut permits),
                 };
@@ -101,44 +103,46 @@ async fn identify_and_check<R: Guarded>(
     };
     let (mut who, mut permitted) = check().await;
     if let Err(denied) = permitted
-        && access.has_news(&credentials, denied).await
+        && access.should_recheck(&credentials, denied).await
     {
         (who, permitted) = check().await;
     }
     if let Err(denied) = permitted {
-        let (user, reason) = access.explain(&who, &credentials, denied);
+        let (user, reason) = access.explain_rejection(&who, &credentials, denied);
         let refusable = refusable(call, &user);
         if !is_observed {
-            access.observed.note_refused(&refusable, reason);
-            return Err(refused(denied));
+            access.observed.record_rejected(&refusable, reason);
+            return Err(denied_failure(denied));
         }
-        access.observed.note_served(&refusable, reason);
+        access.observed.record_served(&refusable, reason);
     }
     Ok((who, credentials.token.is_none()))
 }
 
-/// Identifies the user, and remembers the login for the connection.
+/// Identifies the user and stores the credentials for the connection.
 async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -> Result<Identity, Denied> {
     let shown = &call.client.logins;
-    let (who, is_new) = access.identify_on(shown, credentials, address(call)).await?;
+    let (who, is_new) = access
+        .identify_on_connection(shown, credentials, address(call))
+        .await?;
     if is_new {
-        call.gateway.connections.has_shown_login(&call.client);
+        call.gateway.connections.on_new_credentials(&call.client);
     }
     Ok(who)
 }
 
-/// Records that a part of the request was left out, because the client may not use it.
-pub(super) fn note_left_out(call: &Call) {
+/// Records that a part of the request was omitted because the client lacks permission for it.
+pub(super) fn record_omitted(call: &Call) {
     let who = call.who.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access() {
         access
             .observed
-            .note_refused(&refusable(call, who), Denied::NotAllowed);
+            .record_rejected(&refusable(call, who), Denied::NotAllowed);
     }
 }
 
-fn refusable<'a>(call: &'a Call, user: &'a str) -> Refusable<'a> {
-    Refusable {
+fn refusable<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
+    UnauthorizedRequest {
         from: address(call),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
@@ -147,8 +151,8 @@ fn refusable<'a>(call: &'a Call, user: &'a str) -> Refusable<'a> {
     }
 }
 
-/// True if the request contains a login, valid or not.
-pub(super) fn brings_login(call: &Call) -> bool {
+/// True if the request contains credentials, valid or not.
+pub(super) fn has_credentials(call: &Call) -> bool {
     let credentials = credentials(&call.payload);
     credentials.token.is_some() || credentials.login.is_some()
 }
@@ -157,8 +161,9 @@ pub(super) fn address(call: &Call) -> IpAddr {
     call.client.remote.ip().to_canonical()
 }
 
-/// The answer to a client without the necessary permission. While the node knows no users, clients try another node.
-pub(super) fn refused(denied: Denied) -> Failure {
+/// The response to a client without the required permission. While the node has no user data, clients are made to try
+/// another node.
+pub(super) fn denied_failure(denied: Denied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();
     }
@@ -173,13 +178,13 @@ pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
     let bearer = given("Authorization").and_then(|text| text.strip_prefix("Bearer "));
     Credentials {
         token: given("accessToken").or(bearer),
-        login: Credentials::of_login(payload.header("username"), payload.header("password")),
+        login: Credentials::user_and_password(payload.header("username"), payload.header("password")),
         server_identity: None,
     }
 }
 
-/// Checks access to a config, with its name parsed as the handler does. An invalid name needs the permission for all
-/// configs; the handler refuses it afterwards.
+/// Checks access to a config, parsing its name as the handler does. An invalid name requires permission for all
+/// configs; the handler rejects it afterwards.
 fn config(
     tenant: &str,
     group: &str,
@@ -194,8 +199,8 @@ fn config(
         data_id: part(data_id),
     };
     match asked.key() {
-        Ok(key) => check(Needs::Resource(Resource::config(&key), action)),
-        Err(_) => check(Needs::Resource(
+        Ok(key) => check(AccessRequirement::Resource(Resource::config(&key), action)),
+        Err(_) => check(AccessRequirement::Resource(
             Resource::all(Kind::Config, NamespaceId::new(tenant).as_str()),
             action,
         )),
@@ -216,15 +221,15 @@ fn service(
         service: Some(name),
     };
     match asked.key() {
-        Ok(key) => check(Needs::Resource(Resource::service(&key), action)),
-        Err(_) => check(Needs::Resource(
+        Ok(key) => check(AccessRequirement::Resource(Resource::service(&key), action)),
+        Err(_) => check(AccessRequirement::Resource(
             Resource::all(Kind::Naming, NamespaceId::new(namespace).as_str()),
             action,
         )),
     }
 }
 
-/// The name in a specification or card, which decides what is written. Empty if there is none.
+/// The name in a specification or card, which determines the resource that is written. Empty if there is none.
 fn name_in(json: &Json<'_>) -> String {
     let fields = json
         .0
@@ -236,23 +241,30 @@ fn name_in(json: &Json<'_>) -> String {
     name.unwrap_or_default().to_owned()
 }
 
-/// Checks access to something of the AI registry.
-fn registered(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
+/// Checks access to an AI registry resource.
+fn ai_resource(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
-    check(Needs::Resource(Resource::ai(&namespace, name), action))
+    check(AccessRequirement::Resource(
+        Resource::ai(&namespace, name),
+        action,
+    ))
 }
 
-/// Checks a pattern of a fuzzy watch, `namespace>>group>>name`. The client is only told of the matches that it may read,
-/// so it is refused only if there can be none.
+/// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it may read,
+/// so it is denied only if there can be none.
 pub(super) fn pattern(text: &str, kind: Kind, check: &mut Check<'_>) -> Result<(), Denied> {
     let mut parts = text.split(">>");
     let (namespace, group) = (parts.next().unwrap_or_default(), parts.next());
     if namespace.contains('*') {
-        return check(Needs::Administrator);
+        return check(AccessRequirement::Administrator);
     }
     let group = group.filter(|group| !group.contains('*'));
-    check(Needs::AnyOf(kind, NamespaceId::new(namespace).as_str(), group))
+    check(AccessRequirement::AnyOf(
+        kind,
+        NamespaceId::new(namespace).as_str(),
+        group,
+    ))
 }
 
 macro_rules! guarded {
@@ -271,7 +283,7 @@ guarded! {
     ConfigPublishRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
     ConfigRemoveRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
     ConfigFuzzyWatchRequest(this, check) match &*this.watch_type {
-        "CANCEL_WATCH" => check(Needs::Login),
+        "CANCEL_WATCH" => check(AccessRequirement::Login),
         _ => pattern(&this.group_key_pattern, Kind::Config, check),
     };
     InstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
@@ -280,22 +292,22 @@ guarded! {
     ServiceQueryRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
     SubscribeServiceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
     // The handler filters the list by the caller's permissions.
-    ServiceListRequest(_this, check) check(Needs::Login);
+    ServiceListRequest(_this, check) check(AccessRequirement::Login);
     NamingFuzzyWatchRequest(this, check) match &*this.watch_type {
-        "CANCEL_WATCH" => check(Needs::Login),
+        "CANCEL_WATCH" => check(AccessRequirement::Login),
         _ => pattern(&this.group_key_pattern, Kind::Naming, check),
     };
-    QueryMcpServerRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
-    ReleaseMcpServerRequest(this, check) registered(&this.namespace, &name_in(&this.server), Action::Write, check);
-    McpServerEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
-    QueryAgentCardRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
-    ReleaseAgentCardRequest(this, check) registered(&this.namespace, &name_in(&this.card), Action::Write, check);
-    AgentEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
-    BatchAgentEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
-    QueryPromptRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
+    QueryMcpServerRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
+    ReleaseMcpServerRequest(this, check) ai_resource(&this.namespace, &name_in(&this.server), Action::Write, check);
+    McpServerEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
+    QueryAgentCardRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
+    ReleaseAgentCardRequest(this, check) ai_resource(&this.namespace, &name_in(&this.card), Action::Write, check);
+    AgentEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
+    BatchAgentEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
+    QueryPromptRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
     LockOperationRequest(this, check) {
         let name = Some(&*this.instance.key).filter(|name| !name.is_empty());
-        check(Needs::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
+        check(AccessRequirement::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
     };
 }
 
@@ -303,7 +315,7 @@ impl Guarded for HealthCheckRequest<'_> {
     const IS_OPEN: bool = true;
 
     fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied> {
-        check(Needs::Nothing)
+        check(AccessRequirement::Nothing)
     }
 }
 
@@ -314,8 +326,8 @@ impl Guarded for ConfigBatchListenRequest<'_> {
     }
 
     fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
-        check(Needs::Login)?;
-        // Whoever no longer listens needs no permission.
+        check(AccessRequirement::Login)?;
+        // Removing a listener needs no permission.
         if !self.listen {
             return Ok(());
         }

@@ -1,9 +1,9 @@
 //! Queue of messages for a client's stream.
 //!
-//! A message is passed directly to HTTP/2 if the client's flow-control window has room for it, without waking another
-//! task. Otherwise it waits here, and the stream's task sends it later. The queue is deliberately small. When it is
-//! full, the sender gets *busy* and tries again later with the data that are current then. So a slow client gets fewer
-//! but newer messages, and its memory use is limited.
+//! A message is passed directly to HTTP/2 if the client's flow-control window has capacity for it, without waking
+//! another task. Otherwise it is queued, and the stream's task sends it later. The queue is deliberately small. When it
+//! is full, the sender gets *busy* and retries later with the latest data. A slow client therefore receives fewer but
+//! newer messages, and its memory use is bounded.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use http::{HeaderMap, HeaderValue};
 use tokio::sync::Notify;
 
 use super::frame::Frame;
-use engine::listener::Line;
+use engine::listener::ConnectionHandle;
 
 /// Maximum size of the queue. A single message may be larger (up to 10 MiB) if the queue is empty. Beyond the limit,
 /// sending fails as busy.
@@ -24,7 +24,7 @@ const WAITING_BYTES_MAX: usize = 64 << 10;
 /// The messages for one client. Dropping it resets the stream, unless the stream was ended before.
 #[derive(Debug)]
 pub(super) struct MessageQueue {
-    line: Arc<Line>,
+    line: Arc<ConnectionHandle>,
     /// Whether messages may be compressed.
     pub(super) takes_gzip: bool,
     state: Mutex<State>,
@@ -44,10 +44,10 @@ struct State {
     waiting_bytes: usize,
     /// Bytes passed to HTTP/2.
     sent_bytes: u64,
-    /// Whether a part of the first waiting message was already sent. The stream must be reset in this case, instead of
-    /// being ended regularly.
+    /// Whether the first queued message was partially sent. In that case the stream must be reset instead of ended
+    /// gracefully.
     is_amid: bool,
-    /// Time since which a message has been waiting, as [`Line::age_ms`].
+    /// Time since which a message has been waiting, as [`ConnectionHandle::age_ms`].
     waiting_since_ms: u64,
     /// Waker of the task that sends waiting messages.
     sender: Option<Waker>,
@@ -55,15 +55,19 @@ struct State {
 
 /// Reason why a message was not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NotTaken {
-    /// The client does not read at the moment.
+pub(super) enum EnqueueError {
+    /// The client is not currently reading.
     Busy,
     /// The stream has ended.
     Gone,
 }
 
 impl MessageQueue {
-    pub(super) fn new(line: Arc<Line>, stream: SendStream<Bytes>, takes_gzip: bool) -> MessageQueue {
+    pub(super) fn new(
+        line: Arc<ConnectionHandle>,
+        stream: SendStream<Bytes>,
+        takes_gzip: bool,
+    ) -> MessageQueue {
         MessageQueue {
             line,
             takes_gzip,
@@ -80,30 +84,30 @@ impl MessageQueue {
         }
     }
 
-    /// Sends a message at once or as soon as there is room. Messages are sent in the order of the calls. Returns the
-    /// end of the message, for [`MessageQueue::sent`].
+    /// Sends a message immediately, or as soon as there is capacity. Messages are sent in call order. Returns the end
+    /// position of the message, for [`MessageQueue::sent`].
     ///
     /// # Errors
     /// The message was not accepted and will not be sent.
-    pub(super) fn send(&self, frame: Frame) -> Result<Position, NotTaken> {
+    pub(super) fn send(&self, frame: Frame) -> Result<Position, EnqueueError> {
         let mut state = self.state();
         let state = &mut *state;
-        let stream = state.stream.as_mut().ok_or(NotTaken::Gone)?;
+        let stream = state.stream.as_mut().ok_or(EnqueueError::Gone)?;
         if self.line.is_blocked() {
-            return Err(NotTaken::Busy);
+            return Err(EnqueueError::Busy);
         }
         if state.waiting.is_empty() {
             stream.reserve_capacity(frame.len());
             if stream.capacity() >= frame.len() {
                 state.sent_bytes += frame.len() as u64;
-                for piece in frame.into_pieces() {
-                    stream.send_data(piece, false).map_err(|_| NotTaken::Gone)?;
+                for piece in frame.into_chunks() {
+                    stream.send_data(piece, false).map_err(|_| EnqueueError::Gone)?;
                 }
                 return Ok(Position(state.sent_bytes));
             }
             state.waiting_since_ms = self.line.age_ms();
         } else if state.waiting_bytes + frame.len() > WAITING_BYTES_MAX {
-            return Err(NotTaken::Busy);
+            return Err(EnqueueError::Busy);
         }
         state.waiting_bytes += frame.len();
         state.waiting.push_back(frame);
@@ -113,7 +117,7 @@ impl MessageQueue {
         Ok(Position(state.sent_bytes + state.waiting_bytes as u64))
     }
 
-    /// Completes when HTTP/2 has got everything up to this position, or when the stream has ended.
+    /// Completes when everything up to this position has been passed to HTTP/2, or when the stream has ended.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -157,8 +161,8 @@ impl MessageQueue {
                         state.stream = None;
                         return Poll::Ready(());
                     }
-                    // `sender` is not set here, so new messages will not wake this task: it has to wait for room in the
-                    // window first.
+                    // `sender` is not set here, so new messages will not wake this task: it must first wait for window
+                    // capacity.
                     Poll::Pending => return Poll::Pending,
                 }
             }

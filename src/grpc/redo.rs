@@ -1,8 +1,9 @@
-//! Repeats registrations and subscriptions that were refused for a temporary reason.
+//! Retries registrations and subscriptions that were rejected for a temporary reason.
 //!
-//! The Go SDK sends them once for each connection, and takes a 503 for done. Its application would stay out of the registry
-//! without an error. So the node keeps the newest refused request for each service, and handles it again as if the client had
-//! sent it: admission and permissions are checked anew. A later request for the service, or the end of the connection, cancels it.
+//! The Go SDK sends them once per connection and treats a 503 as success, so its application would silently be missing
+//! from the registry. The node therefore stores the newest rejected request for each service and retries it as if the
+//! client had sent it: admission and permissions are checked again. A later request for the service, or the end of the
+//! connection, cancels the retry.
 
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -18,21 +19,21 @@ use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::connection::Client;
-use super::dispatch::{EncodedAnswer, Row};
+use super::dispatch::{EncodedResponse, Row};
 use super::handlers;
 use domain::model::ServiceKey;
 
-/// SDKs that repeat refused requests by themselves.
+/// SDKs that retry rejected requests themselves.
 const RETRYING_SDKS: [&str; 2] = ["Nacos-Java-Client", "Nacos-Python-Client"];
 
-/// Pause before the first round of attempts. It doubles with each round, and has a random part.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(8);
+/// Delay before the first round of retries. It doubles with each round and includes jitter.
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(8);
 
-/// Maximum size of the kept requests of one connection, and of this process.
+/// Maximum size of the stored requests, per connection and per process.
 const CONNECTION_BYTES_MAX: usize = 8 << 20;
 static PROCESS_BYTES: Semaphore = Semaphore::const_new(64 << 20);
-/// Memory of a kept request in addition to its message.
+/// Memory overhead of a stored request, in addition to its message.
 const OVERHEAD_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,7 +45,7 @@ enum Kind {
 /// Requests with the same key replace each other.
 type Key = (Kind, ServiceKey);
 
-/// The requests of one connection that are being handled or were refused.
+/// The requests of one connection that are in progress or were rejected.
 #[derive(Debug)]
 struct Redo {
     state: Mutex<State>,
@@ -54,23 +55,23 @@ struct Redo {
 #[derive(Debug, Default)]
 struct State {
     last_id: u64,
-    /// The id of the newest request for each key, and the request once it was refused.
-    requests: HashMap<Key, (u64, Option<Refused>)>,
-    /// A refused request did not fit.
+    /// The ID of the newest request for each key, and the request itself once it has been rejected.
+    requests: HashMap<Key, (u64, Option<RejectedRequest>)>,
+    /// Whether a rejected request exceeded the memory budget.
     has_overflowed: bool,
     is_retrying: bool,
 }
 
 #[derive(Debug)]
-struct Refused {
+struct RejectedRequest {
     row: &'static Row,
     payload: Payload,
     _charges: (OwnedSemaphorePermit, SemaphorePermit<'static>),
 }
 
-/// A request that is being handled. It is forgotten when this is dropped, unless it was kept.
+/// A request in progress. Dropping this stops tracking the request, unless it was stored for a retry.
 #[derive(Debug)]
-pub(super) struct Tracked {
+pub(super) struct TrackedRequest {
     redo: Arc<Redo>,
     key: Key,
     id: u64,
@@ -78,8 +79,8 @@ pub(super) struct Tracked {
     payload: Payload,
 }
 
-/// Cancels earlier requests for the same service. `None` for a request that is never repeated.
-pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<Tracked> {
+/// Cancels earlier requests for the same service. `None` for a request that is never retried.
+pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<TrackedRequest> {
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "camelCase", default)]
     struct Named<'a> {
@@ -118,7 +119,7 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
         state.requests.insert(key.clone(), (id, None));
         id
     };
-    Some(Tracked {
+    Some(TrackedRequest {
         redo,
         key,
         id,
@@ -127,8 +128,8 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
     })
 }
 
-impl Tracked {
-    /// Keeps the request after its refusal. Returns the task that repeats requests, unless one is running.
+impl TrackedRequest {
+    /// Stores the rejected request. Returns the retry task, unless one is already running.
     pub(super) fn keep(self) -> Option<Retries> {
         let mut state = self.redo.state();
         let (_, slot) = state
@@ -139,7 +140,7 @@ impl Tracked {
         let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(bytes).ok();
         *slot = own
             .zip(PROCESS_BYTES.try_acquire_many(bytes).ok())
-            .map(|charges| Refused {
+            .map(|charges| RejectedRequest {
                 row: self.row,
                 payload: self.payload.detached(),
                 _charges: charges,
@@ -150,7 +151,7 @@ impl Tracked {
     }
 }
 
-impl Drop for Tracked {
+impl Drop for TrackedRequest {
     fn drop(&mut self) {
         let mut state = self.redo.state();
         if matches!(state.requests.get(&self.key), Some((id, None)) if *id == self.id) {
@@ -159,27 +160,29 @@ impl Drop for Tracked {
     }
 }
 
-/// The task that repeats the refused requests of a connection.
+/// The task that retries the rejected requests of a connection.
 #[derive(Debug)]
 pub(super) struct Retries(Arc<Redo>);
 
 impl Retries {
-    /// Returns when no refused request is left, or the client is gone. `handle` handles a request of the client.
-    pub(super) async fn run<F: Future<Output = EncodedAnswer>>(
+    /// Returns when no rejected request is left or the client has disconnected. `handle` handles a request of the
+    /// client.
+    pub(super) async fn run<F: Future<Output = EncodedResponse>>(
         self,
         client: &Client,
         handle: impl Fn(&'static Row, Payload) -> F,
     ) {
-        let mut pause = PAUSE_MIN;
+        let mut pause = RETRY_DELAY_MIN;
         loop {
             tokio::time::sleep(pause.mul_f64(rand::random_range(1.0..1.5))).await;
-            pause = (pause * 2).min(PAUSE_MAX);
-            if client.is_gone() {
+            pause = (pause * 2).min(RETRY_DELAY_MAX);
+            if client.is_unregistered() {
                 return;
             }
-            // One refusal ends the round for its kind, so that a round costs an overloaded node little.
+            // The first rejection ends the round for that kind of request, so that a round puts little load on an
+            // overloaded node.
             let mut blocked = Vec::new();
-            for (key, id) in self.0.refused_in_random_order() {
+            for (key, id) in self.0.rejected_in_random_order() {
                 if !blocked.contains(&key.0)
                     && self
                         .repeat(client, &key, id, &handle)
@@ -195,7 +198,7 @@ impl Retries {
                 state.requests.shrink_to_fit();
                 if std::mem::take(&mut state.has_overflowed) {
                     // On a new connection, the SDK sends all its registrations and subscriptions.
-                    handlers::moving(client);
+                    handlers::on_move_requested(client);
                     client.close();
                 }
                 return;
@@ -203,24 +206,24 @@ impl Retries {
         }
     }
 
-    /// Handles a request again. `None` if it was cancelled.
-    async fn repeat<F: Future<Output = EncodedAnswer>>(
+    /// Retries a request. `None` if it was cancelled.
+    async fn repeat<F: Future<Output = EncodedResponse>>(
         &self,
         client: &Client,
         key: &Key,
         id: u64,
         handle: &impl Fn(&'static Row, Payload) -> F,
-    ) -> Option<EncodedAnswer> {
+    ) -> Option<EncodedResponse> {
         let (row, payload) = self
             .0
             .state()
-            .refused(key, id)
+            .rejected_request(key, id)
             .map(|refused| (refused.row, refused.payload.clone()))?;
         let mut attempt = pin!(handle(row, payload));
         poll_fn(|context| {
             // The lock is held while the handler runs, so that it cannot take effect after a deregistration has cancelled it.
             let mut state = self.0.state();
-            if state.refused(key, id).is_none() {
+            if state.rejected_request(key, id).is_none() {
                 return Poll::Ready(None);
             }
             let answer = std::task::ready!(attempt.as_mut().poll(context));
@@ -228,7 +231,7 @@ impl Retries {
                 state.requests.remove(key);
             }
             if answer.succeeded && key.0 == Kind::Subscription {
-                // The client does not get the answer.
+                // The client does not receive the response.
                 handlers::push_service(client, &key.1);
             }
             Poll::Ready(Some(answer))
@@ -238,7 +241,7 @@ impl Retries {
 }
 
 impl Redo {
-    fn refused_in_random_order(&self) -> Vec<(Key, u64)> {
+    fn rejected_in_random_order(&self) -> Vec<(Key, u64)> {
         let state = self.state();
         let refused = state
             .requests
@@ -255,7 +258,7 @@ impl Redo {
 }
 
 impl State {
-    fn refused(&self, key: &Key, id: u64) -> Option<&Refused> {
+    fn rejected_request(&self, key: &Key, id: u64) -> Option<&RejectedRequest> {
         self.requests
             .get(key)
             .filter(|(newest, _)| *newest == id)?

@@ -12,12 +12,12 @@ use crate::api_code::quoted;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Error;
 
-/// Maximum number of parameters of a request. Requests with more are refused.
+/// Maximum number of parameters in a request. Requests with more are rejected.
 pub(super) const PARAMETERS_MAX: usize = 10_000;
 
 /// Why a form cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Broken {
+pub(super) enum FormError {
     /// A `%` is not followed by two hexadecimal digits.
     #[error("invalid percent-encoding in the parameters: % must be followed by two hexadecimal digits")]
     Escape,
@@ -68,7 +68,7 @@ const REPEATABLE: [&str; 2] = ["ids", "accessToken"];
 pub(super) struct Params<'a> {
     pairs: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     version: ApiVersion,
-    /// Names of those that were sent as a file.
+    /// Names of the parameters that were sent as files.
     files: Vec<Cow<'a, str>>,
 }
 
@@ -76,9 +76,9 @@ impl<'a> Params<'a> {
     /// Parses a query and a form body.
     ///
     /// # Errors
-    /// See [`Broken`]. A single invalid parameter makes the whole request invalid, because guessing could publish a
-    /// content that nobody has written.
-    pub(super) fn parse(query: &'a [u8], body: &'a [u8]) -> Result<Params<'a>, Broken> {
+    /// See [`FormError`]. A single invalid parameter makes the whole request invalid, because guessing could publish
+    /// content that the user never wrote.
+    pub(super) fn parse(query: &'a [u8], body: &'a [u8]) -> Result<Params<'a>, FormError> {
         let mut params = Params {
             pairs: Vec::with_capacity(8),
             ..Params::default()
@@ -99,7 +99,10 @@ impl<'a> Params<'a> {
     ///
     /// # Errors
     /// As [`Params::parse`].
-    pub(super) fn with_parts(query: &'a [u8], mut parts: MultipartFields<'a>) -> Result<Params<'a>, Broken> {
+    pub(super) fn with_parts(
+        query: &'a [u8],
+        mut parts: MultipartFields<'a>,
+    ) -> Result<Params<'a>, FormError> {
         let mut params = Params::parse(query, b"")?;
         for part in parts.by_ref() {
             params.add(part)?;
@@ -113,9 +116,9 @@ impl<'a> Params<'a> {
         Params { version, ..self }
     }
 
-    fn add(&mut self, pair: Result<(Cow<'a, str>, Cow<'a, str>), Broken>) -> Result<(), Broken> {
+    fn add(&mut self, pair: Result<(Cow<'a, str>, Cow<'a, str>), FormError>) -> Result<(), FormError> {
         if self.pairs.len() == PARAMETERS_MAX {
-            return Err(Broken::TooMany);
+            return Err(FormError::TooMany);
         }
         self.pairs.push(pair?);
         Ok(())
@@ -165,8 +168,8 @@ impl<'a> Params<'a> {
         texts.map(str::to_owned).collect()
     }
 
-    /// A parameter with the value `true` or `false`. Programs write these as their language does, and Nacos reads all of
-    /// these.
+    /// A boolean parameter. Clients spell `true` and `false` as their programming language does, and Nacos accepts all
+    /// these spellings.
     pub(super) fn flag(&self, name: &'static str) -> engine::error::Result<Option<bool>> {
         let Some(text) = self.get(name).map(str::trim).filter(|text| !text.is_empty()) else {
             return Ok(None);
@@ -190,8 +193,8 @@ impl<'a> Params<'a> {
         names.iter().find_map(|name| self.get(name))
     }
 
-    /// The namespace of a config. The parameter of the request's API version counts, and that of other versions only if it
-    /// is missing.
+    /// The namespace of a config. The parameter of the request's API version takes precedence over those of other
+    /// versions.
     pub(super) fn namespace(&self) -> Option<&str> {
         self.any(match self.version {
             ApiVersion::V1 => &["tenant", "namespaceId"],
@@ -215,8 +218,8 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// The first parameter of which it is unclear what it means: it occurs twice, is written as a list (`name[]`), or was
-    /// sent as a file. Parameters that do not count are ignored.
+    /// The first ambiguous parameter: one that occurs twice, is written as a list (`name[]`), or was sent as a file.
+    /// Parameters that have no effect are ignored.
     pub(super) fn ambiguous(&self) -> Option<&str> {
         let mut seen = BTreeSet::new();
         let is_superseded = |name: &str| match name {
@@ -248,7 +251,7 @@ pub(super) fn number<Number: FromStr>(text: &str, kind: &'static str) -> engine:
     })
 }
 
-fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Broken> {
+fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), FormError> {
     let mut parts = pair.splitn(2, |byte| *byte == b'=');
     let name = parts.next().unwrap_or_default();
     let value = parts.next().unwrap_or_default();
@@ -256,11 +259,11 @@ fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Broken> {
 }
 
 /// Decodes `+` to a space and `%xx` to a byte. The result must be UTF-8.
-pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
+pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, FormError> {
     let Some(first) = memchr::memchr2(b'%', b'+', text) else {
         return std::str::from_utf8(text)
             .map(Cow::Borrowed)
-            .map_err(|_| Broken::Encoding);
+            .map_err(|_| FormError::Encoding);
     };
     let mut decoded = Vec::with_capacity(text.len());
     let (plain, mut rest) = text.split_at(first);
@@ -272,8 +275,8 @@ pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
                 tail
             }
             b'%' => {
-                let (digits, tail) = tail.split_at_checked(2).ok_or(Broken::Escape)?;
-                decoded.push(hex(digits).ok_or(Broken::Escape)?);
+                let (digits, tail) = tail.split_at_checked(2).ok_or(FormError::Escape)?;
+                decoded.push(hex(digits).ok_or(FormError::Escape)?);
                 tail
             }
             _ => {
@@ -286,7 +289,7 @@ pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
     }
     String::from_utf8(decoded)
         .map(Cow::Owned)
-        .map_err(|_| Broken::Encoding)
+        .map_err(|_| FormError::Encoding)
 }
 
 fn hex(digits: &[u8]) -> Option<u8> {
@@ -297,8 +300,8 @@ fn hex(digits: &[u8]) -> Option<u8> {
     }
 }
 
-/// The id of the default namespace as a request has written it. Answers of API v1 and v2 repeat it, because clients compare it
-/// with theirs.
+/// The ID of the default namespace as spelled in the request. API v1 and v2 responses echo it, because clients compare
+/// it with their own.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NamespaceSpelling(&'static str);
 
@@ -315,7 +318,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn query_wins_over_body_and_the_first_value_counts() {
+    fn query_precedes_body_and_first_value_wins() {
         let params = Params::parse(b"a=1&b=&a=2", b"a=3&c=x%20y+z&d").unwrap();
         assert_eq!(params.get("a"), Some("1"));
         assert_eq!(params.get("b"), Some(""));
@@ -326,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_that_belongs_to_the_version_counts() {
+    fn parameter_of_api_version_takes_precedence() {
         let read = |query: &'static str, version| {
             let params = Params::parse(query.as_bytes(), b"").unwrap().of(version);
             (
@@ -351,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_with_two_values_is_ambiguous() {
+    fn repeated_parameter_is_ambiguous() {
         let ambiguous = |query: &'static str| {
             let params = Params::parse(query.as_bytes(), b"").unwrap().of(ApiVersion::V3);
             params.ambiguous().map(str::to_owned)
@@ -377,24 +380,27 @@ mod tests {
     }
 
     #[test]
-    fn decoding_borrows_where_it_can() {
+    fn decoding_borrows_when_possible() {
         assert!(matches!(decode(b"plain=text"), Ok(Cow::Borrowed("plain=text"))));
         assert_eq!(decode("%e5%90%8D=名+%2B".as_bytes()).unwrap(), "名=名 +");
         assert_eq!(decode(b"").unwrap(), "");
     }
 
     #[test]
-    fn broken_input_is_an_error_and_no_panic() {
+    fn malformed_input_fails_without_panic() {
         for broken in ["%", "%4", "%zz", "a%2", "%+1", "%-1"] {
-            assert_eq!(decode(broken.as_bytes()), Err(Broken::Escape), "{broken}");
+            assert_eq!(decode(broken.as_bytes()), Err(FormError::Escape), "{broken}");
         }
-        assert_eq!(decode(b"%ff"), Err(Broken::Encoding));
-        assert_eq!(decode(b"\xff"), Err(Broken::Encoding));
+        assert_eq!(decode(b"%ff"), Err(FormError::Encoding));
+        assert_eq!(decode(b"\xff"), Err(FormError::Encoding));
         let many = "a&".repeat(PARAMETERS_MAX + 1);
-        assert_eq!(Params::parse(many.as_bytes(), b"").unwrap_err(), Broken::TooMany);
+        assert_eq!(
+            Params::parse(many.as_bytes(), b"").unwrap_err(),
+            FormError::TooMany
+        );
     }
 
-    /// Any text that is encoded according to the rules for forms is decoded to itself.
+    /// Any form-encoded string decodes to the original.
     #[test]
     fn decode_reverses_encode() {
         let mut state = 0x9e37_79b9_7f4a_7c15_u64;

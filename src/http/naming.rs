@@ -1,32 +1,33 @@
 //! Services, instances and their clients, and service discovery for Prometheus (nacos-protocol.md, "Services over HTTP").
 //!
-//! A handler that all versions of the API share has its routes beside it. `v2` and `v3` have what differs there.
+//! A handler that all API versions share is defined next to its routes. `v2` and `v3` contain the version-specific
+//! handlers.
 
 pub(super) mod admission;
 mod batch;
-pub(super) mod beat;
 mod catalog;
 mod clients_v2;
 mod clients_v3;
 mod cluster;
 mod health;
+pub(super) mod heartbeat;
 mod instance;
+mod json;
 mod metadata;
 mod operator;
 mod params;
 mod prometheus;
 mod service;
-mod shapes;
 mod v2;
 mod v3;
 
 use super::routes::Route;
-pub(super) use shapes::{HealthJson, WithHealth};
+pub(super) use json::{HealthJson, WithHealth};
 
 /// Routes of this module.
 pub(super) static ROWS: &[&[Route]] = &[
     batch::ROWS,
-    beat::ROWS,
+    heartbeat::ROWS,
     catalog::ROWS,
     clients_v2::ROWS,
     clients_v3::ROWS,

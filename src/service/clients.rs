@@ -1,13 +1,14 @@
-//! Clients of this node: which are connected over gRPC, and which cause the most work. Operators see, move and limit them.
-//! The adapter provides the connected ones through [`Connected`], so that other adapters can list them as well.
+//! Clients of this node: which are connected over gRPC, and which cause the most load. Operators can list, move and
+//! rate-limit them. The adapter exposes the connections through [`ClientConnections`], so that other adapters can list them as
+//! well.
 
 pub mod admission;
 pub mod busiest;
-mod departures;
 pub mod expensive;
 pub mod limits;
 pub mod pressure;
 pub mod processes;
+mod recent_disconnects;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -18,33 +19,33 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::admission::Admission;
-use self::busiest::Busiest;
-use self::departures::Departures;
-use self::expensive::Expensive;
+use self::busiest::ClientRequestStats;
+use self::expensive::ExpensiveReadLimiter;
 use self::limits::Limits;
 use self::processes::Process;
-use super::bugs;
-use super::log::ReplicatedLog;
+use self::recent_disconnects::RecentDisconnects;
+use super::base::bugs;
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use super::base::shared::Shared;
 use super::metrics::Metrics;
-use super::node::ThisNode;
-pub use super::questions::Metered;
-use super::questions::{OtherNodes, Question};
-use super::shared::Shared;
+pub use super::peer_queries::ClientMetricsRequest;
+use super::peer_queries::{PeerQuerier, PeerQuery};
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
-use engine::shared_json::LargeTexts;
+use engine::shared_json::JsonStringCache;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of clients that a node lists.
 pub(super) const LISTED_MAX: usize = 1_000;
-/// Maximum number of clients that another node names for a list of processes, so that its answer is not too long.
-const JOINED_MAX: usize = 10_000;
+/// Maximum number of clients that a peer returns for a process list, to bound the size of its response.
+const PROCESS_LIST_CLIENTS_MAX: usize = 10_000;
 
 /// A connected client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectedClient {
-    /// Id of the connection: `<epochMillis>_<remoteIp>_<remotePort>`.
+    /// Connection ID: `<epochMillis>_<remoteIp>_<remotePort>`.
     pub id: String,
     /// The address that the client reports.
     pub client_ip: String,
@@ -54,29 +55,29 @@ pub struct ConnectedClient {
     pub version: String,
     /// Name of the application; may be empty.
     pub app_name: String,
-    /// The namespace as the client spells it.
+    /// The namespace exactly as the client sent it.
     pub namespace: String,
     /// Labels sent by the client.
     pub labels: Vec<(String, String)>,
-    /// Time of connecting, ms since 1970.
+    /// Connection time, as Unix time in milliseconds.
     pub registered_ms: i64,
-    /// Time of the last message, ms since 1970.
+    /// Time of the last message, as Unix time in milliseconds.
     pub heard_ms: i64,
 }
 
 impl ConnectedClient {
-    /// Whether address, application, version or id contains a text. Case does not matter.
-    fn holds(&self, part: &str) -> bool {
+    /// Whether the address, application, version or ID contains `part`, ignoring case.
+    fn matches(&self, part: &str) -> bool {
         let texts = [&self.client_ip, &self.app_name, &self.version, &self.id];
         let part = part.to_lowercase();
         part.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&part))
     }
 }
 
-/// Another node that clients are sent to: its address and HTTP port.
+/// A node to which clients are redirected: its address and HTTP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// The address. Clients only go there if it is in their own list of servers.
+    /// The address. Clients only follow the redirect if it is in their own server list.
     pub ip: String,
     /// The main port.
     pub port: u16,
@@ -96,57 +97,60 @@ impl Destination {
 }
 
 /// Implemented by the adapter that holds the connections.
-pub trait Connected: Debug + Send + Sync {
+pub trait ClientConnections: Debug + Send + Sync {
     /// Number of connected clients.
     fn count(&self) -> usize;
 
-    /// Asks the clients with an address for their metrics and returns them by name. Clients that do not answer in time
-    /// are left out.
-    fn metrics<'a>(&'a self, asked: &'a Metered) -> BoxFuture<'a, BTreeMap<String, Value>>;
+    /// Queries the clients at an address for their metrics and returns them by name. Clients that do not respond in
+    /// time are omitted.
+    fn metrics<'a>(&'a self, asked: &'a ClientMetricsRequest) -> BoxFuture<'a, BTreeMap<String, Value>>;
 
     /// All connected clients.
     fn list(&self) -> Vec<ConnectedClient>;
 
-    /// Those for which `is_wanted` returns true. It gets the id of the connection and the address that the client
+    /// The clients for which `is_wanted` returns true. It receives the connection ID and the address that the client
     /// reports.
-    fn some(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
+    fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
 
-    /// Asks a client to connect to another node. False if there is no client with this id.
+    /// Asks a client to connect to another node. Returns false if there is no client with this ID.
     fn move_one(&self, id: &str, to: Option<&Destination>) -> bool;
 
     /// Asks all clients beyond the first `keep` to connect to another node, a few at a time. Returns their number.
     fn move_all_but(&self, keep: usize, to: Option<&Destination>) -> usize;
 }
 
-/// The clients of this node, and questions about those of others.
+/// The clients of this node, and queries for the clients of its peers.
 #[derive(Debug)]
 pub struct Clients {
     node: Arc<ThisNode>,
-    others: OtherNodes,
+    others: PeerQuerier,
     log: ReplicatedLog,
     metrics: Arc<Metrics>,
-    /// Runs work for clients that must not end with their connection.
+    /// Runs client work that must outlive the connection.
     pub tasks: Shutdown,
     /// Set by the adapter that holds the connections.
-    connected: OnceLock<Arc<dyn Connected>>,
+    connected: OnceLock<Arc<dyn ClientConnections>>,
     /// Counts the requests of each client.
-    pub busiest: Arc<Busiest>,
-    /// Delays the requests of some clients.
+    pub busiest: Arc<ClientRequestStats>,
+    /// Admission control, which throttles the requests of some clients.
     pub admission: Arc<Admission>,
-    /// What operators have set for that.
+    /// The rate limits that operators have set.
     pub limits: Limits,
     /// Bounds searches, exports and downloads.
-    pub expensive: Arc<Expensive>,
-    /// Connections that have ended lately.
-    pub departures: Departures,
-    /// Large configs that clients are reading, encoded once for all.
-    pub large_texts: LargeTexts,
+    pub expensive: Arc<ExpensiveReadLimiter>,
+    /// Recently closed connections.
+    pub departures: RecentDisconnects,
+    /// Large configs that clients are reading, encoded once and shared.
+    pub large_texts: JsonStringCache,
 }
 
 impl Clients {
-    /// No clients yet.
+    /// Creates the service with no clients.
     pub fn new(shared: &Shared) -> Clients {
-        let (busiest, counts) = (Arc::new(Busiest::new(shared.node.started)), Arc::default());
+        let (busiest, counts) = (
+            Arc::new(ClientRequestStats::new(shared.node.started)),
+            Arc::default(),
+        );
         let admission = Arc::new(Admission::new(Arc::clone(&busiest), Arc::clone(&counts)));
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Clients {
@@ -154,19 +158,19 @@ impl Clients {
             metrics: Arc::clone(&shared.metrics),
             tasks: shared.stopping.clone(),
             limits: Limits::new(shared, Arc::clone(&admission)),
-            expensive: Arc::new(Expensive::new(processors, counts)),
+            expensive: Arc::new(ExpensiveReadLimiter::new(processors, counts)),
             admission,
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             connected: OnceLock::new(),
             busiest,
-            departures: Departures::default(),
-            large_texts: LargeTexts::default(),
+            departures: RecentDisconnects::default(),
+            large_texts: JsonStringCache::default(),
         }
     }
 
     /// Sets the adapter. Only the first call has an effect.
-    pub fn set_adapter(&self, clients: Arc<dyn Connected>) {
+    pub fn set_adapter(&self, clients: Arc<dyn ClientConnections>) {
         // A second adapter with its own clients would require a list here.
         let _first = self.connected.set(clients);
     }
@@ -178,35 +182,35 @@ impl Clients {
             .map_or_else(Vec::new, |clients| clients.list())
     }
 
-    /// The clients of this node for which `is_wanted` returns true. It gets the id of the connection and the address that
+    /// The clients of this node for which `is_wanted` returns true. It receives the connection ID and the address that
     /// the client reports.
-    pub(super) fn some(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
+    pub(super) fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
         let connected = self.connected.get();
-        connected.map_or_else(Vec::new, |clients| clients.some(is_wanted))
+        connected.map_or_else(Vec::new, |clients| clients.filtered(is_wanted))
     }
 
-    /// The first clients of this node whose address, application, version or id contains a text, by address.
-    pub(super) fn with(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
+    /// Up to `most` clients of this node whose address, application, version or ID contains `part`, sorted by address.
+    pub(super) fn matching(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
         let mut found = self.list();
-        found.retain(|client| client.holds(part));
+        found.retain(|client| client.matches(part));
         found.sort_by(|one, other| (&one.client_ip, &one.id).cmp(&(&other.client_ip, &other.id)));
         found.truncate(most);
         found
     }
 
-    /// Clients of all nodes whose address, application, version or id contains a text, each with the id of its node. At
-    /// most 1,000 of each node. Also returns the nodes that did not answer.
-    pub async fn everywhere(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
-        self.with_others(self.with(part, LISTED_MAX), part, LISTED_MAX)
+    /// Clients of all nodes whose address, application, version or ID contains `part`, each with its node ID. At most
+    /// 1,000 per node. Also returns the nodes that did not respond.
+    pub async fn cluster_clients(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
+        self.with_others(self.matching(part, LISTED_MAX), part, LISTED_MAX)
             .await
     }
 
-    /// Processes of all nodes, sorted by address, of which a connection has a text as above. Also returns the nodes that
-    /// did not answer.
+    /// Client processes on all nodes with a connection that matches `part`, sorted by address. Also returns the nodes
+    /// that did not respond.
     pub async fn processes(&self, part: &str) -> (Vec<Process>, Vec<u64>) {
-        let (clients, silent) = self.with_others(self.list(), "", JOINED_MAX).await;
-        let mut found = processes::listed(clients);
-        found.retain(|process| process.connections.iter().any(|(_, client)| client.holds(part)));
+        let (clients, silent) = self.with_others(self.list(), "", PROCESS_LIST_CLIENTS_MAX).await;
+        let mut found = processes::group_for_listing(clients);
+        found.retain(|process| process.connections.iter().any(|(_, client)| client.matches(part)));
         (found, silent)
     }
 
@@ -220,11 +224,11 @@ impl Clients {
         let here = self.node.id();
         let mut all: Vec<_> = own.into_iter().map(|client| (here, client)).collect();
         let mut silent = Vec::new();
-        let question = Question::Clients {
+        let question = PeerQuery::Clients {
             part: part.to_owned(),
             most: Some(most),
         };
-        for (member, clients) in self.others.ask::<Vec<ConnectedClient>>(&question).await {
+        for (member, clients) in self.others.query::<Vec<ConnectedClient>>(&question).await {
             match clients {
                 Some(clients) => all.extend(clients.into_iter().map(|client| (member.id.0, client))),
                 None => silent.push(member.id.0),
@@ -239,7 +243,7 @@ impl Clients {
     }
 
     /// Metrics reported by the clients of this node that have this address.
-    pub async fn metrics_here(&self, asked: &Metered) -> BTreeMap<String, Value> {
+    pub async fn local_metrics(&self, asked: &ClientMetricsRequest) -> BTreeMap<String, Value> {
         let Some(clients) = self.connected.get() else {
             return BTreeMap::new();
         };
@@ -248,12 +252,12 @@ impl Clients {
         found
     }
 
-    /// Metrics reported by the clients with an address on all nodes. False if a node did not answer.
-    pub async fn metrics(&self, asked: Metered) -> (BTreeMap<String, Value>, bool) {
-        let question = Question::ClientMetrics(asked.clone());
+    /// Metrics reported by the clients at an address, on all nodes. The flag is false if a node did not respond.
+    pub async fn metrics(&self, asked: ClientMetricsRequest) -> (BTreeMap<String, Value>, bool) {
+        let question = PeerQuery::ClientMetrics(asked.clone());
         let (here, others) = tokio::join!(
-            self.metrics_here(&asked),
-            self.others.ask::<BTreeMap<String, Value>>(&question),
+            self.local_metrics(&asked),
+            self.others.query::<BTreeMap<String, Value>>(&question),
         );
         let is_complete = others.iter().all(|(_, answer)| answer.is_some());
         let others = others.into_iter().filter_map(|(_, answer)| answer);
@@ -265,7 +269,7 @@ impl Clients {
     /// Asks a client to connect to another node.
     ///
     /// # Errors
-    /// There is no client with this id, or `to` is not an address.
+    /// There is no client with this ID, or `to` is not an address.
     pub fn move_one(&self, id: &str, to: Option<&str>) -> Result<()> {
         let to = destination(to)?;
         let clients = self.connected.get();
@@ -286,7 +290,7 @@ impl Clients {
     }
 }
 
-/// True for an `ip:port` that clients can be sent to.
+/// True for an `ip:port` that clients can be redirected to.
 pub(super) fn is_address(text: &str) -> bool {
     Destination::parse(text).is_some()
 }
@@ -306,7 +310,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn destinations_are_addresses_with_a_port() {
+    fn destination_requires_address_and_port() {
         let parse = |text| Destination::parse(text).map(|to| (to.ip, to.port));
         assert_eq!(parse("10.0.0.1:8848"), Some(("10.0.0.1".to_owned(), 8848)));
         assert_eq!(parse("[::1]:1"), Some(("::1".to_owned(), 1)));

@@ -1,32 +1,32 @@
 //! Members of the cluster, their health and their load, as this node sees them.
 
-pub(super) mod agreement;
 pub mod capacity;
-pub mod expiry;
+pub(super) mod consistency;
 pub mod health;
 pub mod members;
 pub mod nodes;
+pub mod notices;
+pub mod outages;
 mod replica;
 pub mod server_list;
-pub mod silences;
 pub mod trends;
 
 use std::sync::Arc;
 
 use raft::Index;
 
-use self::agreement::Agreement;
-use self::expiry::Notices;
+use self::consistency::ConsistencyCheck;
+use self::notices::Notices;
+use self::outages::MemberOutages;
 use self::server_list::ServerList;
-use self::silences::Silences;
 use self::trends::Trends;
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use super::base::readiness::Readiness;
+use super::base::shared::Shared;
 use super::clients::Clients;
-use super::log::ReplicatedLog;
 use super::metrics::Metrics;
-use super::node::ThisNode;
-use super::questions::OtherNodes;
-use super::readiness::Readiness;
-use super::shared::Shared;
+use super::peer_queries::PeerQuerier;
 use domain::state::Reader;
 
 /// The cluster as this node sees it.
@@ -35,26 +35,26 @@ pub struct Cluster {
     pub(super) log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    /// For questions to the other members.
-    pub others: OtherNodes,
+    /// Sends queries to the other members.
+    pub others: PeerQuerier,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
-    /// Whether data of the log may be shown.
+    /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// What operators must do by a date.
+    /// Notices about deadlines that require operator action.
     pub notices: Notices,
     /// Comparison of this node's state with that of other members.
-    agreement: Agreement,
+    agreement: ConsistencyCheck,
     /// Load of this node over time.
     pub(super) trends: Trends,
-    /// When other members were silent.
-    silences: Silences,
+    /// Periods during which other members were unreachable.
+    silences: MemberOutages,
     /// Addresses of the members for clients.
     server_list: ServerList,
 }
 
 impl Cluster {
-    /// Creates this part of the services.
+    /// Creates the cluster service.
     pub fn new(shared: &Shared, clients: Arc<Clients>, notices: Notices, server_list: ServerList) -> Cluster {
         Cluster {
             log: shared.log.clone(),
@@ -65,9 +65,9 @@ impl Cluster {
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),
             notices,
-            agreement: Agreement::new(Arc::clone(&shared.clock)),
+            agreement: ConsistencyCheck::new(Arc::clone(&shared.clock)),
             trends: Trends::default(),
-            silences: Silences::default(),
+            silences: MemberOutages::default(),
             server_list,
         }
     }

@@ -1,14 +1,14 @@
 //! Watches of all configs or services whose names match a pattern (Nacos 3). Clients are notified when one is created
 //! or deleted, not when its content changes. A service exists from its first instance to its last.
 //!
-//! With a watch, a client sends the names that it knows. It receives the difference to the existing names in batches of
+//! With a watch, a client sends the names that it knows. It receives the diff against the existing names in batches of
 //! twenty, and then each change. Both work in the same way: for each pattern, the node stores the names that the client
-//! *knows*, because it has sent them or acknowledged a push, and sends the difference to the present. The content of a
-//! push is determined when it is sent, also when it is repeated. A client therefore never receives an old state after a
-//! newer one, and changes during a push are sent after it.
+//! *knows*, because it has sent them or acknowledged a push, and sends the diff against the current state. The content
+//! of a push is determined when it is sent, including on retries. A client therefore never receives an old state after
+//! a newer one, and changes during a push are sent after it.
 //!
-//! A client is only told of names that it may read. When its permissions change, it is sent the difference for the names
-//! that it may read from then on. It keeps those that it may no longer read: they were not deleted.
+//! A client is only notified of names that it may read. When its permissions change, it is sent the diff for the names
+//! that it may now read. It keeps those that it may no longer read, because they were not deleted.
 //!
 //! A node that lags behind first catches up with the moment at which the client sent its names, as for configs
 //! (`service::config::watch`).
@@ -20,15 +20,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::config::listen::Truth as _;
-use super::freshness::Moment;
+use super::base::freshness::Moment;
+use super::config::listen::ConfigStateSource as _;
 use super::services::Services;
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::model::Named;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{
-    Failed, FuzzyMarks, FuzzyPattern, FuzzyPush, FuzzyWatcher, MATCHES_MAX, Outbox, RunningPushes,
+    FuzzyMarks, FuzzyPattern, FuzzyPush, FuzzyWatcher, MATCHES_MAX, Outbox, PushFailureAction, RunningPushes,
 };
 
 pub use self::watchable::Watchable;
@@ -36,14 +36,15 @@ pub use self::watchable::Watchable;
 /// Maximum number of patterns for a connection (nacos-protocol.md, "Limits").
 pub const PATTERNS_MAX: usize = 20;
 /// Maximum number of names in a batch.
-const BATCH: usize = 20;
-/// Maximum number of names that are accepted from a client for a pattern. Further ones are ignored.
+const BATCH_SIZE: usize = 20;
+/// Maximum number of names that are accepted from a client for a pattern. Additional ones are ignored.
 const KNOWN_MAX: usize = 2 * MATCHES_MAX;
-/// Maximum number of searches for the matches of a pattern if each becomes outdated because of many changes.
+/// Maximum number of attempts to search for the matches of a pattern, if concurrent changes keep invalidating the
+/// result.
 const SEARCHES_MAX: usize = 10;
-/// As for watches of configs.
-const PROOF_WITHIN: Duration = Duration::from_secs(10);
-const PROOF_REST: Duration = Duration::from_millis(100);
+/// ReadIndex timeout and backoff, the same as for config watches.
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(10);
+const READ_INDEX_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The patterns that a connection watches. Dropping this removes them.
 #[derive(Debug)]
@@ -57,22 +58,22 @@ pub struct FuzzyWatch<K: Named> {
 #[derive(Debug)]
 struct PatternRequests<K> {
     /// Patterns by text.
-    patterns: BTreeMap<Arc<str>, WantedPattern<K>>,
+    patterns: BTreeMap<Arc<str>, RequestedPattern<K>>,
 }
 
 #[derive(Debug)]
-struct WantedPattern<K> {
+struct RequestedPattern<K> {
     /// The client's request, until the sending task has taken it.
-    said: Option<Said<K>>,
-    /// What the client may be told of.
-    visible: Visible,
-    /// True if the sending task does not know `visible` yet.
+    said: Option<PatternWatchRequest<K>>,
+    /// The names that the client may see.
+    visible: VisibilityFilter,
+    /// True if the sending task has not yet picked up `visible`.
     is_changed: bool,
 }
 
 /// A client's request to watch a pattern.
 #[derive(Clone, Debug)]
-struct Said<K> {
+struct PatternWatchRequest<K> {
     pattern: FuzzyPattern,
     known: BTreeSet<K>,
     initializing: bool,
@@ -80,13 +81,13 @@ struct Said<K> {
     asked: Moment,
 }
 
-/// All patterns of a connection, and what is new about them.
-struct PatternNews<K> {
+/// All patterns of a connection, and their pending updates.
+struct PatternUpdates<K> {
     texts: BTreeSet<Arc<str>>,
-    /// New requests of the client, with what it may be told of.
-    said: Vec<(Arc<str>, Said<K>, Visible)>,
+    /// New client requests, each with the names that the client may see.
+    said: Vec<(Arc<str>, PatternWatchRequest<K>, VisibilityFilter)>,
     /// Changed permissions for other patterns.
-    visible: Vec<(Arc<str>, Visible)>,
+    visible: Vec<(Arc<str>, VisibilityFilter)>,
 }
 
 /// Result of a request to watch a pattern.
@@ -94,7 +95,7 @@ struct PatternNews<K> {
 pub enum PatternWatchResult {
     /// The client is notified of all matches.
     Whole,
-    /// There are more matches than allowed; the client is not told of the rest.
+    /// There are more matches than allowed; the client is not notified of the rest.
     Partly,
     /// The pattern is not watched, because the connection or the node has too many.
     TooMany,
@@ -103,13 +104,14 @@ pub enum PatternWatchResult {
 /// Sends pushes about patterns to a client.
 pub trait FuzzyPusher: Sized {
     /// Sends a push when the future is first polled. Completes with true if the client has acknowledged it.
-    fn carry(&self, push: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn send_notification(&self, push: FuzzyNotice)
+    -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
 /// A push about a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FuzzyNotice {
-    /// A part of the difference between the names that the client knew and the existing ones.
+    /// One batch of the diff between the names that the client knew and the existing ones.
     Batch {
         /// The pattern.
         pattern: Arc<str>,
@@ -145,13 +147,13 @@ impl Services {
         text: &str,
         known: impl Iterator<Item = &str>,
         initializing: bool,
-        visible: Visible,
+        visible: VisibilityFilter,
     ) -> Result<PatternWatchResult> {
         let asked = self.configs.moment();
         let pattern = FuzzyPattern::parse(text)
             .ok_or_else(|| Error::Invalid(format!("invalid groupKeyPattern : {text}")))?;
         let known = known.take(KNOWN_MAX).filter_map(K::from_group_key);
-        let said = Said {
+        let said = PatternWatchRequest {
             known: known.filter(|key| pattern.matches(key)).collect(),
             pattern,
             initializing,
@@ -165,7 +167,7 @@ impl Services {
             self.search::<K>(&text, &said.pattern).await?;
         }
         let is_over = watch.push.matched(&text).is_some_and(|(_, over)| over);
-        watch.say(text, said);
+        watch.submit_request(text, said);
         Ok(if is_over {
             PatternWatchResult::Partly
         } else {
@@ -173,7 +175,7 @@ impl Services {
         })
     }
 
-    /// Searches for the matches of a pattern on a thread that may block, because it may visit every name of the
+    /// Searches for the matches of a pattern on the blocking thread pool, because it may scan every name in the
     /// namespace.
     async fn search<K: Watchable>(self: &Arc<Self>, text: &str, pattern: &FuzzyPattern) -> Result<()> {
         let Some(began) = K::push(self).begin_search(text) else {
@@ -182,7 +184,7 @@ impl Services {
         let (services, pattern) = (Arc::clone(self), pattern.clone());
         let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
         let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
-        K::push(self).found(text, began, found);
+        K::push(self).finish_search(text, began, found);
         Ok(())
     }
 
@@ -195,13 +197,13 @@ impl Services {
         watch: &FuzzyWatch<K>,
         pusher: &impl FuzzyPusher,
     ) {
-        let mut teller = Teller::default();
+        let mut teller = FuzzyNotifier::default();
         let mut under_way = RunningPushes::default();
         loop {
             while let Some((subject, _)) = teller.outbox.take() {
                 let exists = |key: &K| K::exists(self, key);
                 match teller.notice(&subject, exists) {
-                    Some((notice, sent)) => under_way.add((subject, sent), pusher.carry(notice)),
+                    Some((notice, sent)) => under_way.add((subject, sent), pusher.send_notification(notice)),
                     None => teller.outbox.drop_sent(&subject),
                 }
             }
@@ -210,11 +212,11 @@ impl Services {
             let rest_ends = teller.outbox.wakes_at();
             tokio::select! {
                 marks = watch.watcher.due() => {
-                    self.take(watch, &mut teller, marks).await;
+                    self.process_updates(watch, &mut teller, marks).await;
                 }
-                ended = under_way.ended() => for ((subject, sent), taken) in ended {
+                ended = under_way.next_completed() => for ((subject, sent), taken) in ended {
                     let exists = |key: &K| K::exists(self, key);
-                    if teller.ended(&subject, sent, taken, exists) == Failed::GiveUp {
+                    if teller.on_push_result(&subject, sent, taken, exists) == PushFailureAction::GiveUp {
                         pushes.given_up.fetch_add(1, Relaxed);
                         return;
                     }
@@ -227,22 +229,22 @@ impl Services {
     }
 
     /// Processes new requests and changes.
-    async fn take<K: Watchable>(
+    async fn process_updates<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
-        teller: &mut Teller<K>,
+        teller: &mut FuzzyNotifier<K>,
         marks: FuzzyMarks<K>,
     ) {
-        let news = watch.take_news();
+        let news = watch.take_updates();
         teller.patterns.retain(|text, _| news.texts.contains(text));
         let asked = news.said.iter().map(|(_, said, _)| said.asked);
         teller.asked = asked.chain(teller.asked).max();
         while let Some(asked) = teller.asked
-            && K::caught_up(self, asked, clock::now() + PROOF_WITHIN)
+            && K::caught_up(self, asked, clock::now() + READ_INDEX_TIMEOUT)
                 .await
                 .is_err()
         {
-            tokio::time::sleep(PROOF_REST).await;
+            tokio::time::sleep(READ_INDEX_BACKOFF).await;
         }
         for (text, said, visible) in news.said {
             if let Some(matched) = self.matched::<K>(&text, &said.pattern).await {
@@ -250,7 +252,7 @@ impl Services {
             }
         }
         for (text, visible) in news.visible {
-            if let Some(pattern) = teller.show(&text, visible)
+            if let Some(pattern) = teller.set_visible(&text, visible)
                 && let Some(matched) = self.matched::<K>(&text, &pattern).await
             {
                 teller.compare(&text, &matched);
@@ -266,7 +268,7 @@ impl Services {
         }
         for key in marks.keys {
             let exists = K::exists(self, &key);
-            teller.touched(&key, exists);
+            teller.on_name_change(&key, exists);
         }
     }
 
@@ -299,63 +301,63 @@ impl<K: Named> FuzzyWatch<K> {
 
     /// Registers a pattern before anything is compared. True if its matches must be searched for; `None` if there are
     /// too many patterns.
-    fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: Visible) -> Option<bool> {
-        let mut wanted = self.wanted();
+    fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: VisibilityFilter) -> Option<bool> {
+        let mut wanted = self.lock_requests();
         if !wanted.patterns.contains_key(text) && wanted.patterns.len() >= PATTERNS_MAX {
             return None;
         }
         let watched = self.push.watch(text, pattern, self.number, &self.watcher);
         let must_search = watched.ok()?;
         let wanted = wanted.patterns.entry(Arc::clone(text));
-        let wanted = wanted.or_insert_with(|| WantedPattern {
+        let wanted = wanted.or_insert_with(|| RequestedPattern {
             said: None,
-            visible: Visible::nothing(),
+            visible: VisibilityFilter::nothing(),
             is_changed: false,
         });
-        wanted.see(visible);
+        wanted.update_visible(visible);
         Some(must_search)
     }
 
-    fn say(&self, text: Arc<str>, said: Said<K>) {
+    fn submit_request(&self, text: Arc<str>, said: PatternWatchRequest<K>) {
         // The watch may have been cancelled in the meantime.
-        if let Some(wanted) = self.wanted().patterns.get_mut(&text) {
+        if let Some(wanted) = self.lock_requests().patterns.get_mut(&text) {
             wanted.said = Some(said);
-            self.watcher.nudge();
+            self.watcher.wake();
         }
     }
 
-    /// Applies changed permissions. `find` returns what the client may read of a pattern. Returns whether anything may be
-    /// left out.
-    pub fn review(&self, find: impl Fn(&str) -> Visible) -> bool {
+    /// Applies changed permissions. `find` returns the names that the client may read for a pattern. Returns whether
+    /// any names may be hidden.
+    pub fn review(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
         let (mut is_changed, mut is_partial) = (false, false);
-        for (text, wanted) in &mut self.wanted().patterns {
+        for (text, wanted) in &mut self.lock_requests().patterns {
             let visible = find(text);
-            is_partial |= !visible.is_everything();
-            is_changed |= wanted.see(visible);
+            is_partial |= !visible.is_unrestricted();
+            is_changed |= wanted.update_visible(visible);
         }
         if is_changed {
-            self.watcher.nudge();
+            self.watcher.wake();
         }
         is_partial
     }
 
     /// All watched patterns.
     pub fn patterns(&self) -> Vec<Arc<str>> {
-        self.wanted().patterns.keys().cloned().collect()
+        self.lock_requests().patterns.keys().cloned().collect()
     }
 
     /// Stops watching a pattern.
     pub fn cancel(&self, text: &str) {
-        if self.wanted().patterns.remove(text).is_some() {
+        if self.lock_requests().patterns.remove(text).is_some() {
             self.push.unwatch(text, self.number);
-            self.watcher.nudge();
+            self.watcher.wake();
         }
     }
 
     /// All patterns, and the requests and changed permissions since the last call.
-    fn take_news(&self) -> PatternNews<K> {
-        let mut wanted = self.wanted();
-        let mut news = PatternNews {
+    fn take_updates(&self) -> PatternUpdates<K> {
+        let mut wanted = self.lock_requests();
+        let mut news = PatternUpdates {
             texts: wanted.patterns.keys().cloned().collect(),
             said: Vec::new(),
             visible: Vec::new(),
@@ -372,14 +374,14 @@ impl<K: Named> FuzzyWatch<K> {
         news
     }
 
-    fn wanted(&self) -> MutexGuard<'_, PatternRequests<K>> {
+    fn lock_requests(&self) -> MutexGuard<'_, PatternRequests<K>> {
         self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<K> WantedPattern<K> {
-    /// Sets what the client may be told of. Returns whether this is new.
-    fn see(&mut self, visible: Visible) -> bool {
+impl<K> RequestedPattern<K> {
+    /// Sets the names that the client may see. Returns whether they changed.
+    fn update_visible(&mut self, visible: VisibilityFilter) -> bool {
         let is_new = self.visible != visible;
         self.visible = visible;
         self.is_changed |= is_new;
@@ -389,7 +391,7 @@ impl<K> WantedPattern<K> {
 
 impl<K: Named> Drop for FuzzyWatch<K> {
     fn drop(&mut self) {
-        let texts: Vec<_> = self.wanted().patterns.keys().cloned().collect();
+        let texts: Vec<_> = self.lock_requests().patterns.keys().cloned().collect();
         for text in texts {
             self.push.unwatch(&text, self.number);
         }
@@ -407,9 +409,9 @@ enum FuzzySubject<K> {
     Change(K),
 }
 
-/// What a client knows and what must be sent to it. Uses a clock only for repetitions.
+/// Tracks what a client knows and what must be sent to it. Uses a clock only for retries.
 #[derive(Debug)]
-struct Teller<K> {
+struct FuzzyNotifier<K> {
     patterns: BTreeMap<Arc<str>, PatternState<K>>,
     outbox: Outbox<FuzzySubject<K>>,
     /// Number of synchronisations so far.
@@ -421,8 +423,8 @@ struct Teller<K> {
 #[derive(Debug)]
 struct PatternState<K> {
     pattern: FuzzyPattern,
-    /// What the client may be told of.
-    visible: Visible,
+    /// The names that the client may see.
+    visible: VisibilityFilter,
     /// Names that the client knows, because it has sent them or acknowledged a push.
     keys: BTreeSet<K>,
     /// The synchronisation in progress, if any.
@@ -438,9 +440,9 @@ struct Sync<K> {
     left: usize,
 }
 
-impl<K> Default for Teller<K> {
-    fn default() -> Teller<K> {
-        Teller {
+impl<K> Default for FuzzyNotifier<K> {
+    fn default() -> FuzzyNotifier<K> {
+        FuzzyNotifier {
             patterns: BTreeMap::new(),
             outbox: Outbox::default(),
             syncs: 0,
@@ -453,13 +455,13 @@ impl<K> PatternState<K>
 where
     K: Watchable,
 {
-    /// True if the client is told of this name.
+    /// True if the client is notified of this name.
     fn covers(&self, key: &K) -> bool {
         self.pattern.matches(key) && self.visible.shows(&key.resource())
     }
 }
 
-impl<K: Watchable> Teller<K> {
+impl<K: Watchable> FuzzyNotifier<K> {
     fn patterns(&self) -> Vec<(Arc<str>, FuzzyPattern)> {
         let patterns = self.patterns.iter();
         patterns
@@ -467,8 +469,14 @@ impl<K: Watchable> Teller<K> {
             .collect()
     }
 
-    /// Starts to send the difference for a pattern. This replaces an earlier synchronisation of the same pattern.
-    fn begin(&mut self, text: Arc<str>, said: Said<K>, matched: &BTreeSet<K>, visible: Visible) {
+    /// Starts sending the diff for a pattern. This replaces an earlier synchronisation of the same pattern.
+    fn begin(
+        &mut self,
+        text: Arc<str>,
+        said: PatternWatchRequest<K>,
+        matched: &BTreeSet<K>,
+        visible: VisibilityFilter,
+    ) {
         let differing = said.known.symmetric_difference(matched);
         let differing = differing.filter(|key| visible.shows(&key.resource()));
         let differing: Vec<_> = differing.cloned().collect();
@@ -476,8 +484,8 @@ impl<K: Watchable> Teller<K> {
         let sync = Sync {
             number: self.syncs,
             initializing: said.initializing,
-            batches: differing.chunks(BATCH).map(<[K]>::to_vec).collect(),
-            left: differing.len().div_ceil(BATCH),
+            batches: differing.chunks(BATCH_SIZE).map(<[K]>::to_vec).collect(),
+            left: differing.len().div_ceil(BATCH_SIZE),
         };
         for batch in 0..sync.batches.len() {
             let subject = FuzzySubject::Batch(Arc::clone(&text), sync.number, batch);
@@ -496,8 +504,8 @@ impl<K: Watchable> Teller<K> {
         self.patterns.insert(text, known);
     }
 
-    /// Sets what the client may be told of for a pattern. Returns the pattern, unless the watch has ended.
-    fn show(&mut self, text: &str, visible: Visible) -> Option<FuzzyPattern> {
+    /// Sets the names that the client may see for a pattern. Returns the pattern, unless the watch has ended.
+    fn set_visible(&mut self, text: &str, visible: VisibilityFilter) -> Option<FuzzyPattern> {
         let known = self.patterns.get_mut(text)?;
         known.visible = visible;
         Some(known.pattern.clone())
@@ -514,17 +522,17 @@ impl<K: Watchable> Teller<K> {
         }
     }
 
-    /// A name was created or deleted. Nothing is sent if the client knows it for every matching pattern. If a push
-    /// about it is in progress, its acknowledgement triggers the comparison.
-    fn touched(&mut self, key: &K, exists: bool) {
+    /// Handles the creation or deletion of a name. Nothing is sent if the client already knows the change for every
+    /// matching pattern. If a push for the name is in flight, its acknowledgement triggers the comparison.
+    fn on_name_change(&mut self, key: &K, exists: bool) {
         let mut watches = self.patterns.values().filter(|known| known.covers(key));
         if watches.any(|known| known.keys.contains(key) != exists) {
             self.outbox.mark(FuzzySubject::Change(key.clone()), clock::now());
         }
     }
 
-    /// The push for a subject with the present state, and the names that it reports. `None` if the watch has ended or
-    /// was replaced, or if the client may no longer read the name.
+    /// Builds the push for a subject from the current state, with the names that it reports. `None` if the watch has
+    /// ended or was replaced, or if the client may no longer read the name.
     fn notice(
         &self,
         subject: &FuzzySubject<K>,
@@ -570,14 +578,14 @@ impl<K: Watchable> Teller<K> {
         sync.filter(|sync| sync.number == number)
     }
 
-    /// A push was acknowledged or has failed.
-    fn ended(
+    /// Handles a push that was acknowledged or has failed.
+    fn on_push_result(
         &mut self,
         subject: &FuzzySubject<K>,
         sent: Vec<(K, bool)>,
         taken: bool,
         exists: impl Fn(&K) -> bool,
-    ) -> Failed {
+    ) -> PushFailureAction {
         if !taken {
             return self.outbox.failed(subject, clock::now());
         }
@@ -596,13 +604,13 @@ impl<K: Watchable> Teller<K> {
             }
         }
         if let FuzzySubject::Batch(text, number, _) = subject {
-            self.batch_taken(text, *number);
+            self.on_batch_acknowledged(text, *number);
         }
-        Failed::Rests
+        PushFailureAction::Rests
     }
 
-    /// After the last batch of the first synchronisation, the client is told that it is complete.
-    fn batch_taken(&mut self, text: &Arc<str>, number: u64) {
+    /// After the last batch of the first synchronisation, notifies the client that it is complete.
+    fn on_batch_acknowledged(&mut self, text: &Arc<str>, number: u64) {
         let known = self.patterns.get_mut(text);
         let sync = known.and_then(|known| known.sync.as_mut());
         let Some(sync) = sync.filter(|sync| sync.number == number) else {

@@ -1,5 +1,5 @@
-//! Takes over what other registries hold, item by item, as if clients had written it. The same rules, notifications and
-//! audit apply.
+//! Imports data from other registries, item by item, as if clients had written it. The same rules, notifications and
+//! auditing apply.
 
 mod accounts;
 mod configs;
@@ -11,63 +11,64 @@ mod source;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use migration::base::{Drift, subject};
 use migration::item::{Item, Name, Namespace};
 use migration::notice::Topic;
-pub use migration::report::{Imported, Outcome};
+pub use migration::report::{ItemImportResult, Outcome};
+use migration::sync_base::{Drift, base_key_and_md5};
 
-pub use self::accounts::Foreseen;
+pub use self::accounts::DryRunAccounts;
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
 use super::access::{Access, Area};
 use super::ai::resources::Resources;
-use super::caller::Caller;
+use super::base::caller::Caller;
 use super::config::Configs;
 use super::follow::Follow;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::follow::{Agreed, BaseEntry, Followed, RegistryId, instance_md5};
+use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
 
-/// Number of configs that are written at the same time.
-const AT_ONCE: usize = 64;
+/// Number of configs that are written concurrently.
+const WRITE_CONCURRENCY: usize = 64;
 
 /// Options of an import.
 #[derive(Clone, Debug)]
 pub struct ImportOptions {
-    /// Whether something that exists and differs is replaced.
+    /// Whether existing items that differ are overwritten.
     pub overwrites: bool,
     /// Message for the history of each config.
     pub message: String,
-    /// The registry with which the import records a sync base; `None` for a source that is no registry, such as a zip file.
+    /// The registry for which the import records a sync base; `None` for a source that is not a registry, such as a zip
+    /// file.
     pub registry: Option<RegistryId>,
-    /// Whether changes that were made here since the base are treated like any other difference.
+    /// Whether local changes since the base are treated like any other difference.
     pub ignores_base: bool,
-    /// Who asks, and whether it is a dry run.
+    /// The caller, including whether this is a dry run.
     pub caller: Caller,
-    /// The users and roles that a dry run would have made so far.
-    pub foreseen: Arc<Foreseen>,
+    /// The users and roles that a dry run would have created so far.
+    pub foreseen: Arc<DryRunAccounts>,
 }
 
-/// What to do with an item, after a look at what is here.
+/// The action for an item, after comparing it with the local state.
 pub(super) enum Step {
-    /// Nothing.
-    Stay(Imported),
-    /// Write it.
+    /// Leave the local state unchanged.
+    Stay(ItemImportResult),
+    /// Write the item.
     Write(Outcome),
 }
 
 impl ImportOptions {
-    /// The step for an item: `differences` is `None` if there is nothing of this name yet, and empty if the same is here.
+    /// The step for an item. `differences` is `None` if the item does not exist locally, and empty if it is identical.
     pub(super) fn step(&self, differences: Option<String>) -> Step {
         match differences {
             None => Step::Write(Outcome::Created),
             Some(none) if none.is_empty() => Step::Stay(Outcome::Equal.into()),
             Some(_) if self.overwrites => Step::Write(Outcome::Changed),
-            Some(what) => Step::Stay(Imported::new(Outcome::Kept, what)),
+            Some(what) => Step::Stay(ItemImportResult::new(Outcome::Kept, what)),
         }
     }
 
@@ -76,7 +77,7 @@ impl ImportOptions {
         &self,
         outcome: Outcome,
         write: impl Future<Output = Result<()>>,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         if !self.caller.routing.is_dry_run {
             write.await?;
         }
@@ -84,8 +85,8 @@ impl ImportOptions {
     }
 }
 
-/// The config to which an item belongs. Items of one config are written one after the other.
-fn config_of((item, _): &(Item, Option<Agreed>)) -> Option<&Name> {
+/// The config to which an item belongs. Items of one config are written sequentially.
+fn config_of((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -93,12 +94,12 @@ fn config_of((item, _): &(Item, Option<Agreed>)) -> Option<&Name> {
     }
 }
 
-/// The parts into which an import writes.
+/// The services to which an import writes.
 #[derive(Debug)]
 pub struct Importer {
     /// For users, roles and permissions.
     pub access: Arc<Access>,
-    /// For configs and their variants.
+    /// For configs and their gray versions.
     pub configs: Arc<Configs>,
     /// For namespaces.
     pub namespaces: Namespaces,
@@ -111,32 +112,32 @@ pub struct Importer {
 }
 
 impl Importer {
-    /// Topics of notices for which the settings of this node need no change.
-    pub fn met(&self) -> Vec<Topic> {
+    /// Notice topics that the settings of this node already satisfy.
+    pub fn satisfied_topics(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
-            // The notice on all checks says enough.
+            // The notice about all health checks is sufficient.
             HealthChecks::Off => vec![Topic::HttpChecks],
             HealthChecks::Tcp => vec![Topic::HealthChecks],
             HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
         };
-        if self.access.guards(Area::Applications) {
+        if self.access.requires_auth(Area::Applications) {
             met.push(Topic::Logins);
         }
         met
     }
 
-    /// Takes over items, and returns a result for each.
+    /// Imports items, and returns a result for each.
     ///
     /// # Errors
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
-    pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
+    pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
         let Some(registry) = options.registry.filter(|_| self.follow.stores_base()) else {
             return self
                 .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
                 .await;
         };
-        let subjects: Vec<_> = items.iter().map(subject).collect();
+        let subjects: Vec<_> = items.iter().map(base_key_and_md5).collect();
         let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
         let bases = self.follow.bases_of(keys.collect()).await?;
         let used = bases
@@ -152,8 +153,8 @@ impl Importer {
             let (about, md5) = subject?;
             let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
             let is_agreed =
-                done.outcome != Outcome::Refused && (is_written || self.md5_here(&about) == Some(md5));
-            let agreed = Agreed::on(md5);
+                done.outcome != Outcome::Refused && (is_written || self.local_md5(&about) == Some(md5));
+            let agreed = BaseMd5s::on(md5);
             is_agreed.then(|| {
                 (
                     about.clone(),
@@ -169,16 +170,16 @@ impl Importer {
         Ok(done)
     }
 
-    /// The MD5 by which the sync base would record the version here; `None` if there is none.
-    fn md5_here(&self, about: &Followed) -> Option<Md5> {
+    /// The MD5 that the sync base would record for the local version; `None` if there is none.
+    fn local_md5(&self, about: &SyncKey) -> Option<Md5> {
         match about {
-            Followed::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
-            Followed::Namespace(id) => self
+            SyncKey::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
+            SyncKey::Namespace(id) => self
                 .namespaces
                 .get(id.as_public_str())
                 .ok()
-                .map(|_| Agreed::EXISTS.ours),
-            Followed::Persistent(service, at) | Followed::Copy(service, at) => {
+                .map(|_| BaseMd5s::EXISTS.ours),
+            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
                 let it = self.registry.instance(service, at).ok()?.instance;
                 Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
             }
@@ -188,9 +189,9 @@ impl Importer {
     /// Imports items, each with its base.
     async fn import_all(
         &self,
-        items: Vec<(Item, Option<Agreed>)>,
+        items: Vec<(Item, Option<BaseMd5s>)>,
         options: &ImportOptions,
-    ) -> Result<Vec<Imported>> {
+    ) -> Result<Vec<ItemImportResult>> {
         let mut done = Vec::with_capacity(items.len());
         let mut items = items.into_iter().peekable();
         while let Some(first) = items.next() {
@@ -200,7 +201,7 @@ impl Importer {
                     .last()
                     .and_then(|group| config_of(group.first()?))
                     .is_some();
-                is_config && config_of(next).is_some() && groups.len() < AT_ONCE
+                is_config && config_of(next).is_some() && groups.len() < WRITE_CONCURRENCY
             }) {
                 match groups.last_mut() {
                     Some(group) if group.first().and_then(config_of) == config_of(&next) => group.push(next),
@@ -224,43 +225,43 @@ impl Importer {
     async fn import_one(
         &self,
         item: Item,
-        base: Option<Agreed>,
+        base: Option<BaseMd5s>,
         options: &ImportOptions,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         let drift = base.and_then(|base| {
-            let (about, md5) = subject(&item)?;
+            let (about, md5) = base_key_and_md5(&item)?;
             Some(Drift::between(
                 md5,
-                self.md5_here(&about),
+                self.local_md5(&about),
                 Some((base.theirs, base.ours)),
             ))
         });
         let drift = drift.unwrap_or(Drift::None);
-        if let Some(kept) = drift.kept(options.overwrites) {
+        if let Some(kept) = drift.skip_result(options.overwrites) {
             return Ok(kept);
         }
         let done = match item {
             Item::Namespace(it) => self.import_namespace(it, options).await,
             Item::Config(it) => self.configs.import_config(*it, options).await,
-            Item::Variant(it) => self.configs.import_variant(*it, options).await,
+            Item::Variant(it) => self.configs.import_gray_version(*it, options).await,
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
             Item::Service(it) => {
-                let may_await = self.configs.state.feature_level() >= LEVEL_4;
+                let may_await = self.configs.state.has(Feature::ImportedServiceSettings);
                 self.registry.import_service(it, may_await, options).await
             }
             Item::Instance(it) => self.registry.import_instance(it, options).await,
             Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
         };
         match done {
-            Err(error) if is_about_this_moment(&error) => Err(error),
-            Err(error) => Ok(Imported::new(Outcome::Refused, error.to_string())),
+            Err(error) if is_transient(&error) => Err(error),
+            Err(error) => Ok(ItemImportResult::new(Outcome::Refused, error.to_string())),
             Ok(done) => Ok(drift.annotate(done)),
         }
     }
 
-    async fn import_namespace(&self, it: Namespace, options: &ImportOptions) -> Result<Imported> {
+    async fn import_namespace(&self, it: Namespace, options: &ImportOptions) -> Result<ItemImportResult> {
         let Namespace {
             id,
             name,
@@ -272,7 +273,7 @@ impl Importer {
             return Ok(Outcome::Equal.into());
         }
         let known = self.namespaces.get(known.as_public_str()).ok();
-        // Most files only tell the id.
+        // Most files contain only the ID.
         if known.is_some() && name == id && description.is_empty() {
             return Ok(Outcome::Equal.into());
         }
@@ -292,13 +293,13 @@ impl Importer {
                     .await
                     .map(|()| Outcome::Created.into())
                 {
-                    // Without a namespace, its configs would show only to those who know the id.
+                    // Without a namespace entry, its configs would be visible only to users who know the ID.
                     Err(Error::NamespaceIllegal(why)) if name != id => {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)
                             .await?;
                         let why = format!("its ID is used as its name: {why}");
-                        Ok(Imported::new(Outcome::Created, why))
+                        Ok(ItemImportResult::new(Outcome::Created, why))
                     }
                     done => done,
                 }
@@ -311,7 +312,7 @@ impl Importer {
     }
 }
 
-/// True for errors that say nothing about the item: the same may succeed a moment later.
-fn is_about_this_moment(error: &Error) -> bool {
+/// True for transient errors, which are unrelated to the item and may not recur on retry.
+fn is_transient(error: &Error) -> bool {
     error.retryable() || matches!(error, Error::Indeterminate(_) | Error::Internal(_))
 }

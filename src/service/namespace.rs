@@ -1,15 +1,18 @@
 //! Operations on namespaces.
 
+pub mod quota;
+pub mod settings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::log::ReplicatedLog;
-use super::outcome::{unexpected, unreadable};
-use super::shared::Shared;
-use crate::service::caller::Caller;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::{unexpected, unreadable};
+use super::base::shared::Shared;
+use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
-use domain::namespace::{NamespaceData, NamespaceRefusal, Summary};
+use domain::namespace::{NamespaceData, NamespaceError, Summary};
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -25,7 +28,7 @@ pub struct Namespaces {
 }
 
 impl Namespaces {
-    /// Creates this part of the services.
+    /// Creates the namespace service.
     pub fn new(shared: &Shared) -> Namespaces {
         Namespaces {
             log: shared.log.clone(),
@@ -38,11 +41,11 @@ impl Namespaces {
         self.state.namespaces()
     }
 
-    /// Namespaces that nobody has created, but that have configs, prompts or skills. Blocks.
+    /// Implicit namespaces: those that were never created, but have configs, prompts or skills. Blocks the thread.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn uncreated(&self) -> Result<Vec<Summary>> {
+    pub fn implicit_namespaces(&self) -> Result<Vec<Summary>> {
         let mut ids: BTreeSet<_> = self.state.config_namespaces().into_iter().collect();
         let resources = self.state.for_each_resource(|key, _| ids.extend([key.namespace]));
         resources.map_err(unreadable)?;
@@ -62,33 +65,33 @@ impl Namespaces {
         Ok(ids.into_iter().map(summary).collect())
     }
 
-    /// A namespace by id.
+    /// A namespace by ID.
     ///
     /// # Errors
-    /// It does not exist.
+    /// The namespace does not exist.
     pub fn get(&self, id: &str) -> Result<Summary> {
         self.state
             .namespace(&NamespaceId::new(id))
             .ok_or_else(|| Error::NoNamespace { id: id.to_owned() })
     }
 
-    /// How many things of each kind a namespace has, whether somebody has created it or not. Blocks.
+    /// The number of resources of each kind in a namespace, which may be implicit. Blocks the thread.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn holdings(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
-        self.state.holdings(id).map_err(unreadable)
+    pub fn resource_counts(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
+        self.state.object_counts(id).map_err(unreadable)
     }
 
-    /// True if a namespace has this id.
+    /// True if a namespace has this ID.
     pub fn has(&self, id: &str) -> bool {
         self.get(id).is_ok()
     }
 
-    /// Creates a namespace. If the id is blank, a random UUID is used. A dry run only checks id and name.
+    /// Creates a namespace. If the ID is blank, a random UUID is used. A dry run only validates the ID and name.
     ///
     /// # Errors
-    /// The id or the name is invalid, or the id is taken; otherwise as for any write.
+    /// The ID or the name is invalid, or the ID is taken; otherwise as for any write.
     pub async fn create(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let id = if id.trim().is_empty() {
             uuid_v4(rand::random())
@@ -99,13 +102,13 @@ impl Namespaces {
         if key.is_default() {
             return Err(Error::NamespaceTaken { id });
         }
-        let wanted = wanted(key, name, description)?;
+        let wanted = validated_data(key, name, description)?;
         if caller.routing.is_dry_run {
             return Ok(());
         }
         match self.log.propose(caller, Command::NamespaceCreate(wanted)).await? {
             Outcome::NamespaceDone => Ok(()),
-            Outcome::NamespaceRefused(NamespaceRefusal::Exists | NamespaceRefusal::BuiltIn) => {
+            Outcome::NamespaceRefused(NamespaceError::Exists | NamespaceError::BuiltIn) => {
                 Err(Error::NamespaceTaken { id })
             }
             Outcome::NamespaceRefused(refusal) => Err(Error::NamespaceIllegal(refusal.to_string())),
@@ -119,7 +122,7 @@ impl Namespaces {
     /// The name is invalid; otherwise as for any write.
     pub async fn update(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
-        let wanted = wanted(key.clone(), name, description)?;
+        let wanted = validated_data(key.clone(), name, description)?;
         if key.is_default() {
             return Ok(());
         }
@@ -146,7 +149,7 @@ impl Namespaces {
     }
 }
 
-fn wanted(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
+fn validated_data(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
     let id_is_possible = validate::namespace_id(id.as_str()).is_ok();
     if !id_is_possible {
         return Err(Error::NamespaceIllegal(format!(
@@ -173,7 +176,7 @@ fn wanted(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceDat
     })
 }
 
-/// Makes a UUID of version 4 (RFC 9562 §5.4) from 128 random bits.
+/// Builds a version 4 UUID (RFC 9562 §5.4) from 128 random bits.
 fn uuid_v4(random: u128) -> String {
     let bits = random & !(0xf << 76) & !(0x3 << 62) | (0x4 << 76) | (0x2 << 62);
     let hex = format!("{bits:032x}");
@@ -201,7 +204,8 @@ mod tests {
 
     #[test]
     fn ids_names_and_descriptions_are_checked() {
-        let check = |id: &str, name: &str, text: &str| wanted(NamespaceId::new(id), name, text).map(drop);
+        let check =
+            |id: &str, name: &str, text: &str| validated_data(NamespaceId::new(id), name, text).map(drop);
         assert_eq!(check("a", "n", ""), Ok(()));
         assert_eq!(check("a", "名", "any text: #$%"), Ok(()));
         for (id, name) in [("a b", "n"), ("a", "n#"), ("a", " "), ("a", "")] {

@@ -1,14 +1,15 @@
-//! The one way for every change of configs, variants, MCP servers, agents, prompts and skills.
+//! The release pipeline, through which every change of configs, gray versions, MCP servers, agents, prompts and skills
+//! passes.
 //!
-//! | Station | What it does |
+//! | Stage | Purpose |
 //! |---|---|
-//! | plan | a topic turns a request into a [`Release`], without an effect |
-//! | permit | asks the permission for everything that it writes |
-//! | check | its size, the owner of the namespace, the syntax of its texts |
-//! | route | now, in an emergency, as a proposal, or at a given time; see [`Routing`](super::routing::Routing) |
-//! | commit | one log entry. The state checks expectations and rules when it applies the entry |
+//! | plan | a topic turns a request into a [`Release`], without side effects |
+//! | permit | checks the permission for everything that the release writes |
+//! | check | validates the size, the owner of the namespace, and the syntax of the contents |
+//! | route | immediate, emergency, proposal, or scheduled; see [`Routing`](super::base::routing::Routing) |
+//! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
-//! A dry run takes the same way. Instead of the commit it asks the state what it would answer.
+//! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
 mod value;
 
@@ -19,32 +20,32 @@ use serde::Serialize;
 
 use self::value::Form;
 pub use self::value::{Publication, Release};
-use super::access::{Access, Needs};
-use super::caller::Caller;
-use super::log::ReplicatedLog;
-use super::outcome::{unexpected, unreadable};
+use super::access::{Access, AccessRequirement};
+use super::base::caller::Caller;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::{unexpected, unreadable};
+use super::base::routing::ProposalOptions;
+use super::base::shared::Shared;
 use super::proposals::Proposals;
-use super::routing::Proposing;
-use super::shared::Shared;
-use super::syntax::Checks;
+use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
-use domain::config::batch::{StepChange, StepRefusal};
+use domain::config::batch::{BatchStepError, StepChange};
 use domain::model::ConfigKey;
-use domain::proposal::{Edit, Time};
-use domain::state::{BATCH_STEPS_MAX, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, Reader};
+use domain::proposal::{Edit, ScheduledTime};
+use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the reason that the history keeps with each change, in characters.
 const REASON_MAX: usize = 1_024;
-/// Number of the newest audit rows among which a release must have one, if somebody goes on with it.
+/// Number of recent audit rows in which a release must appear for a caller to add to it.
 const RECENT_ROWS: usize = 100_000;
 
-/// Takes releases through their stations.
+/// Runs releases through the pipeline.
 #[derive(Debug)]
 pub struct Releases {
-    /// What namespaces do with syntax errors.
-    pub syntax: Checks,
+    /// The syntax rules of the namespaces.
+    pub syntax: SyntaxChecker,
     /// Memory that this node may use; 0 if it is not known.
     memory_bytes: usize,
     log: ReplicatedLog,
@@ -53,26 +54,26 @@ pub struct Releases {
     proposals: Arc<Proposals>,
 }
 
-/// What has become of a release.
+/// The result of a release.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Released {
-    /// Id of the release, if it is committed and the caller has asked for it. Needs feature level 4.
+pub struct ReleaseResult {
+    /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
     pub release: Option<u64>,
-    /// Number of the proposal that it has become.
+    /// Number of the proposal that was created from the release.
     pub proposal: Option<u64>,
-    /// Numbers of further proposals. Each prompt and skill needs one of its own.
+    /// Numbers of additional proposals. Each prompt and skill needs its own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub more_proposals: Vec<u64>,
-    /// True if nothing was changed, because the caller only wanted to know the answer.
+    /// True if this was a dry run, so nothing was changed.
     pub is_dry_run: bool,
-    /// Syntax errors that did not stop it, and what stands in the way of its proposal.
+    /// Syntax errors that did not block the release, and problems that would block its proposal.
     pub warnings: Vec<String>,
 }
 
-impl Released {
-    /// Adds what has become of a further part.
-    pub fn add(&mut self, part: Released) {
+impl ReleaseResult {
+    /// Merges the result of another part of the release.
+    pub fn add(&mut self, part: ReleaseResult) {
         self.release = self.release.or(part.release);
         match self.proposal {
             None => self.proposal = part.proposal,
@@ -84,37 +85,37 @@ impl Released {
 }
 
 impl Releases {
-    /// Creates this part of the services.
+    /// Creates the release service.
     pub fn new(shared: &Shared, access: Arc<Access>, proposals: Arc<Proposals>) -> Releases {
         Releases {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             access,
-            syntax: Checks::new(shared),
+            syntax: SyntaxChecker::new(shared),
             memory_bytes: shared.memory_bytes,
             proposals,
         }
     }
 
-    /// Makes all changes of a release or none of them, by the route that the caller asks for.
+    /// Executes a release atomically, using the route that the caller requested.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn make(&self, caller: &Caller, mut release: Release) -> Result<Released> {
-        let mut released = Released {
+    pub async fn make(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
+        let mut released = ReleaseResult {
             is_dry_run: caller.routing.is_dry_run,
-            ..Released::default()
+            ..ReleaseResult::default()
         };
         if release.is_empty() {
             return Ok(released);
         }
         self.permit(caller, &release)?;
-        let reason = sign(caller, &mut release)?;
+        let reason = attach_reason(caller, &mut release)?;
         self.check(caller, &mut release, &mut released.warnings).await?;
         match caller.routing.proposal {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
-                if self.state.feature_level() < LEVEL_4 {
+                if !self.state.has(Feature::AiProposals) {
                     // Older nodes know only the permissions for the configs.
                     release.subject = None;
                 }
@@ -126,17 +127,18 @@ impl Releases {
         Ok(released)
     }
 
-    /// Whether every node of the cluster knows the routes of releases.
-    pub fn are_known_to_all_nodes(&self) -> bool {
-        self.state.feature_level() >= LEVEL_4
+    /// Whether every node of the cluster supports release routes.
+    pub fn is_supported_by_all_nodes(&self) -> bool {
+        self.state.has(Feature::AiProposals)
     }
 
-    /// Checks one permission of a caller, for what a plan reads or refers to.
+    /// Checks one permission of a caller, for a resource that a plan reads or refers to.
     ///
     /// # Errors
-    /// The caller lacks it.
+    /// The caller does not have the permission.
     pub fn allow(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
-        self.access.allow(caller, &Needs::Resource(resource, action))
+        self.access
+            .allow(caller, &AccessRequirement::Resource(resource, action))
     }
 
     fn permit(&self, caller: &Caller, release: &Release) -> Result<()> {
@@ -148,7 +150,7 @@ impl Releases {
         keys.try_for_each(|key| self.allow(caller, Resource::config(key), action))
     }
 
-    /// Refuses a release that would let the configs outgrow the memory of this node, which holds all of them.
+    /// Rejects a release that would make the configs exceed the memory of this node, which keeps all of them in memory.
     fn check_memory(&self, release: &Release) -> Result<()> {
         let publishes = release.steps.iter().filter_map(|step| match &step.change {
             StepChange::Publish(publish) => Some(publish),
@@ -176,7 +178,7 @@ impl Releases {
         let is_together = matches!(release.form, Form::Together);
         if is_together {
             self.log
-                .needs_level(LEVEL_3, "changes to several configs together need")?;
+                .require(Feature::ConfigBatches, "changes to several configs together need")?;
         }
         if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, Form::Listed(_)) {
             return Err(Error::TooLarge(format!(
@@ -184,16 +186,16 @@ impl Releases {
                 release.steps.len()
             )));
         }
-        // Deleting is the way to get the other site's content for a prompt or skill that differs.
+        // Deleting a prompt or skill that differs is the way to get the other site's content for it.
         if let Form::Resource(put) = &release.form
             && put.resource.is_some()
         {
-            self.log.check_owned_here(caller, &put.key.namespace)?;
+            self.log.check_locally_owned(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
-            // A variant from before must not hide a read-only copy for ever.
-            if !step.removes_variant() {
-                self.log.check_owned_here(caller, &step.key().namespace_id())?;
+            // A pre-existing gray version must not override a read-only copy forever.
+            if !step.removes_gray_version() {
+                self.log.check_locally_owned(caller, &step.key().namespace_id())?;
             }
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;
@@ -212,17 +214,17 @@ impl Releases {
         Ok(())
     }
 
-    /// Returns the id of the release, if the caller has asked for it.
+    /// Returns the ID of the release, if the caller requested it.
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
-        let names = Names::of(&release);
+        let names = RejectionContext::of(&release);
         let command = release.into_command();
         let series = caller.routing.series.as_ref();
         if let Some(id) = series.and_then(|series| series.claimed) {
-            Box::pin(self.check_own(caller, id)).await?;
+            Box::pin(self.check_author(caller, id)).await?;
         }
         let outcome = if caller.routing.is_dry_run {
-            Box::pin(self.log.foresee(caller, &command)).await?
-        } else if let Some(series) = series.filter(|_| self.state.feature_level() >= LEVEL_4) {
+            Box::pin(self.log.predict_rejection(caller, &command)).await?
+        } else if let Some(series) = series.filter(|_| self.state.has(Feature::ReleaseIds)) {
             Some(Box::pin(self.log.propose_in(caller, series, command)).await?)
         } else {
             Some(self.log.propose(caller, command).await?)
@@ -235,8 +237,9 @@ impl Releases {
         }
     }
 
-    /// Only its author may add to a release. An undo takes back all of it, and needs the permissions for all of it.
-    async fn check_own(&self, caller: &Caller, id: u64) -> Result<()> {
+    /// Only its author may add to a release, because an undo reverts the entire release and needs the permissions for
+    /// all of it.
+    async fn check_author(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
         let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
         let found = tokio::task::spawn_blocking(move || {
@@ -260,7 +263,7 @@ impl Releases {
         }
     }
 
-    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut Released) -> Result<()> {
+    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut ReleaseResult) -> Result<()> {
         if caller.routing.is_dry_run {
             released
                 .warnings
@@ -274,11 +277,11 @@ impl Releases {
     }
 }
 
-/// The change of proposals that a release becomes.
-fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalEdit {
-    let time = proposing.at_ms.map(|at_ms| Time {
+/// Converts a release into a proposal edit.
+fn proposal(proposing: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
+    let time = proposing.at_ms.map(|at_ms| ScheduledTime {
         at_ms,
-        ..Time::default()
+        ..ScheduledTime::default()
     });
     let edit = match proposing.replaces {
         None => Edit::Open {
@@ -304,8 +307,8 @@ fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalE
     }
 }
 
-/// Gives the steps the caller's reason. A proposal has one reason for all of its steps; that one is returned.
-fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
+/// Sets the caller's reason on the steps. A proposal has one reason for all of its steps, which is returned.
+fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     let reason = &caller.routing.reason;
     if caller.routing.proposal.is_some() {
         if !caller.routing.emergency.is_empty() {
@@ -336,21 +339,22 @@ fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
     Ok(String::new())
 }
 
-/// What a refusal of the state is about. The release itself is in the log by then.
-struct Names {
+/// The names needed to describe a rejection by the state machine. The release itself has been moved into the log by
+/// then.
+struct RejectionContext {
     steps: Vec<ConfigKey>,
     resource: String,
 }
 
-impl Names {
-    fn of(release: &Release) -> Names {
+impl RejectionContext {
+    fn of(release: &Release) -> RejectionContext {
         let (mut steps, mut resource) = (Vec::new(), String::new());
         match &release.form {
             Form::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
             Form::Resource(put) => resource = format!("{} {}", put.key.kind.as_str(), put.key.name),
             Form::Plain | Form::Listed(_) => {}
         }
-        Names { steps, resource }
+        RejectionContext { steps, resource }
     }
 
     fn error(&self, refusal: Outcome) -> Error {
@@ -358,7 +362,7 @@ impl Names {
             Outcome::CasMismatch => Error::CasMismatch,
             Outcome::GrayRefused(error)
             | Outcome::BatchRefused {
-                reason: StepRefusal::Gray(error),
+                reason: BatchStepError::Gray(error),
                 ..
             } => gray_error(error),
             Outcome::BatchRefused { position, reason } => {

@@ -1,4 +1,4 @@
-//! Texts that people type to find something. Capital and small letters are the same.
+//! Case-insensitive search patterns entered by users.
 
 use std::ops::Range;
 
@@ -6,10 +6,10 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use engine::error::{Error, Result};
 
-/// Maximum size of a compiled search text. Texts of some thousand characters fit.
+/// Maximum size of a compiled search pattern. Patterns of a few thousand characters fit.
 const COMPILED_BYTES_MAX: usize = 4 << 20;
 
-/// A search text. `*` stands for any text.
+/// A search pattern, with `*` as a wildcard.
 #[derive(Clone, Debug, Default)]
 pub struct SearchText {
     /// `None`: everything matches.
@@ -17,49 +17,49 @@ pub struct SearchText {
 }
 
 impl SearchText {
-    /// Finds whatever contains the text. A blank text finds everything.
+    /// Creates a substring search. A blank pattern matches everything.
     ///
     /// # Errors
-    /// The text is too long.
-    pub fn part(text: &str) -> Result<SearchText> {
+    /// The pattern is too long.
+    pub fn substring(text: &str) -> Result<SearchText> {
         let text = text.trim_matches('*');
         if text.trim().is_empty() {
             return Ok(SearchText { expression: None });
         }
-        compile(&wild(text))
+        compile(&wildcard_regex(text))
     }
 
-    /// Finds whatever equals the text as a whole. A blank text finds everything.
+    /// Creates a search that must match the entire text. A blank pattern matches everything.
     ///
     /// # Errors
-    /// The text is too long.
-    pub fn whole(text: &str) -> Result<SearchText> {
+    /// The pattern is too long.
+    pub fn exact(text: &str) -> Result<SearchText> {
         if text.trim().is_empty() {
             return Ok(SearchText { expression: None });
         }
-        compile(&format!(r"\A{}\z", wild(text)))
+        compile(&format!(r"\A{}\z", wildcard_regex(text)))
     }
 
-    /// True if the text is blank, so that everything matches.
+    /// True if the pattern is blank, so that everything matches.
     pub fn is_blank(&self) -> bool {
         self.expression.is_none()
     }
 
-    /// True if the text finds this one.
-    pub fn finds(&self, text: impl AsRef<[u8]>) -> bool {
+    /// True if the pattern matches `text`.
+    pub fn matches(&self, text: impl AsRef<[u8]>) -> bool {
         let expression = self.expression.as_ref();
         expression.is_none_or(|expression| expression.is_match(text.as_ref()))
     }
 
-    /// The first match in a text; `None` also if everything matches.
+    /// The first match in `text`; `None` if there is none or the pattern is blank.
     pub fn first_in(&self, text: &str) -> Option<Range<usize>> {
         let found = self.expression.as_ref()?.find(text.as_bytes())?;
         Some(found.range())
     }
 }
 
-/// The text as an expression. The shortest match is wanted, because its line is shown.
-fn wild(text: &str) -> String {
+/// Converts the pattern to a regular expression. It prefers the shortest match, because the matching line is displayed.
+fn wildcard_regex(text: &str) -> String {
     text.split('*')
         .map(regex::escape)
         .collect::<Vec<_>>()
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn capitals_do_not_matter_and_a_star_is_any_text() {
+    fn search_ignores_case_and_supports_wildcards() {
         for (text, name, is_found) in [
             ("GATEWAY", "api-gateway.yaml", true),
             ("gate*YAML", "api-Gateway.yaml", true),
@@ -94,19 +94,19 @@ mod tests {
             (" ", "anything", true),
             ("b", "a", false),
         ] {
-            let found = SearchText::part(text).expect("a short text").finds(name);
+            let found = SearchText::substring(text).expect("a short text").matches(name);
             assert_eq!(found, is_found, "{text:?} in {name:?}");
         }
-        let whole = |text| SearchText::whole(text).expect("a short text");
-        assert!(whole("A*C").finds("abc") && whole("ABC").finds("abc") && whole("").finds("abc"));
-        assert!(!whole("ab").finds("abc") && !whole("b*").finds("abc"));
+        let whole = |text| SearchText::exact(text).expect("a short text");
+        assert!(whole("A*C").matches("abc") && whole("ABC").matches("abc") && whole("").matches("abc"));
+        assert!(!whole("ab").matches("abc") && !whole("b*").matches("abc"));
     }
 
     #[test]
-    fn a_match_has_a_place() {
-        let text = SearchText::part("needle").expect("a short text");
+    fn match_position_is_reported() {
+        let text = SearchText::substring("needle").expect("a short text");
         assert_eq!(text.first_in("a NEEDLE"), Some(2..8));
-        assert_eq!(SearchText::part("").expect("no text").first_in("a"), None);
-        assert!(SearchText::part(&"x".repeat(1 << 20)).is_err());
+        assert_eq!(SearchText::substring("").expect("no text").first_in("a"), None);
+        assert!(SearchText::substring(&"x".repeat(1 << 20)).is_err());
     }
 }

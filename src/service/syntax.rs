@@ -1,40 +1,40 @@
-//! The syntax check: which namespaces want it, and what it does to a publish.
+//! Syntax checking of config content: the per-namespace rules, and their effect on a publish.
 
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-use super::caller::Caller;
-use super::documents::Documents;
-use super::log::ReplicatedLog;
+use super::base::caller::Caller;
+use super::base::documents::Documents;
+use super::base::log::ReplicatedLog;
+use super::base::outcome::unreadable;
+use super::base::shared::Shared;
 use super::namespace::Namespaces;
-use super::outcome::unreadable;
-use super::shared::Shared;
-use domain::config::{Publish, Variant};
+use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};
-use domain::state::{LEVEL_3, Reader};
+use domain::state::{Feature, Reader};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
-/// Texts that may be checked at the same time in this process. Each takes several times its size in memory; others wait.
-static AT_ONCE: Semaphore = Semaphore::const_new(2);
+/// Limits concurrent syntax checks in this process. Each uses several times the content size in memory.
+static CHECK_PERMITS: Semaphore = Semaphore::const_new(2);
 
-/// Clients encrypt the contents of configs whose data ids begin so.
-const ENCRYPTED: &str = "cipher-";
+/// Data ID prefix of configs whose content is encrypted by clients.
+const ENCRYPTED_PREFIX: &str = "cipher-";
 
-/// The syntax rules of the namespaces, and the check of a text against them.
+/// The syntax rules of the namespaces, and the validation of content against them.
 #[derive(Clone, Debug)]
-pub struct Checks {
+pub struct SyntaxChecker {
     log: ReplicatedLog,
     state: Arc<Reader>,
     documents: Documents,
     namespaces: Namespaces,
 }
 
-impl Checks {
-    /// Creates this part of the services.
-    pub fn new(shared: &Shared) -> Checks {
-        Checks {
+impl SyntaxChecker {
+    /// Creates the syntax checker.
+    pub fn new(shared: &Shared) -> SyntaxChecker {
+        SyntaxChecker {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             documents: Documents::new(&shared.log, &shared.state),
@@ -50,12 +50,12 @@ impl Checks {
         Ok(self.documents.get::<Rules>(namespace)?.unwrap_or_default())
     }
 
-    /// Replaces the rules of a namespace, also those that cannot be read.
+    /// Replaces the rules of a namespace, even if the stored ones cannot be read.
     ///
     /// # Errors
-    /// There are too many patterns, or some nodes cannot check yet; otherwise as for any write.
+    /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
-        self.log.needs_level(LEVEL_3, "the syntax check needs")?;
+        self.log.require(Feature::SyntaxCheck, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
@@ -68,22 +68,23 @@ impl Checks {
             .await
     }
 
-    /// Checks a text as its namespace wants it. `is_copy`: applications elsewhere read this text already.
+    /// Checks content according to the rules of its namespace. `is_copy` means that applications elsewhere already use
+    /// this content.
     ///
-    /// The result is a warning for the publisher, which may quote the text. Only the place of the error is added to the
-    /// message of the change, because the audit log and webhooks get that message.
+    /// Returns a warning for the publisher, which may quote the content. Only the position of the error is added to the
+    /// change message, because that message is sent to the audit log and webhooks.
     ///
     /// # Errors
-    /// The text has a syntax error and is refused, or the rules cannot be read. Nothing was done.
+    /// The content is rejected because of a syntax error, or the rules cannot be read. Nothing was done.
     pub(super) async fn check_syntax(&self, publish: &mut Publish, is_copy: bool) -> Result<Option<String>> {
-        let Some((format, mode)) = self.wanted_check(publish)? else {
+        let Some((format, mode)) = self.required_check(publish)? else {
             return Ok(None);
         };
-        let permit = AT_ONCE.acquire().await;
+        let permit = CHECK_PERMITS.acquire().await;
         let content = publish.content.clone();
         let checked = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            // Contents are UTF-8; they were made from text.
+            // Contents are UTF-8, because they were created from strings.
             syntax::check(format, &String::from_utf8_lossy(&content))
         });
         let checked = checked
@@ -91,21 +92,22 @@ impl Checks {
             .map_err(|error| Error::Internal(error.to_string()))?;
         let Err(found) = checked else { return Ok(None) };
         let warning = found.to_string();
-        if mode == Mode::Refuse && !is_copy && !self.had_text(publish).await? {
+        if mode == Mode::Refuse && !is_copy && !self.had_content(publish).await? {
             return Err(Error::Invalid(warning));
         }
         let message = &mut publish.authorship.message;
         if !message.is_empty() {
             message.push_str("; ");
         }
-        message.push_str(syntax::without_quotes(&warning));
+        message.push_str(syntax::without_content_excerpt(&warning));
         Ok(Some(warning))
     }
 
-    /// The format by which a text must be checked, and what happens if it has an error. `None`: it is not checked.
-    fn wanted_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
+    /// The format to check the content against, and the action on an error. `None` if the content is not checked.
+    fn required_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
         let key = &publish.key;
-        let is_encrypted = key.data_id().starts_with(ENCRYPTED) || !publish.encrypted_data_key.is_empty();
+        let is_encrypted =
+            key.data_id().starts_with(ENCRYPTED_PREFIX) || !publish.encrypted_data_key.is_empty();
         let Some(format) = Format::of(publish.kind, key.data_id()).filter(|_| !is_encrypted) else {
             return Ok(None);
         };
@@ -113,16 +115,17 @@ impl Checks {
         if mode == Mode::Off {
             return Ok(None);
         }
-        let is_variant = publish.variant != Variant::Formal;
+        let is_variant = publish.variant != VersionSelector::Formal;
         let formal = is_variant.then(|| self.state.get(key)).flatten();
-        // Whoever encrypts a config also encrypts its variants.
+        // A client that encrypts a config also encrypts its gray versions.
         let is_variant_encrypted =
             formal.is_some_and(|formal| !formal.attributes.encrypted_data_key.is_empty());
         Ok((!is_variant_encrypted).then_some((format, mode)))
     }
 
-    /// Whether the config has or had this text. Then somebody goes back to it, or changes only its description.
-    async fn had_text(&self, publish: &Publish) -> Result<bool> {
+    /// Whether the config has or had this content, in which case the publish is a rollback or changes only the
+    /// description.
+    async fn had_content(&self, publish: &Publish) -> Result<bool> {
         let (key, md5) = (publish.key.clone(), publish.md5);
         if self.state.get(&key).is_some_and(|entry| entry.md5 == md5) {
             return Ok(true);

@@ -1,55 +1,57 @@
-//! Takes back a release: what it has done to configs, variants and the AI registry.
+//! Reverts a release: its changes to configs, gray versions and the AI registry.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::caller::Caller;
-use super::config::undo::TakenBack;
-use super::release::{Release, Released};
+use super::base::caller::Caller;
+use super::config::undo::UndoItem;
+use super::release::{Release, ReleaseResult};
 use super::services::Services;
 use domain::model::NamespaceId;
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use engine::error::{Error, Result};
 
-/// The releases to take back.
+/// The releases to revert.
 #[derive(Clone, Debug)]
 pub enum Target {
-    /// Those with these ids.
+    /// The releases with these IDs.
     Ids(BTreeSet<u64>),
-    /// The last one with this reason.
+    /// The latest release with this reason.
     Reason(String),
 }
 
 /// The result of an undo.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Undone {
-    /// Ids of the releases that are taken back.
+pub struct UndoResult {
+    /// IDs of the reverted releases.
     undoes: BTreeSet<u64>,
-    changes: Vec<TakenBack>,
-    /// Number of log entries. With more than one, clients do not get all changes at the same moment.
+    changes: Vec<UndoItem>,
+    /// Number of log entries. With more than one, the undo is not atomic.
     entries: usize,
     #[serde(flatten)]
-    released: Released,
+    released: ReleaseResult,
 }
 
 impl Services {
-    /// Takes back a release, in one namespace or in all, by the route that the caller asks for. `None` if the history has
-    /// no such release. Changes below feature level 4 belong to none.
+    /// Reverts a release, in one namespace or in all, using the route that the caller requested. `None` if the history
+    /// has no such release. Changes made below feature level 4 belong to no release.
     ///
     /// # Errors
-    /// As [`Releases::make`](super::release::Releases::make). Of an undo that needs several log entries, the first ones may be
-    /// committed; it can be repeated.
+    /// As [`Releases::make`](super::release::Releases::make). If an undo needs several log entries, the first ones may
+    /// have been committed; it can be retried.
     pub async fn undo(
         self: &Arc<Self>,
         caller: &Caller,
         namespace: Option<NamespaceId>,
         target: Target,
-    ) -> Result<Option<Undone>> {
+    ) -> Result<Option<UndoResult>> {
         let releases = &self.configs.releases;
-        self.configs.log.needs_level(LEVEL_4, "release IDs need")?;
+        self.configs
+            .log
+            .require(Feature::ReleaseIds, "release IDs need")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =
@@ -65,7 +67,7 @@ impl Services {
             caller.routing.reason = format!("undo: release {oldest}");
         }
         if parts.len() > 1 && !caller.routing.is_dry_run {
-            // So that it does not end halfway for a permission or a rule.
+            // Do a dry run first, so that a permission or a rule does not stop the undo halfway.
             let mut asking = caller.clone();
             asking.routing.is_dry_run = true;
             for part in &parts {
@@ -84,7 +86,7 @@ impl Services {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         target: Target,
-    ) -> Result<(Vec<Release>, Undone)> {
+    ) -> Result<(Vec<Release>, UndoResult)> {
         let ids = match target {
             Target::Ids(ids) => ids,
             Target::Reason(reason) => {
@@ -93,7 +95,7 @@ impl Services {
                     .last_with_reason(caller, namespace, &reason, of_resources)?
             }
         };
-        // Older changes have the id 0.
+        // Older changes have the ID 0.
         if ids.first().is_none_or(|oldest| *oldest == 0) {
             return Ok(Default::default());
         }
@@ -106,10 +108,10 @@ impl Services {
             changes.push(change);
             parts.extend(release);
         }
-        let undone = Undone {
+        let undone = UndoResult {
             undoes: ids,
             changes,
-            ..Undone::default()
+            ..UndoResult::default()
         };
         Ok((parts, undone))
     }

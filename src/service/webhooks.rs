@@ -6,13 +6,14 @@
 //!                    └── position, at most every 10 s ◀── answered ─────────────────────────────────┘
 //! ```
 //!
-//! Each change of the state has a numbered row in the audit log, so a hook needs nothing but the number of the row that comes
-//! next. It is stored in the log: a new leader continues there, and a receiver gets each change at least once and in order.
-//! Nothing here is in the path of a request. A receiver that does not answer only delays its own messages.
+//! Each state change has a numbered row in the audit log, so a hook only needs the number of the next row to send. This
+//! position is stored in the Raft log: a new leader continues from it, and a receiver gets each change at least once
+//! and in order. Nothing here runs on the request path. An unresponsive receiver only delays its own messages.
 //!
-//! Hooks and positions are [documents](domain::kinds::document). Addresses are secrets, because those of chat programs contain
-//! a token: only their host is ever shown.
+//! Hooks and positions are [documents](domain::kinds::document). URLs are secrets, because those of chat services
+//! contain a token: only their host is ever shown.
 
+mod alerts;
 mod attempts;
 mod delivery;
 mod filter;
@@ -20,10 +21,9 @@ mod format;
 mod hook;
 mod message;
 mod monitor;
-mod pace;
+mod rate_limit;
 mod sender;
 mod sentences;
-mod troubles;
 
 use std::sync::Arc;
 
@@ -32,6 +32,7 @@ use rand::RngExt as _;
 use serde::Serialize;
 use tokio::sync::Notify;
 
+use self::alerts::Findings;
 use self::attempts::Attempts;
 pub use self::delivery::deliver;
 pub use self::filter::{Filter, Kind};
@@ -39,23 +40,22 @@ pub use self::format::Format;
 use self::hook::Progress;
 pub use self::hook::{Hook, HookChange};
 pub use self::monitor::Monitor;
-pub(super) use self::monitor::troubles_here;
-use self::pace::Pace;
+pub(super) use self::monitor::local_alerts;
+use self::rate_limit::WebhookRateLimiter;
 pub use self::sender::Egress;
-use self::sender::{ReceiverAnswer, Sender};
+use self::sender::{ReceiverResponse, Sender};
 pub use self::sentences::Language;
-use self::troubles::Findings;
-use super::caller::Caller;
-use super::documents::{self, ATTEMPTS_MAX, Documents};
-use super::log::ReplicatedLog;
-use super::node::ThisNode;
-use super::outcome::unreadable;
-use super::questions::OtherNodes;
-use super::shared::Shared;
+use super::base::caller::Caller;
+use super::base::documents::{self, ATTEMPTS_MAX, Documents};
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use super::base::outcome::unreadable;
+use super::base::shared::Shared;
+use super::peer_queries::PeerQuerier;
 use domain::kinds::StoredKind;
-use domain::kinds::document::Seen;
+use domain::kinds::document::DocumentSnapshot;
 pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
-use domain::state::{Event, LEVEL_3, LEVEL_4, Reader};
+use domain::state::{Event, Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
@@ -68,11 +68,11 @@ pub struct Webhooks {
     documents: Documents,
     wakeups: Arc<Wakeups>,
     node: Arc<ThisNode>,
-    others: OtherNodes,
+    others: PeerQuerier,
     egress: Egress,
-    pace: Pace,
+    pace: WebhookRateLimiter,
     pub(super) attempts: Attempts,
-    /// What is wrong at present; `None` before the leader has looked.
+    /// The current alerts; `None` before the leader's first check.
     findings: ArcSwapOption<Findings>,
 }
 
@@ -93,7 +93,7 @@ impl Wakeups {
     }
 }
 
-/// A hook as it is shown: without its address and secret.
+/// A hook for display, without its URL and secret.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HookStatus {
@@ -101,31 +101,31 @@ pub struct HookStatus {
     pub number: u32,
     /// Name of the webhook.
     pub name: String,
-    /// Host of its address.
+    /// Host of the URL.
     pub host: String,
     /// Format of the messages.
     pub form: Format,
-    /// Language of messages for chats.
+    /// Language of chat messages.
     pub language: Language,
-    /// What it is told.
+    /// The events that the hook subscribes to.
     #[serde(flatten)]
     pub filter: Filter,
-    /// Whether it is told anything.
+    /// Whether the hook is enabled.
     pub is_on: bool,
-    /// Since when the receiver does not accept messages, ms since 1970.
+    /// Time since which deliveries have been failing, as Unix time in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failing_since_ms: Option<i64>,
-    /// Why not.
+    /// The last delivery error.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
-    /// Whether the server has given up. Somebody must send again.
+    /// Whether the server has stopped retrying. An operator must resume the hook.
     pub is_stopped: bool,
-    /// Number of changes that were not sent yet, whether the hook wants them or not.
+    /// Number of changes that have not been sent yet, including those that the filter excludes.
     pub behind: u64,
 }
 
 impl Webhooks {
-    /// Creates this part of the services. `wakeups` must be notified of changes of the state.
+    /// Creates the webhook service. `wakeups` must be notified of changes of the state.
     pub fn new(shared: &Shared, wakeups: Arc<Wakeups>, egress: Egress) -> Webhooks {
         Webhooks {
             log: shared.log.clone(),
@@ -135,7 +135,7 @@ impl Webhooks {
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             egress,
-            pace: Pace::default(),
+            pace: WebhookRateLimiter::default(),
             attempts: Attempts::default(),
             findings: ArcSwapOption::empty(),
         }
@@ -181,18 +181,19 @@ impl Webhooks {
         })
     }
 
-    /// A hook that cannot be read counts as on, so that its task reports the error.
-    fn is_on(&self, number: u32) -> bool {
+    /// A hook that cannot be read counts as enabled, so that its task reports the error.
+    fn is_enabled(&self, number: u32) -> bool {
         self.hook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
     }
 
     fn has_hooks(&self) -> bool {
-        (1..=HOOKS_MAX).any(|number| self.is_on(number))
+        (1..=HOOKS_MAX).any(|number| self.is_enabled(number))
     }
 
-    /// Waits until this is true. It can only change with a hook, so a cluster without hooks does nothing here.
-    async fn until(&self, is_true: impl Fn(&Webhooks) -> bool) {
+    /// Waits until the condition is true. It is only re-evaluated when a hook changes, so a cluster without hooks does
+    /// no work here.
+    async fn wait_until(&self, is_true: impl Fn(&Webhooks) -> bool) {
         loop {
             let changed = self.wakeups.0.notified();
             if is_true(self) {
@@ -206,20 +207,22 @@ impl Webhooks {
         self.documents.get::<Hook>(&number)
     }
 
-    fn known(&self, number: u32) -> Result<Hook> {
-        self.hook(number)?.ok_or_else(|| unknown(number))
+    fn require_hook(&self, number: u32) -> Result<Hook> {
+        self.hook(number)?.ok_or_else(|| hook_not_found(number))
     }
 
     fn progress(&self, number: u32) -> Result<Progress> {
         Ok(self.documents.get::<Progress>(&number)?.unwrap_or_default())
     }
 
-    /// Adds a hook, which is told of changes from now on. Returns its number and its secret, which is shown only once.
+    /// Adds a hook, which is notified of changes from now on. Returns its number and its secret, which is shown only
+    /// once.
     ///
     /// # Errors
-    /// There are too many, a value is invalid, or some nodes do not know hooks yet; otherwise as for any write.
+    /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
+    /// write.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
-        self.log.needs_level(LEVEL_3, "webhooks need")?;
+        self.log.require(Feature::Webhooks, "webhooks need")?;
         if change.url.is_none() {
             return Err(Error::missing("url"));
         }
@@ -234,8 +237,9 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read while the number is free. So if another hook takes the number first, this position skips none of its changes.
-            let end = self.end().await?;
+            // Read while the number is free, so that if another hook takes the number first, this position skips none
+            // of its changes.
+            let end = self.next_change_number().await?;
             let (number, position, free) = self.free_number()?;
             let start = Progress::starting_at(end, &position);
             if self.documents.replace(caller, &position, Some(&start)).await?
@@ -244,11 +248,11 @@ impl Webhooks {
                 return Ok((number, hook.secret));
             }
         }
-        Err(documents::contended())
+        Err(documents::contention_error())
     }
 
-    /// The lowest number without a hook, and the documents of its position and its hook.
-    fn free_number(&self) -> Result<(u32, Seen, Seen)> {
+    /// The lowest unused hook number, and the documents of its position and its hook.
+    fn free_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
         let number =
@@ -256,10 +260,11 @@ impl Webhooks {
         Ok((number, all.get::<Progress>(&number), all.get::<Hook>(&number)))
     }
 
-    /// A hook with a change, if that is allowed.
+    /// Validates a change and returns the changed hook.
     fn changed(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
-            self.log.needs_level(LEVEL_4, "webhooks in Chinese need")?;
+            self.log
+                .require(Feature::WebhookLanguages, "webhooks in Chinese need")?;
         }
         hook.change(change.clone())?;
         if change.url.is_some() {
@@ -269,7 +274,7 @@ impl Webhooks {
     }
 
     /// Number that the next change will have.
-    async fn end(&self) -> Result<u64> {
+    async fn next_change_number(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
         let end = tokio::task::spawn_blocking(move || state.audit_since(u64::MAX, 0)).await;
         let end = end.map_err(|error| Error::Internal(error.to_string()))?;
@@ -279,41 +284,45 @@ impl Webhooks {
     /// Changes a hook.
     ///
     /// # Errors
-    /// There is none with this number, or a value is invalid; otherwise as for any write.
+    /// There is no hook with this number, or a value is invalid; otherwise as for any write.
     pub async fn change(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
-        let before = self.known(number)?;
+        let before = self.require_hook(number)?;
         let was_on = before.is_on;
         if self.changed(before, &change)?.is_on && !was_on {
-            // It is not told what happened while it was off.
-            let end = self.end().await?;
-            let start = |seen: &Seen| Ok(Some(Progress::starting_at(end, seen)));
+            // Changes that were made while the hook was disabled are not sent.
+            let end = self.next_change_number().await?;
+            let start = |seen: &DocumentSnapshot| Ok(Some(Progress::starting_at(end, seen)));
             self.documents.update::<Progress>(caller, &number, start).await?;
         }
-        let changed = |seen: &Seen| {
-            let hook = documents::value(seen)?.ok_or_else(|| unknown(number))?;
+        let changed = |seen: &DocumentSnapshot| {
+            let hook = documents::value(seen)?.ok_or_else(|| hook_not_found(number))?;
             self.changed(hook, &change).map(Some)
         };
         self.documents.update::<Hook>(caller, &number, changed).await
     }
 
-    /// Removes a hook, also one that cannot be read.
+    /// Removes a hook, even one that cannot be read.
     ///
     /// # Errors
-    /// There is none with this number; otherwise as for any write.
+    /// There is no hook with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
-        let removed = |seen: &Seen| seen.exists().then_some(None).ok_or_else(|| unknown(number));
+        let removed = |seen: &DocumentSnapshot| {
+            seen.exists()
+                .then_some(None)
+                .ok_or_else(|| hook_not_found(number))
+        };
         self.documents.update::<Hook>(caller, &number, removed).await
     }
 
-    /// Sends again after the server has given up. With `skips`, the changes until now are left out, and the next message says
-    /// how many there were. That also replaces a position that cannot be read.
+    /// Resumes delivery after the server has stopped retrying. With `skips`, the pending changes are skipped, and the
+    /// next message reports how many there were. That also replaces a position that cannot be read.
     ///
     /// # Errors
-    /// There is none with this number; otherwise as for any write.
+    /// There is no hook with this number; otherwise as for any write.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
-        self.known(number)?;
-        let end = self.end().await?;
-        let resumed = |seen: &Seen| {
+        self.require_hook(number)?;
+        let end = self.next_change_number().await?;
+        let resumed = |seen: &DocumentSnapshot| {
             let (next, missed) = match (documents::value::<Progress>(seen), skips) {
                 (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
                 (Ok(Some(before)), false) => (before.next, before.missed),
@@ -328,12 +337,12 @@ impl Webhooks {
         self.documents.update::<Progress>(caller, &number, resumed).await
     }
 
-    /// Sends a message for a test, and returns the answer of the receiver.
+    /// Sends a test message, and returns the response of the receiver.
     ///
     /// # Errors
-    /// There is none with this number. A receiver that does not answer is no error.
-    pub async fn test(&self, number: u32) -> Result<ReceiverAnswer> {
-        let hook = self.known(number)?;
+    /// There is no hook with this number. An unresponsive receiver is not an error.
+    pub async fn test(&self, number: u32) -> Result<ReceiverResponse> {
+        let hook = self.require_hook(number)?;
         let message = message::test(&self.node, clock::wall_ms());
         self.pace.count(&hook, clock::now());
         Ok(Sender::new(&hook, &self.egress).send(&message).await)
@@ -345,6 +354,6 @@ impl Webhooks {
     }
 }
 
-fn unknown(number: u32) -> Error {
+fn hook_not_found(number: u32) -> Error {
     Error::NotFound(format!("webhook {number} not found"))
 }

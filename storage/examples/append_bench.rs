@@ -1,12 +1,12 @@
-//! What an append costs: entries per second and CPU per entry at several batch sizes, through the real
-//! log writer (queue, fold, checks, one fjall batch, one fdatasync, completion), and beside it the floor:
-//! the same records as the same batches with the same settings, given to fjall by the calling thread.
-//! The two take turns, so that what else the machine does meets both.
+//! Benchmarks log appends: entries per second and CPU time per entry at several batch sizes. One mode uses the real log
+//! writer (queue, merge, checks, one fjall batch, one fdatasync, completion). The baseline writes the same records in
+//! the same batches with the same settings directly to fjall from the calling thread. The modes alternate, so that
+//! background load affects both equally.
 //!
 //! `cargo run --release -p storage --example append_bench [FOLDER] [SECONDS] [BATCH ...]`
 //!
-//! The RSS is that of the whole process after the round: for the memory of one mode, give one batch size
-//! and look at the first line.
+//! The RSS is that of the entire process after the round. To measure the memory of one mode, pass one batch size and
+//! read the first line.
 
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
@@ -19,11 +19,11 @@ use raft::{
     Checksum, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Member, NodeId, Persist, Term,
     Token,
 };
-use storage::{ClusterId, Completion, Folder, Options, codec};
+use storage::{ClusterId, Completion, DataDir, Options, codec};
 
 const PAYLOAD_BYTES: usize = 256;
 
-/// Turns of each mode per batch size.
+/// Number of rounds per mode and batch size.
 const ROUNDS: usize = 2;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
@@ -70,11 +70,11 @@ enum Mode {
     Fjall,
 }
 
-/// CPU microseconds per entry.
+/// Runs one round. Returns the CPU time per entry, in microseconds.
 fn run(dir: &Path, mode: Mode, batch: usize, duration: Duration) -> Outcome<f64> {
     let (mut append, mut last) = match mode {
         Mode::Writer => writer(dir)?,
-        Mode::Fjall => fjall_alone(dir)?,
+        Mode::Fjall => fjall_baseline(dir)?,
     };
     let payload = Bytes::from(vec![0x5a; PAYLOAD_BYTES]);
     let (started, cpu) = (Instant::now(), cpu_time()?);
@@ -104,7 +104,7 @@ type Append = Box<dyn FnMut(Vec<Entry>) -> Outcome<()>>;
 
 fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     form(dir)?;
-    let opened = Folder::open(dir)?.start(Options::default())?;
+    let opened = DataDir::open(dir)?.start(Options::default())?;
     let (done, completions) = mpsc::channel();
     let handle = opened.writer.start(move |completion| {
         if let Completion::Persisted { token, .. } = completion {
@@ -126,8 +126,8 @@ fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     Ok((Box::new(append), last))
 }
 
-/// The settings and keyspaces of the log, and nothing else of it.
-fn fjall_alone(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
+/// The baseline: fjall with the settings and keyspaces of the log, but without the log writer.
+fn fjall_baseline(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     let db = fjall::Database::builder(dir)
         .journal_compression(fjall::CompressionType::None)
         .max_journaling_size(64 << 20)
@@ -162,7 +162,7 @@ fn next(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
 }
 
 fn form(dir: &Path) -> Result<(), storage::OpenError> {
-    let mut folder = Folder::open(dir)?;
+    let mut folder = DataDir::open(dir)?;
     let id = NodeId(1);
     let incarnation = Incarnation(1);
     folder.begin(id, incarnation, None)?;

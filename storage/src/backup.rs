@@ -1,12 +1,12 @@
 //! Backup files. A file contains the state of a cluster at one position of its log, and a manifest that describes it.
 //!
-//! | bytes | what |
+//! | bytes | content |
 //! |---|---|
 //! | 8 | `rnacosBK` |
 //! | 4 | version, 1 |
 //! | 4 | length of the manifest |
-//! | n | manifest: whatever the writer says of it, JSON |
-//! | 4 | crc32 of the bytes before |
+//! | n | manifest: JSON metadata provided by the writer |
+//! | 4 | crc32 of the preceding bytes |
 //! | – | rows, as in a snapshot (`snapshot.rs`) |
 //!
 //! Checksums cover every byte, and the end is marked, so that a truncated file is detected.
@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::{BufMut, Bytes};
 use raft::Configuration;
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::error::{OpenError, StorageError};
 use crate::snapshot::{SnapshotStream, SnapshotWriter, StreamError};
 use crate::table::{Table, TablesView};
@@ -35,11 +35,12 @@ const VERSION: u32 = 1;
 /// Maximum accepted size of a manifest.
 const MANIFEST_BYTES_MAX: usize = 1 << 20;
 
-/// Writes the rows of `view` as `kept` (table, key, value) returns them, without those for which it returns `None`.
-/// `configuration` is the membership at that position.
+/// Writes a backup of the rows of `view`. `kept` (table, key, value) returns the value to write, or `None` to skip the
+/// row. `configuration` is the membership at the view's log position.
 ///
 /// # Errors
-/// An error of `out`, or rows that cannot be read. The file is then incomplete, which reading it will detect.
+/// Fails if `out` cannot be written or rows cannot be read. The file is then incomplete, which is detected when it is
+/// read.
 pub fn write(
     mut out: impl Write,
     manifest: &[u8],
@@ -55,7 +56,7 @@ pub fn write(
     head.put_u32_le(crc);
     out.write_all(&head)?;
     let mut writer = SnapshotWriter::new(out, view.applied(), configuration)?;
-    for row in view.rows_from_first_table() {
+    for row in view.all_user_rows() {
         let (key, value) = row.map_err(io::Error::other)?;
         if let Some((table, rest)) = key.split_first()
             && let Some(value) = kept(Table(*table), rest, value)?
@@ -73,17 +74,17 @@ pub struct BackupFile {
     path: PathBuf,
     manifest: Vec<u8>,
     size_bytes: u64,
-    /// Number of bytes that were read of the file in the current pass, for progress bars.
+    /// Number of bytes read from the file in the current pass, for progress bars.
     read_bytes: Arc<AtomicU64>,
 }
 
-/// Counts what is read.
-struct Counted {
+/// A reader that counts the bytes read.
+struct CountingReader {
     file: File,
     read_bytes: Arc<AtomicU64>,
 }
 
-impl Read for Counted {
+impl Read for CountingReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.file.read(buffer)?;
         self.read_bytes.fetch_add(read as u64, Relaxed);
@@ -91,7 +92,7 @@ impl Read for Counted {
     }
 }
 
-/// A row with its table. Rows are given out in ascending order.
+/// A row with its table. Rows are returned in ascending order.
 pub type Row = (Table, Bytes, Bytes);
 
 impl BackupFile {
@@ -115,7 +116,7 @@ impl BackupFile {
         let size_bytes = file.metadata().map_err(error)?.len();
         let mut head = vec![0; 16];
         file.read_exact(&mut head).map_err(error)?;
-        let mut fields = Fields(&head);
+        let mut fields = FieldReader(&head);
         if fields.bytes(8) != Some(MAGIC) {
             return Err(wrong("invalid file header"));
         }
@@ -145,7 +146,7 @@ impl BackupFile {
         })
     }
 
-    /// Number of bytes read so far by the current or last reader of the rows. Another thread may show it.
+    /// Number of bytes read so far by the current or last row iterator. Another thread may read it to display progress.
     pub fn read_bytes(&self) -> Arc<AtomicU64> {
         Arc::clone(&self.read_bytes)
     }
@@ -160,7 +161,8 @@ impl BackupFile {
         self.size_bytes
     }
 
-    /// The rows. Each block is verified before its rows are given out, and the end of the file after the last row.
+    /// Iterates over the rows. Each block is verified before its rows are returned, and the end of the file is verified
+    /// after the last row.
     ///
     /// # Errors
     /// As [`BackupFile::open`].
@@ -182,7 +184,7 @@ impl BackupFile {
         file.seek(SeekFrom::Start(head_bytes)).map_err(error)?;
         let left = self.size_bytes.saturating_sub(head_bytes);
         self.read_bytes.store(head_bytes, Relaxed);
-        let reader = Counted {
+        let reader = CountingReader {
             file,
             read_bytes: self.read_bytes(),
         };

@@ -1,4 +1,4 @@
-//! Causes of a failed write in words for operators, and what to do about each.
+//! Describes the causes of failed writes for operators, and suggests a remedy for each.
 
 use std::error::Error;
 use std::fmt;
@@ -6,12 +6,12 @@ use std::io::{self, ErrorKind};
 
 use crate::platform::{self, FileLimit};
 
-/// An error of fjall, the embedded database. Its own text is the debug output of its types.
+/// An error from fjall, the embedded database. fjall's own message is just the debug output of its types.
 #[derive(Debug)]
 pub struct DatabaseError(fjall::Error);
 
 impl DatabaseError {
-    /// The error of the operating system that caused it.
+    /// The underlying OS error.
     pub(crate) fn cause(&self) -> Option<&io::Error> {
         let mut cause: Option<&(dyn Error + 'static)> = Some(&self.0);
         while let Some(error) = cause {
@@ -23,11 +23,11 @@ impl DatabaseError {
         None
     }
 
-    /// The next step for the operator.
-    pub(crate) fn step(&self) -> &'static str {
+    /// The suggested remedy for the operator.
+    pub(crate) fn remedy(&self) -> &'static str {
         match self.cause() {
-            Some(cause) => step_for(cause),
-            None if self.lacks_files() => RAISE_FILES,
+            Some(cause) => remedy_for(cause),
+            None if self.is_out_of_file_descriptors() => RAISE_OPEN_FILE_LIMIT,
             None => "run `rnacos recover inspect` while the node is stopped, and check the disk",
         }
     }
@@ -36,9 +36,10 @@ impl DatabaseError {
         matches!(self.0, fjall::Error::Poisoned)
     }
 
-    /// After a failure in one of its threads, fjall only tells that there was one. If files are used up, that is why.
-    fn lacks_files(&self) -> bool {
-        self.is_poisoned() && platform::no_file_is_free()
+    /// After a failure in a background thread, fjall does not report the cause. If the process is out of file
+    /// descriptors, that is taken as the cause.
+    fn is_out_of_file_descriptors(&self) -> bool {
+        self.is_poisoned() && platform::is_open_file_limit_reached()
     }
 }
 
@@ -52,7 +53,9 @@ impl fmt::Display for DatabaseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.cause(), &self.0) {
             (Some(cause), _) => cause.fmt(f),
-            (None, fjall::Error::Poisoned) if self.lacks_files() => f.write_str("too many open files"),
+            (None, fjall::Error::Poisoned) if self.is_out_of_file_descriptors() => {
+                f.write_str("too many open files")
+            }
             (None, fjall::Error::Poisoned) => f.write_str("an earlier write failed"),
             (None, fjall::Error::Storage(lsm_tree::Error::ChecksumMismatch { .. })) => {
                 f.write_str("checksum mismatch in a table block")
@@ -68,13 +71,13 @@ impl Error for DatabaseError {
     }
 }
 
-/// The next step after an error of the operating system.
-pub(crate) fn step_for(error: &io::Error) -> &'static str {
+/// The suggested remedy for an OS error.
+pub(crate) fn remedy_for(error: &io::Error) -> &'static str {
     if error.raw_os_error().is_none() {
         return CHECK_DISK;
     }
     match (platform::exhausted_limit(error), error.kind()) {
-        (Some(FileLimit::Process), _) => RAISE_FILES,
+        (Some(FileLimit::Process), _) => RAISE_OPEN_FILE_LIMIT,
         (Some(FileLimit::Machine), _) => "raise the system-wide open file limit (fs.file-max)",
         (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the user that runs the server",
         (None, ErrorKind::StorageFull) => "free up space on the volume",
@@ -94,7 +97,8 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
 }
 
 const CHECK_DISK: &str = "check the disk";
-const RAISE_FILES: &str = "raise the open file limit (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
+const RAISE_OPEN_FILE_LIMIT: &str =
+    "raise the open file limit (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
 
 #[cfg(test)]
 mod tests {
@@ -104,17 +108,17 @@ mod tests {
     use crate::StorageError;
 
     #[test]
-    fn each_cause_has_its_step_and_no_words_of_developers() {
+    fn each_cause_has_remedy_and_no_debug_output() {
         for (errno, step) in [
             (Errno::MFILE, "LimitNOFILE"),
             (Errno::NFILE, "fs.file-max"),
             (Errno::DQUOT, "quota"),
-            (Errno::NOSPC, "free space"),
+            (Errno::NOSPC, "free up space"),
             (Errno::ACCESS, "chown"),
             (Errno::PERM, "chown"),
             (Errno::ROFS, "chown"),
-            (Errno::NOTDIR, "no file has its name"),
-            (Errno::EXIST, "no file has its name"),
+            (Errno::NOTDIR, "no file has the same name"),
+            (Errno::EXIST, "no file has the same name"),
             (Errno::NOMEM, "more memory"),
             (Errno::AGAIN, "more memory"),
             (Errno::IO, "check the disk"),

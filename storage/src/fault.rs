@@ -1,14 +1,15 @@
 //! Injection of crashes and I/O errors, for tests.
 //!
 //! The code calls [`Faults`] before every step that makes data durable and before every rename, and also after a step
-//! if a crash at that point is relevant. A released server is built without debug assertions and without
-//! the feature `fault`; there, this does nothing and costs nothing.
+//! if a crash at that point is relevant. In release builds, which have neither debug assertions nor the feature
+//! `fault`, these calls are no-ops.
 
 use std::io;
 
-/// A point at which a test can make the I/O fail, or copy the folder in the state that a crash would leave.
+/// A failpoint, at which a test can make the I/O fail, or copy the data directory in the state that a crash would
+/// leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Point {
+pub enum FailPoint {
     /// The log writer is about to write and sync a batch.
     WalCommit,
     /// The batch is synced, but not reported yet.
@@ -19,21 +20,21 @@ pub enum Point {
     MarkSync,
     /// The mark is synced.
     MarkSynced,
-    /// Collected rows of the state are about to be written to a table file.
+    /// Buffered state rows are about to be written to a table file.
     StateCommit,
     /// The rows of a run are in table files that are not part of the state yet.
     StateWritten,
-    /// The rows and their applied point are in a synced table file.
+    /// The rows and their applied position are in a synced table file.
     StateStored,
     /// The state tables are about to be synced.
     StateSync,
-    /// A piece of a snapshot is about to be written.
+    /// A snapshot chunk is about to be written.
     SnapshotWrite,
     /// A complete snapshot file is about to be synced.
     SnapshotSync,
     /// A complete and synced snapshot file is about to be renamed to its final name.
     SnapshotRename,
-    /// The file has its final name, but the folder is not synced yet.
+    /// The snapshot file has its final name, but the directory is not synced yet.
     SnapshotRenamed,
     /// A batch of an installation is about to be written.
     InstallWrite,
@@ -41,28 +42,28 @@ pub enum Point {
     InstallBegun,
     /// Some of the rows are replaced.
     InstallPart,
-    /// All rows are replaced, and the applied point is updated.
+    /// All rows are replaced, and the applied position is updated.
     InstallDone,
     /// A small file (FORMAT, memberships) is about to be renamed to its final name.
     FileRename,
-    /// The file has its final name, but the folder is not synced yet.
+    /// The small file has its final name, but the directory is not synced yet.
     FileRenamed,
     /// A journal is about to be truncated by the scanner.
     JournalCut,
-    /// The newest journal is about to be written again during a start.
+    /// The newest journal is about to be rewritten during startup.
     JournalWrittenAgain,
-    /// Step of creating a folder: the mark exists.
+    /// Initialization of a data directory: the mark exists.
     FormationMark,
-    /// Step of creating a folder: `wal/` exists.
+    /// Initialization of a data directory: `wal/` exists.
     FormationWal,
-    /// Step of creating a folder: `state/` exists.
+    /// Initialization of a data directory: `state/` exists.
     FormationState,
 }
 
-/// The function of a test that is called at every [`Point`].
-pub type Hook = dyn Fn(Point) -> io::Result<()> + Send + Sync;
+/// A test callback that is called at every [`FailPoint`].
+pub type Hook = dyn Fn(FailPoint) -> io::Result<()> + Send + Sync;
 
-/// Decides at every [`Point`] whether to fail. By default nothing fails.
+/// Decides at every [`FailPoint`] whether to fail. By default nothing fails.
 #[derive(Clone, Default)]
 pub struct Faults {
     #[cfg(any(debug_assertions, feature = "fault"))]
@@ -72,15 +73,15 @@ pub struct Faults {
 impl Faults {
     /// Calls `hook` at every point. If it returns an error, the I/O at this point fails with it.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub fn new(hook: impl Fn(Point) -> io::Result<()> + Send + Sync + 'static) -> Faults {
+    pub fn new(hook: impl Fn(FailPoint) -> io::Result<()> + Send + Sync + 'static) -> Faults {
         Faults {
             hook: Some(std::sync::Arc::new(hook)),
         }
     }
 
-    /// Fails when `point` is reached for the n-th time, beginning with 0.
+    /// Fails when `point` is reached for the n-th time, counting from 0.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub fn fail_nth(point: Point, n: usize) -> Faults {
+    pub fn fail_nth(point: FailPoint, n: usize) -> Faults {
         let visits = std::sync::atomic::AtomicUsize::new(0);
         Faults::new(move |at| {
             if at == point && visits.fetch_add(1, std::sync::atomic::Ordering::SeqCst) == n {
@@ -92,14 +93,14 @@ impl Faults {
 
     /// Returns the error injected by the test, if any.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub(crate) fn at(&self, point: Point) -> io::Result<()> {
+    pub(crate) fn at(&self, point: FailPoint) -> io::Result<()> {
         self.hook.as_ref().map_or(Ok(()), |hook| hook(point))
     }
 
     /// Never fails.
     #[cfg(not(any(debug_assertions, feature = "fault")))]
     #[inline]
-    pub(crate) fn at(&self, _point: Point) -> io::Result<()> {
+    pub(crate) fn at(&self, _point: FailPoint) -> io::Result<()> {
         Ok(())
     }
 }

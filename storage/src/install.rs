@@ -1,26 +1,26 @@
-//! Replacing the rows of the state tables by a snapshot.
+//! Snapshot installation: replaces the rows of the state tables with those of a snapshot.
 
 use bytes::Bytes;
 use raft::LogBase;
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::error::StorageError;
-use crate::fault::Point;
-use crate::gather::RowChange;
-use crate::hard_state::{take_base, unseal};
+use crate::fault::FailPoint;
+use crate::hard_state::{take_base, verify_and_strip_crc};
 use crate::snapshot::SnapshotFile;
 use crate::store::Store;
 use crate::table::{INSTALLING_KEY, Rows, Tables};
+use crate::write_buffer::RowChange;
 
 impl Tables {
-    /// Replaces all rows by those of a snapshot.
+    /// Replaces all rows with those of a snapshot.
     ///
-    /// First all collected rows are stored. Then the differences are written into one run of table files, which becomes
-    /// visible and durable atomically. After a crash before that, the previous rows remain, and the next open installs
-    /// the file again if the log needs it.
+    /// First flushes all buffered rows. Then writes the diff into one run of table files, which becomes visible and
+    /// durable atomically. After a crash before that point, the previous rows remain, and the next open installs the
+    /// file again if the log requires it.
     ///
     /// # Errors
-    /// The snapshot is damaged, there is not enough disk space, or the disk failed.
+    /// The snapshot is corrupt, there is not enough disk space, or the disk failed.
     pub fn install(&self, file: &SnapshotFile) -> Result<LogBase, StorageError> {
         let point = file.point();
         let unfinished = self.installing()?.is_some();
@@ -31,11 +31,11 @@ impl Tables {
         file.verify()?;
         self.sync()?;
         let store = self.store();
-        store.fault(Point::InstallBegun)?;
+        store.fault(FailPoint::InstallBegun)?;
         let marker = unfinished.then(|| Ok((Bytes::from_static(&INSTALLING_KEY), None)));
-        let difference = Difference {
+        let difference = SnapshotDiff {
             store,
-            here: self.view().rows_from_first_table(),
+            here: self.view().all_user_rows(),
             next_here: None,
             there: file.rows()?,
             next_there: None,
@@ -47,7 +47,7 @@ impl Tables {
             marker.into_iter().chain(difference),
         )?;
         store.installed(point);
-        store.fault(Point::InstallDone)?;
+        store.fault(FailPoint::InstallDone)?;
         Ok(point)
     }
 
@@ -58,14 +58,14 @@ impl Tables {
         let Some(value) = value.map_err(|source| self.store().error(source))? else {
             return Ok(None);
         };
-        let body = unseal(&value).ok_or(StorageError::StateRecord { what: "install" })?;
-        Ok(Some(take_base(&mut Fields(body))))
+        let body = verify_and_strip_crc(&value).ok_or(StorageError::StateRecord { what: "install" })?;
+        Ok(Some(take_base(&mut FieldReader(body))))
     }
 }
 
-/// The changes that turn the present rows into those of a snapshot, ascending. Both lists are read in parallel. Rows
-/// missing in the snapshot are removed, different ones are written, and equal ones are not touched.
-struct Difference<'a, T> {
+/// Iterates in key order over the changes that turn the current rows into those of a snapshot. Both inputs are read in
+/// lockstep. Rows missing from the snapshot are removed, different ones are written, and equal ones are skipped.
+struct SnapshotDiff<'a, T> {
     store: &'a Store,
     here: Rows,
     /// A row read from `here` but not compared yet; `next_there` is the same for the snapshot.
@@ -75,7 +75,7 @@ struct Difference<'a, T> {
     is_over: bool,
 }
 
-impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Difference<'_, T> {
+impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> SnapshotDiff<'_, T> {
     fn next_change(&mut self) -> Result<Option<RowChange>, StorageError> {
         loop {
             if self.next_here.is_none() {
@@ -100,7 +100,7 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Difference<'_, T>
     }
 }
 
-impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Difference<'_, T> {
+impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for SnapshotDiff<'_, T> {
     type Item = Result<RowChange, StorageError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -111,14 +111,14 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Diff
         if change.is_none() {
             self.is_over = true;
             // All rows are in table files, which are not part of the tables yet.
-            return self.store.fault(Point::InstallPart).err().map(Err);
+            return self.store.fault(FailPoint::InstallPart).err().map(Err);
         }
         change
     }
 }
 
-/// Writes rows as earlier versions did, for tests with folders of those versions: one batch at a time through fjall's
-/// journal, without syncing.
+/// Writes rows like earlier versions, for tests with data directories of those versions: one batch at a time through
+/// fjall's journal, without syncing.
 #[cfg(any(debug_assertions, feature = "fault"))]
 mod journaled {
     use bytes::Bytes;
@@ -126,19 +126,22 @@ mod journaled {
     use raft::LogBase;
 
     use crate::error::StorageError;
-    use crate::gather::{Gather, RowChange};
-    use crate::hard_state::{put_base, seal};
+    use crate::hard_state::{append_crc, put_base};
     use crate::table::{APPLIED_KEY, INSTALLING_KEY, Tables, encode_applied};
+    use crate::write_buffer::{RowChange, WriteBuffer};
 
     impl Tables {
-        /// Marks the tables as being replaced by the snapshot at `point` and stops there.
+        /// Marks the tables as being replaced by the snapshot at `point`, without installing any rows.
         ///
         /// # Errors
         /// A failed write.
         pub fn begin_install_journaled(&self, point: LogBase) -> Result<(), StorageError> {
             let mut marker = Vec::new();
             put_base(&mut marker, point);
-            self.write_rows(vec![(Bytes::from_static(&INSTALLING_KEY), Some(seal(marker)))])?;
+            self.write_rows(vec![(
+                Bytes::from_static(&INSTALLING_KEY),
+                Some(append_crc(marker)),
+            )])?;
             self.store().sync_journal()
         }
 
@@ -166,7 +169,7 @@ mod journaled {
             tables.sync()?;
             // fjall gives all operations of a batch the same sequence number. With two operations on one key, either
             // could win.
-            let newest = Gather::default();
+            let newest = WriteBuffer::default();
             newest.put(changes);
             let mut rows: Vec<_> = newest.all().collect();
             rows.push((Bytes::from_static(&APPLIED_KEY), Some(encode_applied(point))));

@@ -1,8 +1,8 @@
-//! A copy of the memberships, stored beside the log.
+//! A copy of the memberships, stored next to the log.
 //!
-//! The file `members` repeats the memberships in the log: the one at its base and all later ones, with their indices.
-//! It is needed if the log cannot be read. It tells whether this node is the only voter *before* anything is repaired,
-//! and provides the membership for a log that must be restarted. If the log can be read, its memberships take
+//! The file `members` duplicates the memberships in the log: the one at its base and all later ones, with their
+//! indices. It is needed if the log cannot be read. It shows whether this node is the only voter *before* anything is
+//! repaired, and provides the membership for a log that must be reset. If the log can be read, its memberships take
 //! precedence.
 
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::path::Path;
 use bytes::BufMut;
 use raft::{Configuration, Index, NodeId};
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::dir;
 use crate::error::StorageError;
 use crate::fault::Faults;
@@ -21,7 +21,7 @@ const MAGIC: &[u8; 8] = b"rnacosMB";
 pub(crate) type Memberships = Vec<(Index, Configuration)>;
 
 /// Returns whether `node` is the only voter, so that no other node could restore what it has lost.
-pub(crate) fn is_lone(memberships: &[(Index, Configuration)], node: NodeId) -> bool {
+pub(crate) fn is_only_voter(memberships: &[(Index, Configuration)], node: NodeId) -> bool {
     memberships.last().is_some_and(|(_, newest)| {
         newest.voters.len() == 1
             && newest.voters.contains(&node)
@@ -29,8 +29,8 @@ pub(crate) fn is_lone(memberships: &[(Index, Configuration)], node: NodeId) -> b
     })
 }
 
-/// The membership in force at `index`: the last one at or before it.
-pub(crate) fn in_force_at(memberships: &[(Index, Configuration)], index: Index) -> Option<&Configuration> {
+/// The membership in effect at `index`: the last one at or before it.
+pub(crate) fn effective_at(memberships: &[(Index, Configuration)], index: Index) -> Option<&Configuration> {
     memberships
         .iter()
         .rev()
@@ -47,7 +47,7 @@ pub(crate) fn store(
     dir::replace_file(path, &encode_file(memberships), faults)
 }
 
-/// Reads the file. `None` if it is missing or damaged, which is acceptable for a copy.
+/// Reads the file. Returns `None` if it is missing or corrupt, which is acceptable for a copy.
 pub(crate) fn load(path: &Path) -> Result<Option<Memberships>, StorageError> {
     Ok(dir::read(path)?.and_then(|bytes| decode_file(&bytes)))
 }
@@ -71,7 +71,7 @@ fn decode_file(bytes: &[u8]) -> Option<Memberships> {
     if !body.starts_with(MAGIC) || crc32fast::hash(body).to_le_bytes() != *crc {
         return None;
     }
-    let mut fields = Fields(body.get(MAGIC.len()..)?);
+    let mut fields = FieldReader(body.get(MAGIC.len()..)?);
     let count = fields.u32();
     let mut memberships = Memberships::new();
     for _ in 0..count {

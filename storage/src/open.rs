@@ -1,19 +1,20 @@
-//! Opening a formed folder: every check before the first message, and the repairs a crash asks for.
+//! Opens an initialized data directory: runs all checks before the node sends its first message, and performs crash
+//! recovery.
 //!
-//! The order matters. Nothing is cut, moved or overwritten before a suspicion that follows from it is in the mark and
-//! synced. Otherwise the folder would look healthy after a second crash, although data are lost.
+//! The order matters. Nothing is truncated, moved or overwritten before the resulting suspicion is synced to the mark.
+//! Otherwise the directory would look healthy after a second crash, although data was lost.
 //!
-//! 1. survey both databases and check the rights, read-only; identity, version, mark;
-//! 2. scan `wal/`, read-only; damage makes the node suspect: *mark, synced*; then cut, and write the rest of the newest
-//!    journal again, for the same reason as in step 6;
+//! 1. scan both databases and check the permissions, read-only; check identity, version and mark;
+//! 2. scan the journals of `wal/`, read-only; corruption makes the node suspect: *sync the mark*; then truncate, and
+//!    rewrite the rest of the newest journal, for the same reason as in step 6;
 //! 3. open the log and the state; walk the chain from its base, and compare it with the mark;
-//! 4. replace a damaged state; finish an unfinished install; the applied point must lie on the log;
-//! 5. *mark, synced*, when 3 or 4 made the node suspect; a lone node stops instead;
-//! 6. write again, as one synced batch: the entries above the mark, term and vote. After a failed sync, the page cache
-//!    may still show data that are not on disk;
-//! 7. *mark, synced*, both slots: the new boot, term and vote, the end of the log.
+//! 4. replace a corrupt state; finish an interrupted snapshot installation; the applied position must be in the log;
+//! 5. *sync the mark* if step 3 or 4 made the node suspect; a single node stops instead;
+//! 6. rewrite the entries above the mark, the term and the vote as one synced batch. After a failed sync, the page
+//!    cache may still show data that is not on disk;
+//! 7. *sync the mark*, both slots: the new boot, term and vote, and the end of the log.
 //!
-//! An error of the operating system ends the start at any step, and the next start begins again.
+//! An OS error aborts startup at any step, and the next startup begins again with step 1.
 
 mod log;
 mod state;
@@ -24,87 +25,87 @@ use std::sync::atomic::AtomicU64;
 use raft::{Boot, HardState, Identity, Recovered};
 
 use crate::ballast::Ballast;
-use crate::database::{self, Manifest, Survey};
+use crate::data_dir::DataDir;
+use crate::database::{self, DatabaseScan, Manifest};
 use crate::dir::{self, FORMAT_VERSION, Format, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::finding::Finding;
-use crate::folder::Folder;
-use crate::hard_state::HardRecord;
+use crate::hard_state::HardStateRecord;
 use crate::journal::Database;
 use crate::log::{LogReader, WalChange};
 use crate::mark::{Mark, MarkFile, Slots};
 use crate::membership::{self, Memberships};
 use crate::metrics::WriterMetrics;
 use crate::snapshot::Snapshots;
-use crate::space::{Room, SpaceWatch, statvfs};
+use crate::space::{DiskBudget, SpaceMonitor, statvfs};
 use crate::table::Tables;
 use crate::writer::{LogWriter, WriterState};
-use crate::{Opened, Options};
+use crate::{OpenedStorage, Options};
 use log::Log;
 
-/// Upper estimate of what a start without repairs writes.
-const START_BYTES: u64 = 64 << 10;
+/// Upper estimate of the bytes that a startup without repairs writes.
+const STARTUP_WRITE_BYTES: u64 = 64 << 10;
 
-/// Who opens the folder.
+/// The purpose for which the data directory is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
-    /// A server. It refuses to start if the node is suspect and the only voter.
+pub(crate) enum OpenMode {
+    /// Server startup. Fails if the node is suspect and the only voter.
     Normal,
-    /// An operator who has accepted the loss. The suspicion is cleared.
+    /// Recovery by an operator who has accepted the loss. The suspicion is cleared.
     AcceptLoss,
 }
 
-pub(crate) fn open(folder: Folder, options: Options, mode: Mode) -> Result<Opened, OpenError> {
+pub(crate) fn open(folder: DataDir, options: Options, mode: OpenMode) -> Result<OpenedStorage, OpenError> {
     log::finish_rewrite(&folder.paths)?;
     let (log_survey, state_survey) = (
-        survey(&folder.paths, Database::Wal)?,
-        survey(&folder.paths, Database::State)?,
+        scan_database(&folder.paths, Database::Wal)?,
+        scan_database(&folder.paths, Database::State)?,
     );
     let mut opening = Opening::begin(folder, &options, mode)?;
     let mut log = opening.open_log(log_survey)?;
     let state = opening.open_state(state_survey, &log)?;
     if let Ok(tables) = &state {
         opening.membership_from_state(tables, options.layout)?;
-        opening.skip_damage(&mut log, tables)?;
+        opening.skip_corrupt_prefix(&mut log, tables)?;
     }
     opening.check_chain(&log)?;
     opening.check_mark(&mut log)?;
-    let tables = opening.settle_state(&mut log, state)?;
-    let (log, hard_state) = opening.write_again(log)?;
+    let tables = opening.recover_state(&mut log, state)?;
+    let (log, hard_state) = opening.rewrite_log_tail(log)?;
     opening.finish(log, tables, hard_state)
 }
 
-/// Finds the damage that keeps a database from being opened, and checks that this process may use its files.
-fn survey(paths: &Paths, database: Database) -> Result<Survey, StorageError> {
+/// Detects corruption that would prevent a database from being opened, and checks the permissions of its files.
+fn scan_database(paths: &Paths, database: Database) -> Result<DatabaseScan, StorageError> {
     database::check_writable(&paths.root)?;
-    let survey = Survey::with_ends(&paths.of(database), database)?;
-    survey.check_rights()?;
+    let survey = DatabaseScan::with_quick_checks(&paths.of(database), database)?;
+    survey.check_permissions()?;
     Ok(survey)
 }
 
-/// State while a folder is being opened.
+/// State while a data directory is being opened.
 struct Opening {
-    folder: Folder,
-    mode: Mode,
+    folder: DataDir,
+    mode: OpenMode,
     mark_file: MarkFile,
-    /// The mark found in the folder.
+    /// The mark found in the directory.
     mark: Mark,
     boot: Boot,
     suspicion: Option<Boot>,
-    /// Reason for the suspicion, if it was found during this start.
+    /// Reason for the suspicion, if it was raised during this startup.
     reason: Option<String>,
-    /// The best known memberships: first the copy beside the log, later those of the log itself.
+    /// The best known memberships: first those from the copy next to the log, later those of the log itself.
     memberships: Memberships,
     one_slot_bad: bool,
     repairs_state: bool,
     snapshots: Snapshots,
-    room: Arc<Room>,
+    room: Arc<DiskBudget>,
     ballast: Ballast,
     findings: Vec<Finding>,
 }
 
 impl Opening {
-    fn begin(folder: Folder, options: &Options, mode: Mode) -> Result<Opening, OpenError> {
+    fn begin(folder: DataDir, options: &Options, mode: OpenMode) -> Result<Opening, OpenError> {
         if let (Some(expected), Some((found, _, _))) = (options.node_id, folder.identity())
             && expected != found
         {
@@ -126,12 +127,12 @@ impl Opening {
         }
         let probe = options.space_probe.clone();
         let probe = probe.unwrap_or_else(|| statvfs(&folder.paths.root));
-        let room = Arc::new(Room::new(probe, options.reserve_bytes));
+        let room = Arc::new(DiskBudget::new(probe, options.reserve_bytes));
         let mut ballast = Ballast::open(folder.paths.ballast());
-        ballast.make_room(room.free_bytes(), START_BYTES);
+        ballast.release_for_write(room.free_bytes(), STARTUP_WRITE_BYTES);
         let (snapshots, damaged) = Snapshots::open(&folder.paths.snapshots(), &room, &folder.faults)?;
         for path in damaged {
-            dir::move_aside(&folder.paths, &path)?;
+            dir::move_to_quarantine(&folder.paths, &path)?;
             findings.push(Finding::SnapshotDamaged(path));
         }
         Ok(Opening {
@@ -152,11 +153,12 @@ impl Opening {
         })
     }
 
-    /// Marks this node as suspect, durably, before anything else happens. If it was already suspect, the suspicion
-    /// begins anew, because data that a leader has restored since the earlier loss may be lost again.
+    /// Durably marks this node as suspect, before anything else is changed. An existing suspicion is renewed, because
+    /// data that a leader has restored since the earlier loss may have been lost again.
     ///
-    /// The only voter stops without a mark. Each start finds the loss again, until the right files are back.
-    fn suspect(&mut self, reason: String) -> Result<(), OpenError> {
+    /// If this node is the only voter, it stops without updating the mark. Each startup detects the loss again, until
+    /// the correct files are restored.
+    fn mark_suspect(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
         // After an old copy was used, the other members have the missing entries. This need not be true for any other
         // loss.
@@ -167,7 +169,7 @@ impl Opening {
             reason: reason.clone(),
         });
         self.reason.get_or_insert(reason);
-        self.refuse_lone()?;
+        self.fail_if_only_voter()?;
         if self.mark_file.mark().suspicion != self.suspicion {
             let mark = Mark {
                 boot: self.boot,
@@ -179,13 +181,13 @@ impl Opening {
         Ok(())
     }
 
-    /// Refuses to start if this node is the only voter, because no other node can restore its data. Only the operator
-    /// can decide to continue.
-    fn refuse_lone(&self) -> Result<(), OpenError> {
-        let Some(since) = self.suspicion.filter(|_| self.mode == Mode::Normal) else {
+    /// Fails if this node is the only voter, because no other node can restore its data. Only the operator can decide
+    /// to continue.
+    fn fail_if_only_voter(&self) -> Result<(), OpenError> {
+        let Some(since) = self.suspicion.filter(|_| self.mode == OpenMode::Normal) else {
             return Ok(());
         };
-        if self.mark.is_old_copy || !membership::is_lone(&self.memberships, self.mark.node_id) {
+        if self.mark.is_old_copy || !membership::is_only_voter(&self.memberships, self.mark.node_id) {
             return Ok(());
         }
         let reason = self.reason.clone();
@@ -198,19 +200,23 @@ impl Opening {
         })
     }
 
-    /// Like [`Opening::refuse_lone`], for damage that every start will find again. The mark stays as it is, so that the node
-    /// starts once the files are good again.
-    fn refuse_lone_damaged(&self, reason: &str) -> Result<(), OpenError> {
-        if self.mode == Mode::Normal && membership::is_lone(&self.memberships, self.mark.node_id) {
+    /// Like [`Opening::fail_if_only_voter`], for corruption that every startup will detect again. The mark is left unchanged,
+    /// so that the node starts once the files are repaired.
+    fn fail_if_corrupt_only_voter(&self, reason: &str) -> Result<(), OpenError> {
+        if self.mode == OpenMode::Normal && membership::is_only_voter(&self.memberships, self.mark.node_id) {
             let reason = reason.to_owned();
             return Err(OpenError::LoneDamaged { reason });
         }
         Ok(())
     }
 
-    /// For an operator who accepts a loss: lets keyspaces without a usable `current` go on with their newest intact list.
-    fn restore_manifests(&mut self, found: Survey, database: Database) -> Result<Survey, StorageError> {
-        if self.mode == Mode::Normal || found.without_manifest.is_empty() {
+    /// When an operator accepts a loss, points keyspaces without a usable `current` to their newest intact manifest.
+    fn restore_manifests(
+        &mut self,
+        found: DatabaseScan,
+        database: Database,
+    ) -> Result<DatabaseScan, StorageError> {
+        if self.mode == OpenMode::Normal || found.without_manifest.is_empty() {
             return Ok(found);
         }
         for keyspace in &found.without_manifest {
@@ -218,23 +224,23 @@ impl Opening {
                 self.findings.push(Finding::Rewritten(keyspace.join("current")));
             }
         }
-        survey(&self.folder.paths, database)
+        scan_database(&self.folder.paths, database)
     }
 
     /// Steps 5 and 6.
-    fn write_again(&mut self, mut log: Log) -> Result<(Log, HardState), OpenError> {
+    fn rewrite_log_tail(&mut self, mut log: Log) -> Result<(Log, HardState), OpenError> {
         let last = log.last().id.index;
         let hard_state = self.merge_votes(&log)?;
         let hard_state = HardState {
             commit: hard_state.commit.min(last),
             ..hard_state
         };
-        if self.mode == Mode::AcceptLoss {
+        if self.mode == OpenMode::AcceptLoss {
             self.suspicion = None;
         }
-        self.refuse_lone()?;
+        self.fail_if_only_voter()?;
         let mut change = WalChange {
-            hard: Some(HardRecord {
+            hard: Some(HardStateRecord {
                 hard_state,
                 boot: self.boot,
             }),
@@ -248,14 +254,14 @@ impl Opening {
         if !removed.is_empty() {
             let count = removed.len();
             self.findings.push(Finding::EntriesRemoved { after: last, count });
-            // After damage, these entries may be the only copy of acknowledged writes.
+            // After corruption, these entries may be the only copy of acknowledged writes.
             if let Some(reason) = self.reason.clone() {
                 return Ok((self.rewrite_log(log, &change, reason)?, hard_state));
             }
         }
         change.removed = removed;
         let above = std::mem::take(&mut log.chain.above);
-        // Without room, it must be enough that the journal was written again in its place.
+        // Without free space, the in-place rewrite of the journal has to suffice.
         let has_room = self
             .room
             .check_run(above.iter().map(|it| it.size_bytes() as u64).sum())
@@ -277,7 +283,7 @@ impl Opening {
             std::cmp::Ordering::Equal => {
                 if let (Some(in_log), Some(in_mark)) = (found.vote, mark.vote)
                     && in_log != in_mark
-                    && self.mode == Mode::Normal
+                    && self.mode == OpenMode::Normal
                 {
                     let folder = self.folder.paths.root.clone();
                     return Err(OpenError::TwoVotes {
@@ -305,7 +311,7 @@ impl Opening {
     }
 
     /// Step 7. Starts all parts.
-    fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<Opened, OpenError> {
+    fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<OpenedStorage, OpenError> {
         let memberships = self.store_memberships(&log)?;
         let last = log.last();
         let snapshot = if log.restart {
@@ -326,7 +332,7 @@ impl Opening {
         let cluster_id = self.restore_format()?;
         let paths = &self.folder.paths;
         let is_moved = |it: &Finding| matches!(it, Finding::StateMoved { .. } | Finding::LogMoved { .. });
-        database::settle_leftovers(
+        database::dispose_of_orphans(
             paths,
             self.reason.is_none() && !self.findings.iter().any(is_moved),
         )?;
@@ -344,7 +350,7 @@ impl Opening {
                 first: first.clone(),
                 snapshots: self.snapshots.clone(),
                 tables: tables.clone(),
-                space: SpaceWatch::new(self.room.clone()),
+                space: SpaceMonitor::new(self.room.clone()),
                 room: self.room.clone(),
                 ballast: self.ballast,
                 lock: self.folder.lock.clone(),
@@ -353,7 +359,7 @@ impl Opening {
                 faults: self.folder.faults.clone(),
             },
         };
-        Ok(Opened {
+        Ok(OpenedStorage {
             identity: Identity {
                 id: mark.node_id,
                 incarnation: mark.incarnation,
@@ -370,7 +376,7 @@ impl Opening {
         })
     }
 
-    /// The initial state for the raft core.
+    /// The initial state for the Raft core.
     fn recovered(
         &self,
         log: &Log,
@@ -415,14 +421,14 @@ impl Opening {
             });
         }
         let members = self.folder.paths.members();
-        // An unchanged file is not written again, so that a start needs no space on a full disk.
+        // Do not rewrite an unchanged file, so that startup needs no space on a full disk.
         if membership::load(&members)?.as_ref() != Some(&memberships) {
             membership::store(&members, &memberships, &self.folder.faults)?;
         }
         Ok(memberships)
     }
 
-    /// Writes the FORMAT file if it is missing or damaged. Returns the cluster id of this folder.
+    /// Writes the FORMAT file if it is missing or corrupt. Returns the cluster ID of this directory.
     fn restore_format(&self) -> Result<crate::ClusterId, OpenError> {
         if let Some(format) = self.folder.format {
             return Ok(self.mark.cluster_id.unwrap_or(format.cluster_id));
@@ -434,7 +440,7 @@ impl Opening {
             });
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
-        dir::move_aside(&self.folder.paths, &self.folder.paths.format())?;
+        dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.format())?;
         Format {
             version: FORMAT_VERSION,
             cluster_id,
@@ -446,11 +452,12 @@ impl Opening {
     }
 }
 
-/// Finds the mark and its file. Without a readable mark, the node does not know whether its log has lost its end. It then
-/// gets a new mark with the identity in the FORMAT file, and is suspect. The only voter needs its operator for that.
+/// Loads the mark and opens its file. Without a readable mark, the node cannot know whether its log has lost its tail.
+/// It then gets a new mark with the identity from the FORMAT file, and becomes suspect. For the only voter, this
+/// requires the operator's confirmation.
 fn find_mark(
-    folder: &Folder,
-    mode: Mode,
+    folder: &DataDir,
+    mode: OpenMode,
     memberships: &Memberships,
     findings: &mut Vec<Finding>,
 ) -> Result<(Mark, MarkFile, bool), OpenError> {
@@ -468,7 +475,7 @@ fn find_mark(
         folder: folder.paths.root.clone(),
     };
     let format = folder.format.ok_or_else(lost)?;
-    if mode == Mode::Normal && membership::is_lone(memberships, format.node_id) {
+    if mode == OpenMode::Normal && membership::is_only_voter(memberships, format.node_id) {
         return Err(lost());
     }
     let boot = unused_boot(folder)?;
@@ -483,16 +490,16 @@ fn find_mark(
         suspicion: Some(since),
         ..Mark::default()
     };
-    dir::move_aside(&folder.paths, &path)?;
+    dir::move_to_quarantine(&folder.paths, &path)?;
     let file = MarkFile::create(&path, mark, &folder.faults)?;
     Ok((mark, file, false))
 }
 
-/// A boot number that was certainly never used, for a node that has lost its boot number. It must be higher than all
-/// earlier ones, because the state ignores operations of older boots. The time in seconds since 1970 satisfies this, as
-/// no node is started once per second for long. It is taken from the modification time of the lock file, which was just
+/// Returns a boot number that was never used, for a node that has lost its boot number. It must be higher than all
+/// earlier ones, because the state ignores operations of older boots. The Unix time in seconds satisfies this, as no
+/// node restarts once per second for long. It is taken from the modification time of the lock file, which was just
 /// written.
-fn unused_boot(folder: &Folder) -> Result<Boot, OpenError> {
+fn unused_boot(folder: &DataDir) -> Result<Boot, OpenError> {
     let lock = folder.paths.lock();
     let written = std::fs::metadata(&lock).and_then(|metadata| metadata.modified());
     let written = written.map_err(|source| OpenError::io("cannot read", lock, source))?;

@@ -1,5 +1,6 @@
-//! The calls of the file system that differ between operating systems. `unix` and `windows` offer the same functions, and
-//! `unix` documents them. What a system lacks is left out, not imitated. Power cuts were tested only on Linux.
+//! File system operations that differ between operating systems. `unix` and `windows` provide the same functions, and
+//! `unix` documents them. Features that a system does not have are omitted, not emulated. Power cuts were tested only
+//! on Linux.
 
 #[cfg(target_os = "linux")]
 mod quota;
@@ -13,17 +14,17 @@ use self::unix as system;
 #[cfg(windows)]
 use self::windows as system;
 
-pub use self::system::{FileExt, exhausted_limit, private_file, private_folder, sync_folder};
+pub use self::system::{FileExt, exhausted_limit, private_dir_builder, private_file, sync_directory};
 pub(crate) use self::system::{
-    allocate, allocated_bytes, check_writable, forget_cached, is_same_file, next_data, no_file_is_free,
-    space_probe,
+    allocate, allocated_bytes, check_writable, evict_from_page_cache, is_open_file_limit_reached,
+    is_same_file, next_data, space_probe,
 };
 
-/// A limit of open files.
+/// A limit on the number of open files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileLimit {
-    /// The limit of this process.
+    /// The per-process limit.
     Process,
-    /// The limit of all processes together.
+    /// The system-wide limit.
     Machine,
 }

@@ -1,10 +1,11 @@
-//! Snapshot files: all rows of the state tables at one applied point.
+//! Snapshot files: all rows of the state tables at one applied position.
 //!
-//! A file is written with a temporary name, synced and renamed, and then its folder is synced. So a file with its final
-//! name is complete. It consists of a header, blocks that are chained by crc32, and a trailer (see
-//! docs/storage-format.md). Its name contains the crc32 of the whole file.
+//! A file is written under a temporary name, synced and renamed, and then its directory is synced. So a file with its
+//! final name is complete. It consists of a header, blocks that are chained by crc32, and a trailer (see
+//! docs/storage-format.md). Its name contains the crc32 of the entire file.
 //!
-//! Only the newest snapshot is kept, and only while the log continues from it. A transfer of any other one starts again.
+//! Only the newest snapshot is kept, and only while the log continues from it. A transfer of any other snapshot is
+//! restarted.
 
 mod stream;
 
@@ -18,39 +19,39 @@ use raft::{ChunkWrite, Configuration, Index, LogBase, SnapshotMeta};
 
 use crate::dir;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
+use crate::fault::{FailPoint, Faults};
+use crate::incremental_sync::IncrementalSyncFile;
 use crate::platform::FileExt as _;
-use crate::space::{NoRoom, Room};
-use crate::steady::SteadyFile;
+use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::TablesView;
 
 pub(crate) use stream::SnapshotWriter;
 pub use stream::{BLOCK_BYTES, SnapshotStream, StreamError};
 
-/// A received file is synced each time it has grown by this much, so that the last piece need not wait for the whole
+/// A received file is synced each time it has grown by this much, so that the last chunk need not wait for the entire
 /// file to be synced.
 const RECEIVE_SYNC_BYTES: u64 = 16 << 20;
 
-/// While a snapshot is being made, the free disk space is checked each time the file has grown by this much.
-const LOOK_BYTES: u64 = 16 << 20;
+/// While a snapshot is being created, the free disk space is checked each time the file has grown by this much.
+const SPACE_CHECK_INTERVAL_BYTES: u64 = 16 << 20;
 
 /// Size of a row in a snapshot besides key and value.
 const ROW_OVERHEAD_BYTES: usize = 8;
 
-/// Names of the files that are being written.
-const MAKING: &str = "making.tmp";
-const RECEIVING: &str = "receiving.tmp";
+/// Names of the temporary files of snapshots that are being created or received.
+const CREATING_FILE: &str = "making.tmp";
+const RECEIVING_FILE: &str = "receiving.tmp";
 
-/// Takes the complete key and the value of a row.
+/// Callback that receives the complete key and the value of a row.
 pub(crate) type PutRow<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
 
-/// The snapshots of a folder. Clones share them.
+/// The snapshots of a data directory. Clones share the same state.
 #[derive(Clone)]
 pub struct Snapshots(Arc<Inner>);
 
 struct Inner {
     folder: PathBuf,
-    room: Arc<Room>,
+    room: Arc<DiskBudget>,
     faults: Faults,
     state: Mutex<State>,
 }
@@ -63,14 +64,14 @@ struct State {
 }
 
 impl Snapshots {
-    /// Reads the folder and finds the newest file. Deletes older and unfinished files. Returns the files whose name or
+    /// Scans the directory for the newest snapshot. Deletes older and unfinished files. Returns the files whose name or
     /// header cannot be read.
     pub(crate) fn open(
         folder: &Path,
-        room: &Arc<Room>,
+        room: &Arc<DiskBudget>,
         faults: &Faults,
     ) -> Result<(Snapshots, Vec<PathBuf>), StorageError> {
-        dir::make_folder(folder)?;
+        dir::create_directory_durably(folder)?;
         let error = |source| StorageError::file("cannot read", folder, source);
         let mut files: Vec<SnapshotFile> = Vec::new();
         let mut damaged = Vec::new();
@@ -78,7 +79,9 @@ impl Snapshots {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
                 // An unfinished file, which is useless.
-                Some("tmp") if path.ends_with(MAKING) || path.ends_with(RECEIVING) => dir::remove(&path)?,
+                Some("tmp") if path.ends_with(CREATING_FILE) || path.ends_with(RECEIVING_FILE) => {
+                    dir::remove(&path)?
+                }
                 Some("snapshot") => match SnapshotFile::open(&path) {
                     Ok(file) => files.push(file),
                     Err(StorageError::SnapshotDamaged { .. }) => damaged.push(path),
@@ -130,7 +133,7 @@ impl Snapshots {
     ///
     /// # Errors
     /// There is not enough disk space, or the disk failed. The unfinished file is deleted.
-    pub fn make(
+    pub fn create_from_view(
         &self,
         view: &TablesView,
         configuration: &Configuration,
@@ -139,21 +142,21 @@ impl Snapshots {
         if let Some(meta) = self.latest().filter(|meta| meta.last == point.id) {
             return Ok(meta);
         }
-        self.find_room(view)?;
-        self.make_of(point, configuration, |put| {
-            let mut rows = view.rows_from_first_table();
+        self.ensure_disk_space(view)?;
+        self.create_from_rows(point, configuration, |put| {
+            let mut rows = view.all_user_rows();
             rows.try_for_each(|row| row.and_then(|(key, value)| put(&key, &value)))
         })
     }
 
-    /// Writes a snapshot with the rows that `fill` gives to its argument: ascending, and with complete keys.
-    pub(crate) fn make_of<E: From<StorageError>>(
+    /// Writes a snapshot with the rows that `fill` passes to its callback, in ascending order and with complete keys.
+    pub(crate) fn create_from_rows<E: From<StorageError>>(
         &self,
         point: LogBase,
         configuration: &Configuration,
         fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
-        let tmp = self.0.folder.join(MAKING);
+        let tmp = self.0.folder.join(CREATING_FILE);
         let made = self.write(&tmp, point, configuration, fill);
         if made.is_err() {
             remove_unfinished(&tmp);
@@ -163,12 +166,12 @@ impl Snapshots {
 
     /// Checks whether there is enough disk space for the rows of `view`. If necessary, the previous snapshot is
     /// deleted, since the tables and the log contain all of its data.
-    fn find_room(&self, view: &TablesView) -> Result<(), NoRoom> {
+    fn ensure_disk_space(&self, view: &TablesView) -> Result<(), InsufficientSpace> {
         if self.0.room.check_snapshot(view.size_bytes_max()).is_ok() {
             return Ok(());
         }
         // The tables may contain many removed or replaced rows, so only the size that will be written counts.
-        let rows = view.rows_from_first_table().map_while(Result::ok);
+        let rows = view.all_user_rows().map_while(Result::ok);
         let needed_bytes = rows
             .map(|(key, value)| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64)
             .sum();
@@ -192,16 +195,16 @@ impl Snapshots {
         fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
         let error = |source| StorageError::file("cannot write", tmp, source);
-        self.fault(Point::SnapshotWrite)?;
-        let out = SteadyFile::new(File::create(tmp).map_err(error)?);
+        self.fault(FailPoint::SnapshotWrite)?;
+        let out = IncrementalSyncFile::new(File::create(tmp).map_err(error)?);
         let out = BufWriter::with_capacity(BLOCK_BYTES, out);
         let mut writer = SnapshotWriter::new(out, point, configuration).map_err(error)?;
         let mut unchecked_bytes = 0;
         fill(&mut |key, value| {
             unchecked_bytes += (key.len() + value.len()) as u64;
-            if unchecked_bytes >= LOOK_BYTES {
+            if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
                 // Other parts of the server write to the disk as well.
-                self.0.room.check_snapshot(LOOK_BYTES)?;
+                self.0.room.check_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
             writer.row(key, value).map_err(error)
@@ -216,14 +219,14 @@ impl Snapshots {
             size_bytes,
             file_checksum,
         };
-        self.give_name(tmp, &file, meta.clone())?;
+        self.finalize_file(tmp, &file, meta.clone())?;
         Ok(meta)
     }
 
-    /// A piece of a snapshot for a peer: at most `len` bytes from `offset` on, fewer at the end of the file. `None` if
-    /// the snapshot was replaced or is damaged. The transfer must then begin again with another one.
+    /// Reads a snapshot chunk for a peer: at most `len` bytes starting at `offset`, fewer at the end of the file.
+    /// Returns `None` if the snapshot was replaced or is corrupt. The transfer must then restart with another snapshot.
     ///
-    /// The whole file is verified when it is first read, so that no damaged data are sent.
+    /// The entire file is verified when it is first read, so that no corrupt data is sent.
     ///
     /// # Errors
     /// The disk failed.
@@ -259,7 +262,7 @@ impl Snapshots {
         Ok(Some(file))
     }
 
-    /// Deletes the snapshot if the log begins later, after `base`. Neither a member nor a start can use it then.
+    /// Deletes the snapshot if it is older than the log base `base`. Neither a peer nor a restart can use it then.
     pub(crate) fn remove_before(&self, base: Index) {
         self.remove_if(|latest| latest.last.index < base);
     }
@@ -271,30 +274,30 @@ impl Snapshots {
         }
     }
 
-    /// Writes a piece of a received snapshot. Before the first piece, checks the disk space for the file and for the
-    /// rows that its installation will write. After the last piece, verifies and syncs the file and gives it its final
-    /// name.
+    /// Writes a chunk of a received snapshot. Before the first chunk, checks the disk space for the file and for the
+    /// rows that its installation will write. After the last chunk, verifies and syncs the file and renames it to its
+    /// final name.
     pub(crate) fn receive(
         &self,
-        receiver: &mut Option<Receiver>,
+        receiver: &mut Option<SnapshotReceiver>,
         chunk: &ChunkWrite,
     ) -> Result<(), StorageError> {
         if self.latest().as_ref() == Some(&chunk.meta) {
             return Ok(());
         }
-        self.fault(Point::SnapshotWrite)?;
+        self.fault(FailPoint::SnapshotWrite)?;
         if chunk.offset == 0 && !chunk.data.is_empty() {
             // Dropping the previous receiver deletes its file, which has the same name.
             *receiver = None;
             self.0
                 .room
                 .check_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
-            *receiver = Some(Receiver::create(
-                &self.0.folder.join(RECEIVING),
+            *receiver = Some(SnapshotReceiver::create(
+                &self.0.folder.join(RECEIVING_FILE),
                 chunk.meta.clone(),
             )?);
         }
-        let path = self.0.folder.join(RECEIVING);
+        let path = self.0.folder.join(RECEIVING_FILE);
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
@@ -312,19 +315,19 @@ impl Snapshots {
             return Ok(());
         };
         complete.verify()?;
-        self.give_name(&complete.path, &complete.file, complete.meta.clone())
+        self.finalize_file(&complete.path, &complete.file, complete.meta.clone())
     }
 
-    /// Syncs a complete file, renames it, syncs the folder, and deletes the previous snapshot.
-    fn give_name(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
+    /// Syncs a complete file, renames it, syncs the directory, and deletes the previous snapshot.
+    fn finalize_file(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
         let path = self.0.folder.join(file_name(&meta));
         let error = |source| StorageError::file("cannot write", &path, source);
-        self.fault(Point::SnapshotSync)?;
+        self.fault(FailPoint::SnapshotSync)?;
         file.sync_all().map_err(error)?;
-        self.fault(Point::SnapshotRename)?;
+        self.fault(FailPoint::SnapshotRename)?;
         fs::rename(tmp, &path).map_err(error)?;
-        self.fault(Point::SnapshotRenamed)?;
-        dir::sync_folder(&self.0.folder)?;
+        self.fault(FailPoint::SnapshotRenamed)?;
+        dir::sync_directory(&self.0.folder)?;
         let opened = SnapshotFile {
             file: Arc::new(File::open(&path).map_err(error)?),
             meta,
@@ -359,7 +362,7 @@ impl Snapshots {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn fault(&self, point: Point) -> Result<(), StorageError> {
+    fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
         self.0
             .faults
             .at(point)
@@ -367,7 +370,7 @@ impl Snapshots {
     }
 }
 
-/// Deletes an unfinished or unnecessary file. If this fails, the next start will delete it.
+/// Deletes an unfinished or unnecessary file. If this fails, the next startup deletes it.
 fn remove_unfinished(path: &Path) {
     if let Err(error) = fs::remove_file(path)
         && error.kind() != io::ErrorKind::NotFound
@@ -377,19 +380,19 @@ fn remove_unfinished(path: &Path) {
 }
 
 /// A snapshot being received. Dropping it deletes the file, unless it already has its final name.
-pub(crate) struct Receiver {
+pub(crate) struct SnapshotReceiver {
     meta: SnapshotMeta,
     path: PathBuf,
     file: File,
-    /// Number of bytes written, which is the offset of the next piece.
+    /// Number of bytes written, which is the offset of the next chunk.
     offset: u64,
     /// Number of bytes written at the last sync.
     synced: u64,
     hasher: crc32fast::Hasher,
 }
 
-impl Receiver {
-    fn create(path: &Path, meta: SnapshotMeta) -> Result<Receiver, StorageError> {
+impl SnapshotReceiver {
+    fn create(path: &Path, meta: SnapshotMeta) -> Result<SnapshotReceiver, StorageError> {
         let file = File::options()
             .read(true)
             .write(true)
@@ -398,7 +401,7 @@ impl Receiver {
             .open(path);
         let file = file.map_err(|source| StorageError::file("cannot create", path, source))?;
         let hasher = crc32fast::Hasher::new();
-        Ok(Receiver {
+        Ok(SnapshotReceiver {
             meta,
             path: path.to_owned(),
             file,
@@ -408,12 +411,12 @@ impl Receiver {
         })
     }
 
-    /// Returns whether the file must be synced after this piece.
+    /// Returns whether the file must be synced after this chunk.
     fn is_due_for_sync(&self, chunk: &ChunkWrite) -> bool {
         chunk.offset + chunk.data.len() as u64 - self.synced.min(chunk.offset) >= RECEIVE_SYNC_BYTES
     }
 
-    /// Appends the new part of a piece. A repeated piece has no effect.
+    /// Appends the new part of a chunk. A duplicate chunk has no effect.
     fn append(&mut self, chunk: &ChunkWrite) -> Result<(), StorageError> {
         let damaged = |reason| StorageError::SnapshotDamaged {
             path: self.path.clone(),
@@ -470,7 +473,7 @@ impl Receiver {
     }
 }
 
-impl Drop for Receiver {
+impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
         remove_unfinished(&self.path);
     }
@@ -529,7 +532,7 @@ impl SnapshotFile {
         })
     }
 
-    /// Description of the snapshot.
+    /// Metadata of the snapshot.
     pub fn meta(&self) -> &SnapshotMeta {
         &self.meta
     }
@@ -542,10 +545,10 @@ impl SnapshotFile {
         }
     }
 
-    /// Reads the whole file and compares its checksum.
+    /// Reads the entire file and verifies its checksum.
     ///
     /// # Errors
-    /// [`StorageError::SnapshotDamaged`], or a failed disk.
+    /// [`StorageError::SnapshotDamaged`], or an I/O error.
     pub fn verify(&self) -> Result<(), StorageError> {
         let mut hasher = crc32fast::Hasher::new();
         let mut buffer = vec![0u8; BLOCK_BYTES];
@@ -571,7 +574,7 @@ impl SnapshotFile {
         Ok(())
     }
 
-    /// Like [`SnapshotFile::verify`], but damage is no error.
+    /// Like [`SnapshotFile::verify`], but returns false instead of an error if the file is corrupt.
     pub(crate) fn is_intact(&self) -> Result<bool, StorageError> {
         match self.verify() {
             Err(StorageError::SnapshotDamaged { .. }) => Ok(false),
@@ -579,7 +582,7 @@ impl SnapshotFile {
         }
     }
 
-    /// The rows, ascending. Each block is verified before its rows are given out.
+    /// Iterates over the rows in ascending order. Each block is verified before its rows are returned.
     pub(crate) fn rows(
         &self,
     ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), StorageError>> + '_, StorageError> {

@@ -2,20 +2,20 @@
 //!
 //! ```text
 //!  commit ──▶ `gathering` ─────▶ `storing` ────────▶ run in fjall
-//!             buffer in memory   the sealed buffer   sorted table files with the rows and their applied point, synced
+//!             buffer in memory   the sealed buffer   sorted table files with the rows and their applied position, synced
 //! ```
 //!
-//! The log is the durable copy of all applied data, so rows need not be stored at once. They are collected in a buffer
-//! (`Gather`), which readers search before fjall. The buffer is sealed when it has 8 MiB, when a caller wants to sync,
-//! when the node is idle, or when disk space is low. A thread then writes it as one *run*
+//! The log is the durable copy of all applied data, so rows need not be stored immediately. They are collected in a
+//! write buffer (`WriteBuffer`), which readers search before fjall. The buffer is sealed when it reaches 8 MiB, when a
+//! caller requests a sync, when the node is idle, or when disk space is low. A thread then writes it as one *run*
 //! (`Keyspace::start_ingestion`): the table files become part of the LSM tree without passing through fjall's journal
-//! and memtable. All rows of a run and their applied point (the last log entry that they include) become visible and
+//! and memtable. All rows of a run and their applied position (the last log entry that they include) become visible and
 //! durable atomically.
 //!
-//! After a crash, rows that were not stored are restored by applying the log again. So log entries may only be deleted
-//! up to the stored point ([`crate::Tables::sync`], [`crate::Tables::durable`]).
+//! After a crash, rows that were not stored are restored by replaying the log. So log entries may only be deleted up to
+//! the stored position ([`crate::Tables::sync`], [`crate::Tables::durable`]).
 //!
-//! What must hold, and what would go wrong otherwise:
+//! Invariants, and what would go wrong without them:
 //! 1. *Readers look at the buffers first and take fjall's snapshot afterwards*, and a buffer is dropped only after its
 //!    run is visible. Otherwise a row that is being stored could be missing in both places.
 //! 2. *fjall's memtable must be empty when a run is added.* fjall reads the memtable first, so older rows in it would
@@ -26,11 +26,11 @@
 //!    disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case 4. On
 //!    a small volume it waits earlier.
 //! 4. *A run is only started if there is enough disk space.* Until then its rows stay in memory and in the log. Commits
-//!    do not wait, because the entries still to be applied may free space. Memory stays limited, because the raft core
-//!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits likewise.
-//!    Any other failed write is final.
+//!    do not wait, because the entries still to be applied may free space. Memory stays bounded, because the Raft core
+//!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits in the
+//!    same way. Any other failed write is fatal.
 //!
-//! fjall's own background threads are switched off for this database, for the reason given in `merge.rs`.
+//! fjall's background threads are disabled for this database, for the reason given in `merge.rs`.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -44,163 +44,166 @@ use raft::{Index, LogBase};
 
 use crate::changes::Changes;
 use crate::database;
-use crate::dir::Lock;
+use crate::dir::DataDirLock;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
-use crate::gather::{Gather, GatherView, KeyRange, RowChange};
+use crate::fault::{FailPoint, Faults};
 use crate::internals::{self, RUNS_LISTED_MAX, Tree};
-use crate::log::REST_BYTES_MIN;
-use crate::merge::{GARBAGE_BYTES_MIN, Live, Stuck};
-use crate::space::{NoRoom, Room};
-use crate::table::{APPLIED_KEY, Context, encode_applied};
+use crate::log::IDLE_FLUSH_BYTES_MIN;
+use crate::merge::{BlockedMerge, GARBAGE_BYTES_MIN, LiveRowsSize};
+use crate::space::{DiskBudget, InsufficientSpace};
+use crate::table::{APPLIED_KEY, TablesContext, encode_applied};
 use crate::verify::Verifier;
+use crate::write_buffer::{KeyRange, RowChange, WriteBuffer, WriteBufferView};
 
-/// Size at which a gather is stored. It determines the memory, the number of entries applied again after a crash, and how
-/// often runs are merged. Rows that change several times within it are stored once.
-const GATHER_BYTES: usize = 8 << 20;
+/// Size at which a write buffer is flushed. It determines the memory use, the number of entries replayed after a crash,
+/// and how often runs are merged. Rows that change several times within one buffer are stored once.
+const WRITE_BUFFER_BYTES: usize = 8 << 20;
 
-/// While a gather is being stored, this many times the usual size may be collected, but not more than this part of the
-/// free disk space.
-const BEHIND_FACTOR: usize = 8;
-const FREE_PART: u64 = 32;
+/// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not beyond the
+/// fraction of the free disk space set by the divisor below.
+const BACKLOG_FACTOR: usize = 8;
+const FREE_SPACE_DIVISOR: u64 = 32;
 
-/// Size of the collected rows from which on commits are slowed down to [`SLOW_BYTES_PER_S`]. Writers would otherwise run
-/// into the limit at full speed, and then all wait until their timeout.
-const SLOW_FROM_BYTES: usize = 2 * GATHER_BYTES;
-const SLOW_BYTES_PER_S: f64 = 4e6;
+/// Size of the buffered rows above which commits are throttled to [`THROTTLED_BYTES_PER_S`]. Otherwise writers would hit the
+/// limit at full speed, and then all stall until they time out.
+const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
+const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
-/// When disk space is low, a run must wait for the previous merge, and this many times the usual size may be collected
-/// meanwhile. So deletions can continue, and history rows that are removed in this time are never written to disk.
-const SHORT_FACTOR: usize = 32;
+/// When disk space is low, a run must wait for the previous merge, and the write buffer may meanwhile grow to this
+/// multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are never
+/// written to disk.
+const LOW_SPACE_FACTOR: usize = 32;
 
 /// Number of runs at which the next one waits if they cannot be merged. It leaves a margin to [`RUNS_LISTED_MAX`].
 const RUNS_STUCK_MAX: usize = 200;
 
-/// Number of further runs that are stored if their removals make the merge fit.
+/// Number of additional runs that may be stored if their deletions make the merge fit.
 const RUNS_FREEING_MAX: usize = 40;
 
-/// Number of keys of a run that are looked up to estimate the size of the rows that it replaces: under load, and on a
-/// quiet node.
+/// Number of keys of a run that are sampled to estimate the size of the rows that it overwrites: under load, and
+/// (below) on an idle node.
 const SAMPLES_BUSY: usize = 32;
 const SAMPLES_QUIET: usize = 2_048;
 
-/// A node whose writes never pause counts as quiet if no gather has become full for this long.
+/// A node with continuous writes counts as idle if no write buffer has filled up for this long.
 const QUIET_AFTER: Duration = Duration::from_secs(60);
 
-/// Pause after a run has filled the volume.
+/// Retry delay after a run has filled the volume.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Interval at which a waiting thread checks again.
-const POLL: Duration = Duration::from_millis(2);
+/// Polling interval of a waiting thread.
+const STORE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Interval at which it checks the disk space again.
-const POLL_ROOM: Duration = Duration::from_millis(50);
+/// Interval at which a waiting thread rechecks the disk space.
+const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The database of the state, and the rows still to be stored in it.
 pub(crate) struct Store {
     pub(crate) tree: Tree,
     pub(crate) folder: PathBuf,
     pub(crate) faults: Faults,
-    layers: Mutex<Layers>,
-    /// Notified when a gather was sealed or stored, when there may be something to merge, or when the threads must end.
+    layers: Mutex<BufferState>,
+    /// Notified when a write buffer was sealed or flushed, when there may be something to merge, or when the threads
+    /// must stop.
     changed: Condvar,
-    /// Held while a run is written. No merge begins meanwhile, so the tables of a failed run can be told from all others.
+    /// Held while a run is written. No merge starts meanwhile, so the tables of a failed run can be distinguished from
+    /// all others.
     writing_run: Mutex<()>,
-    pub(crate) room: Arc<Room>,
+    pub(crate) room: Arc<DiskBudget>,
     pub(crate) verifier: Verifier,
-    /// Estimated size of the stored rows that this process has removed or replaced since everything was last merged.
+    /// Estimated size of the stored rows that this process has deleted or overwritten since the last full merge.
     pub(crate) garbage_bytes: AtomicU64,
-    /// Sum of the largest row of each run that this process has stored since everything was last merged.
+    /// Sum of the sizes of the largest row of each run that this process has stored since the last full merge.
     pub(crate) largest_rows_bytes: AtomicU64,
-    /// Keeps the folder locked as long as it can be written to.
-    _lock: Arc<Lock>,
+    /// Keeps the data directory locked as long as the store can be written.
+    _lock: Arc<DataDirLock>,
 }
 
 /// Rows that are newer than those in fjall.
-struct Layers {
-    /// The applied point, including the collected rows.
+struct BufferState {
+    /// The applied position, including the buffered rows.
     applied: LogBase,
-    gathering: Arc<Gather>,
-    /// How full `gathering` is ([`Gather::put`]).
+    gathering: Arc<WriteBuffer>,
+    /// Fill level of `gathering` ([`WriteBuffer::put`]).
     gathered_bytes: usize,
-    /// The sealed gather being stored, with its applied point.
-    storing: Option<(Arc<Gather>, LogBase)>,
-    /// The applied point stored in fjall.
+    /// The sealed write buffer that is being flushed, with its applied position.
+    storing: Option<(Arc<WriteBuffer>, LogBase)>,
+    /// The applied position stored in fjall.
     stored: LogBase,
-    /// The point up to which the rows are durable. (0, 0) until rows are first stored or synced after a start, because
-    /// the page cache does not prove that earlier data are on disk.
+    /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
+    /// because the page cache does not prove that earlier data is on disk.
     durable: LogBase,
-    /// Set if there is not enough disk space for the sealed gather.
-    held: Option<NoRoom>,
-    /// False from the start, and from a full gather, until the next pause.
+    /// Set if there is not enough disk space for the sealed write buffer.
+    held: Option<InsufficientSpace>,
+    /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
     is_quiet: bool,
     /// When `is_quiet` last became false.
     busy_at: Instant,
-    /// Set when a pause has begun, until the thread has decided whether the gather is worth a run.
+    /// Set when writes have paused, until the thread has decided whether the write buffer is worth flushing.
     must_rest: bool,
     /// Set if there is a new run, or space has become low.
     has_merge_work: bool,
     /// Set if there is not enough disk space for the next merge.
-    stuck: Option<Stuck>,
+    stuck: Option<BlockedMerge>,
     /// The newest measurement while space was low.
-    live: Option<Live>,
-    /// Lowest number of the tables that a failed run or merge may have left.
+    live: Option<LiveRowsSize>,
+    /// Lowest number of the tables that a failed run or merge may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
     closing: bool,
 }
 
-/// Reason why nothing is stored any more.
+/// The failure that has stopped the store.
 struct Failure {
-    /// The error for the first caller. Later callers only learn that there was one.
+    /// The error for the first caller. Later callers only learn that the store has failed.
     error: Option<StorageError>,
 }
 
-/// A consistent view of the collected rows, which readers search before fjall.
-pub(crate) struct Layered {
-    pub(crate) gathering: GatherView,
-    pub(crate) storing: Option<Arc<Gather>>,
+/// A consistent view of the buffered rows, which readers search before fjall.
+pub(crate) struct BufferedView {
+    pub(crate) gathering: WriteBufferView,
+    pub(crate) storing: Option<Arc<WriteBuffer>>,
     pub(crate) applied: LogBase,
 }
 
-impl Layered {
-    /// The collected change of a key: `None` for no change, `Some(None)` for a removed row.
+impl BufferedView {
+    /// The buffered change of a key: `None` for no change, `Some(None)` for a deleted row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let older = || self.storing.as_ref()?.get(key);
         self.gathering.get(key).or_else(older)
     }
 
-    /// Size of the collected rows.
+    /// Size of the buffered rows.
     pub(crate) fn bytes(&self) -> u64 {
         let older = self.storing.as_ref().map_or(0, |gather| gather.bytes());
         (self.gathering.bytes() + older) as u64
     }
 
-    /// Collected changes of the keys in a range, ascending.
+    /// Buffered changes of the keys in a range, in ascending order.
     pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         let older = self.storing.as_ref();
-        crate::gather::merged(
+        crate::write_buffer::merged(
             self.gathering.in_range(range),
             older.map_or_else(Vec::new, |gather| gather.in_range(range)),
         )
     }
 }
 
-/// The store with its threads. Dropping it ends them after the current run and merge, and after a merge of large rows
-/// that is due. Rows that are not stored yet are restored from the log.
-pub(crate) struct Stored {
+/// The store with its threads. Dropping it stops them after the current run and merge, and after any due merge of large
+/// rows. Rows that are not stored yet are restored from the log.
+pub(crate) struct RunningStore {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
 }
 
-impl Stored {
-    pub(crate) fn start(store: Store) -> Result<Stored, StorageError> {
-        let mut stored = Stored {
+impl RunningStore {
+    pub(crate) fn start(store: Store) -> Result<RunningStore, StorageError> {
+        let mut stored = RunningStore {
             store: Arc::new(store),
             threads: Vec::new(),
         };
-        stored.store.count_due();
-        stored.spawn("state-writer", Store::store_gathers)?;
+        stored.store.report_next_merge_cost();
+        stored.spawn("state-writer", Store::flush_write_buffers)?;
         stored.spawn("state-merger", Store::merge_runs)?;
         Ok(stored)
     }
@@ -222,7 +225,7 @@ impl Stored {
     }
 }
 
-impl Drop for Stored {
+impl Drop for RunningStore {
     fn drop(&mut self) {
         self.store.layers().closing = true;
         self.store.changed.notify_all();
@@ -234,7 +237,7 @@ impl Drop for Stored {
 }
 
 impl Store {
-    pub(crate) fn new(tree: Tree, applied: LogBase, context: &Context) -> Store {
+    pub(crate) fn new(tree: Tree, applied: LogBase, context: &TablesContext) -> Store {
         // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
         // table. After a failed sync of the previous process, syncing the journal would prove nothing.
         let has_journal_rows = internals::memtables_bytes(&tree.db) > 0;
@@ -242,7 +245,7 @@ impl Store {
             tree,
             folder: context.paths.state(),
             faults: context.faults.clone(),
-            layers: Mutex::new(Layers {
+            layers: Mutex::new(BufferState {
                 applied,
                 gathering: Arc::default(),
                 gathered_bytes: 0,
@@ -274,20 +277,20 @@ impl Store {
         }
     }
 
-    fn layers(&self) -> MutexGuard<'_, Layers> {
+    fn layers(&self) -> MutexGuard<'_, BufferState> {
         self.layers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, layers: MutexGuard<'a, Layers>) -> MutexGuard<'a, Layers> {
+    fn wait<'a>(&self, layers: MutexGuard<'a, BufferState>) -> MutexGuard<'a, BufferState> {
         self.changed.wait(layers).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The applied point, including collected rows.
+    /// The applied position, including buffered rows.
     pub(crate) fn applied(&self) -> LogBase {
         self.layers().applied
     }
 
-    /// The point up to which the rows are durable.
+    /// The position up to which the rows are durable.
     pub(crate) fn durable(&self) -> LogBase {
         self.layers().durable
     }
@@ -297,21 +300,21 @@ impl Store {
         self.layers().stored.id.index
     }
 
-    /// A consistent view of the collected rows with their applied point, and of the stored ones.
-    pub(crate) fn view(&self) -> (Layered, Snapshot) {
+    /// A consistent view of the buffered rows with their applied position, and of the stored rows.
+    pub(crate) fn view(&self) -> (BufferedView, Snapshot) {
         let layers = self.layers();
-        let gathered = Layered {
+        let gathered = BufferedView {
             gathering: layers.gathering.view(),
             storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
         };
-        // A run may be completed at the same time, but its rows are still in `storing`. A later run cannot be
-        // completed, because sealing its gather needs this lock.
+        // A run may complete concurrently, but its rows are still in `storing`. A later run cannot complete, because
+        // sealing its write buffer requires this lock.
         (gathered, self.tree.snapshot())
     }
 
-    /// The collected change of a key at this moment.
-    pub(crate) fn gathered(&self, key: &[u8]) -> Option<Option<Bytes>> {
+    /// The currently buffered change of a key.
+    pub(crate) fn buffered_change(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let layers = self.layers();
         let gathering = Arc::clone(&layers.gathering);
         let storing = layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather));
@@ -319,20 +322,20 @@ impl Store {
         gathering.get(key).or_else(|| storing?.get(key))
     }
 
-    /// Collects the rows of a commit with the new applied point.
+    /// Buffers the rows of a commit with the new applied position.
     ///
     /// # Errors
-    /// Storing rows has failed earlier, which is final.
+    /// An earlier flush has failed, which is fatal.
     ///
     /// # Panics
     /// If `point` is not higher than the current one: each range must be applied once and in order.
     pub(crate) fn commit(&self, changes: Changes, point: LogBase) -> Result<(), StorageError> {
         let mut layers = self.layers();
-        while layers.failure.is_none() && layers.must_wait(self.gathered_max()) {
+        while layers.failure.is_none() && layers.must_wait(self.buffered_bytes_max()) {
             layers = self.wait(layers);
         }
         if layers.is_behind() {
-            layers = self.slow_down(layers, &changes);
+            layers = self.throttle_commit(layers, &changes);
         }
         layers.check()?;
         let applied = layers.applied;
@@ -345,7 +348,7 @@ impl Store {
         assert!(point.id.term >= applied.id.term, "the term decreased");
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
-        if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
+        if layers.gathered_bytes >= WRITE_BUFFER_BYTES && layers.storing.is_none() {
             (layers.is_quiet, layers.busy_at) = (false, Instant::now());
             layers.seal();
             self.changed.notify_all();
@@ -353,30 +356,35 @@ impl Store {
         Ok(())
     }
 
-    /// Waits as long as these changes take at [`SLOW_BYTES_PER_S`], or until the previous gather is stored.
-    fn slow_down<'a>(&self, layers: MutexGuard<'a, Layers>, changes: &Changes) -> MutexGuard<'a, Layers> {
-        let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / SLOW_BYTES_PER_S);
+    /// Waits as long as these changes take at [`THROTTLED_BYTES_PER_S`], or until the previous write buffer is flushed.
+    fn throttle_commit<'a>(
+        &self,
+        layers: MutexGuard<'a, BufferState>,
+        changes: &Changes,
+    ) -> MutexGuard<'a, BufferState> {
+        let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / THROTTLED_BYTES_PER_S);
         let waited = self.changed.wait_timeout_while(layers, pause, |layers| {
             layers.failure.is_none() && layers.is_behind()
         });
         waited.unwrap_or_else(PoisonError::into_inner).0
     }
 
-    /// Maximum size of the rows collected while others are being stored.
-    fn gathered_max(&self) -> usize {
-        if self.room.is_short() {
-            GATHER_BYTES * SHORT_FACTOR
+    /// Maximum size of the active write buffer while the previous one is being flushed.
+    fn buffered_bytes_max(&self) -> usize {
+        if self.room.is_low_on_space() {
+            WRITE_BUFFER_BYTES * LOW_SPACE_FACTOR
         } else {
-            let part = usize::try_from(self.room.last_free_bytes() / FREE_PART).unwrap_or(usize::MAX);
-            part.clamp(GATHER_BYTES, GATHER_BYTES * BEHIND_FACTOR)
+            let part =
+                usize::try_from(self.room.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
+            part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * BACKLOG_FACTOR)
         }
     }
 
-    /// Stores all collected rows and waits until they are durable.
+    /// Flushes all buffered rows and waits until they are durable.
     ///
-    /// [`StorageError::NoRoom`] is not final. The rows are in the log, and are stored when there is enough space.
+    /// [`StorageError::NoRoom`] is not fatal. The rows are in the log, and are flushed when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
-        self.fault(Point::StateSync)?;
+        self.fault(FailPoint::StateSync)?;
         let mut layers = self.layers();
         let target = layers.applied;
         loop {
@@ -396,7 +404,7 @@ impl Store {
         }
     }
 
-    /// Called after an installation, when everything is durable up to `point` and no rows are collected.
+    /// Called after a snapshot installation, when everything up to `point` is durable and no rows are buffered.
     pub(crate) fn installed(&self, point: LogBase) {
         let mut layers = self.layers();
         assert!(
@@ -408,24 +416,24 @@ impl Store {
         self.wake_merges();
     }
 
-    /// Frees memory and the space of removed rows when the node is idle. Does not wait.
-    pub(crate) fn rest(&self) {
+    /// Frees memory and the space of deleted rows when the node is idle. Does not block.
+    pub(crate) fn flush_when_idle(&self) {
         let mut layers = self.layers();
         (layers.is_quiet, layers.must_rest) = (true, true);
         self.changed.notify_all();
     }
 
-    /// Stores the collected rows when disk space is low, so that merging them can free the space of removed rows. Does
-    /// not wait.
-    pub(crate) fn free_room(&self) -> Result<(), StorageError> {
+    /// Flushes the buffered rows when disk space is low, so that merging them can free the space of deleted rows. Does
+    /// not block.
+    pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
         // Runs that cannot be merged would only pile up.
         if self.layers().stuck.is_none() && !self.verifier.is_state_damaged() {
-            self.seal_from(1)?;
+            self.seal_if_at_least(1)?;
         }
         Ok(())
     }
 
-    pub(crate) fn seal_from(&self, bytes_min: u64) -> Result<(), StorageError> {
+    pub(crate) fn seal_if_at_least(&self, bytes_min: u64) -> Result<(), StorageError> {
         let mut layers = self.layers();
         layers.check()?;
         if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
@@ -436,8 +444,8 @@ impl Store {
         Ok(())
     }
 
-    /// True while a run cannot be stored.
-    pub(crate) fn is_held(&self) -> bool {
+    /// Returns whether a flush is waiting for disk space.
+    pub(crate) fn is_waiting_for_space(&self) -> bool {
         self.layers().held.is_some()
     }
 
@@ -450,38 +458,38 @@ impl Store {
         self.layers().closing
     }
 
-    /// Returns whether the merge was stuck before.
-    pub(crate) fn set_stuck(&self, stuck: Option<Stuck>) -> bool {
+    /// Records whether the next merge is blocked. Returns whether it was blocked before.
+    pub(crate) fn set_stuck(&self, stuck: Option<BlockedMerge>) -> bool {
         std::mem::replace(&mut self.layers().stuck, stuck).is_some()
     }
 
-    pub(crate) fn set_live(&self, live: Live) {
+    pub(crate) fn set_live(&self, live: LiveRowsSize) {
         self.layers().live = Some(live);
     }
 
-    /// The size of the live rows; `None` until it was measured since space became low.
-    pub(crate) fn live(&self) -> Option<Live> {
+    /// The size of the live rows; `None` if it has not been measured since space became low.
+    pub(crate) fn live(&self) -> Option<LiveRowsSize> {
         let mut layers = self.layers();
-        layers.live = layers.live.filter(|_| self.room.is_short());
+        layers.live = layers.live.filter(|_| self.room.is_low_on_space());
         layers.live
     }
 
     fn wake_merges(&self) {
-        self.count_due();
+        self.report_next_merge_cost();
         self.layers().has_merge_work = true;
         self.changed.notify_all();
     }
 
-    /// Waits until there may be something to merge, or for this time. Returns false when the thread must end.
+    /// Waits until there may be something to merge, or until the timeout. Returns false when the thread must stop.
     pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
-        let idle = |layers: &mut Layers| !layers.has_merge_work && !layers.closing;
+        let idle = |layers: &mut BufferState| !layers.has_merge_work && !layers.closing;
         let waited = self.changed.wait_timeout_while(self.layers(), timeout, idle);
         let mut layers = waited.unwrap_or_else(PoisonError::into_inner).0;
         layers.has_merge_work = false;
         !layers.closing
     }
 
-    /// Waits for this time, or until the threads must end.
+    /// Sleeps for `time`, or until the threads must stop.
     pub(crate) fn pause(&self, time: Duration) {
         drop(
             self.changed
@@ -489,20 +497,20 @@ impl Store {
         );
     }
 
-    /// Size of the collected rows that will be written to a table.
+    /// Size of the buffered rows that will be written to a table.
     pub(crate) fn pending_bytes(&self) -> u64 {
         let layers = self.layers();
         let storing = layers.storing.as_ref().map_or(0, |(gather, _)| gather.bytes());
         (layers.gathering.bytes() + storing) as u64
     }
 
-    /// Returns an error if storing has failed, so that this is noticed even without new commits.
+    /// Returns an error if a flush has failed, so that the failure is noticed even without new commits.
     pub(crate) fn check(&self) -> Result<(), StorageError> {
         self.layers().check()
     }
 
-    /// Runs a thread. A panic in it is reported like a failed write. Otherwise commits could wait for ever for a thread
-    /// that no longer exists.
+    /// Runs the body of a thread. A panic is reported like a failed write. Otherwise commits could wait forever for a
+    /// thread that no longer exists.
     fn run(&self, work: fn(&Store) -> Result<(), StorageError>) {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
             .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
@@ -515,7 +523,7 @@ impl Store {
         }
     }
 
-    fn store_gathers(&self) -> Result<(), StorageError> {
+    fn flush_write_buffers(&self) -> Result<(), StorageError> {
         loop {
             let mut layers = self.layers();
             while layers.storing.is_none() && !layers.must_rest && !layers.closing {
@@ -530,54 +538,61 @@ impl Store {
                 drop(layers);
                 let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
                 if !self.verifier.is_state_damaged() {
-                    self.seal_from(if frees_space { 1 } else { REST_BYTES_MIN })?;
+                    self.seal_if_at_least(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
                 }
                 continue;
             };
             drop(layers);
-            if self.wait_for_room(&gather) {
+            if self.wait_for_disk_space(&gather) {
                 self.store(&gather, point)?;
             }
         }
     }
 
-    /// Waits until a run of this gather can be written. Returns false if the thread must end before.
-    fn wait_for_room(&self, gather: &Gather) -> bool {
+    /// Waits until this write buffer can be written as a run. Returns false if the thread must stop first.
+    fn wait_for_disk_space(&self, gather: &WriteBuffer) -> bool {
         let bytes = gather.bytes() as u64;
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
             let mut room = self.room.check_run(bytes);
             if room.is_err() && self.room.is_merging() {
-                // The end of the merge will free space.
-                std::thread::sleep(POLL);
+                // The merge will free space when it finishes.
+                std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
             }
             let mut layers = self.layers();
             if layers.closing || layers.failure.is_some() {
                 drop(layers);
-                self.pause(POLL_ROOM);
+                self.pause(SPACE_POLL_INTERVAL);
                 return false;
             }
             let removals_help = layers.stuck.is_some_and(|stuck| stuck.removals_help);
             let can_merge = layers.stuck.is_none() && !is_damaged;
             if !can_merge && levels.runs >= RUNS_STUCK_MAX + usize::from(removals_help) * RUNS_FREEING_MAX {
-                room = Err(layers.stuck.map_or(NoRoom::at_all(bytes), |stuck| stuck.no_room));
+                room = Err(layers
+                    .stuck
+                    .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.no_room));
             }
             // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
             // the space for their merge.
-            let must_merge = can_merge && (levels.is_overdue() || (self.room.is_short() && levels.runs > 0));
+            let must_merge =
+                can_merge && (levels.is_overdue() || (self.room.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
-            self.hold(&mut layers, room.err());
+            self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
             if room.is_ok() && !must_wait {
                 return true;
             }
-            std::thread::sleep(if room.is_ok() { POLL } else { POLL_ROOM });
+            std::thread::sleep(if room.is_ok() {
+                STORE_POLL_INTERVAL
+            } else {
+                SPACE_POLL_INTERVAL
+            });
         }
     }
 
-    /// Records whether the sealed gather must wait for disk space.
-    fn hold(&self, layers: &mut Layers, no_room: Option<NoRoom>) {
+    /// Records whether the sealed write buffer must wait for disk space.
+    fn set_waiting_for_space(&self, layers: &mut BufferState, no_room: Option<InsufficientSpace>) {
         let was_held = std::mem::replace(&mut layers.held, no_room).is_some();
         if was_held == no_room.is_some() {
             return;
@@ -595,9 +610,10 @@ impl Store {
         }
     }
 
-    /// Writes the rows and the applied point as one run. If the volume fills meanwhile, the gather stays sealed.
-    fn store(&self, gather: &Gather, point: LogBase) -> Result<(), StorageError> {
-        self.fault(Point::StateCommit)?;
+    /// Writes the rows and the applied position as one run. If the volume fills meanwhile, the write buffer stays
+    /// sealed.
+    fn store(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
+        self.fault(FailPoint::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
         let mut largest_bytes = 0;
         let rows = gather.all().inspect(|(_, value)| {
@@ -605,18 +621,18 @@ impl Store {
         });
         match self.write_run(point, bytes, rows.map(Ok)) {
             Err(StorageError::NoRoom(no_room)) => {
-                self.hold(&mut self.layers(), Some(no_room));
+                self.set_waiting_for_space(&mut self.layers(), Some(no_room));
                 self.pause(RETRY_AFTER);
                 return Ok(());
             }
             written => written?,
         }
-        self.fault(Point::StateStored)?;
-        self.room.wrote(bytes);
+        self.fault(FailPoint::StateStored)?;
+        self.room.record_written(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
-        // Cleared last: nothing else may write to fjall while a gather is being stored, and an installation waits until
-        // this is `None`.
+        // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and an installation
+        // waits until this is `None`.
         let mut layers = self.layers();
         layers.storing = None;
         (layers.stored, layers.durable) = (point, point);
@@ -625,8 +641,8 @@ impl Store {
         Ok(())
     }
 
-    /// Estimates the size of the stored rows that a gather removes or replaces, from a sample of its keys.
-    fn replaced_bytes(&self, gather: &Gather) -> u64 {
+    /// Estimates the size of the stored rows that a write buffer deletes or overwrites, from a sample of its keys.
+    fn replaced_bytes(&self, gather: &WriteBuffer) -> u64 {
         let (keys, count) = gather.sample(if self.is_quiet() {
             SAMPLES_QUIET
         } else {
@@ -635,16 +651,16 @@ impl Store {
         let stored_bytes = |key: &Bytes| match self.tree.keyspace.size_of(key) {
             Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
             Err(_) => {
-                // The estimate can do without this row. The verifier finds out what is wrong, and reports it.
-                self.verifier.hurry();
+                // Skip this row in the estimate. The verifier diagnoses and reports the problem.
+                self.verifier.request_urgent_pass();
                 0
             }
         };
         keys.iter().map(stored_bytes).sum::<u64>() * count as u64 / keys.len().max(1) as u64
     }
 
-    /// Atomically applies these ascending changes of about `bytes`, and sets the applied point to `point`. They are
-    /// durable when this returns. After [`StorageError::NoRoom`] nothing has changed.
+    /// Atomically applies these ascending changes of about `bytes`, and sets the applied position to `point`. They are
+    /// durable when this returns. After [`StorageError::NoRoom`], nothing has changed.
     pub(crate) fn write_run(
         &self,
         point: LogBase,
@@ -654,7 +670,7 @@ impl Store {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         // Rows from the journal become a run as well.
         if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.layers().unfinished_from.is_some() {
-            return Err(NoRoom::at_all(bytes).into());
+            return Err(InsufficientSpace::disk_full(bytes).into());
         }
         let error = |source| self.error(source);
         self.write_tables(bytes, || {
@@ -669,13 +685,13 @@ impl Store {
                 }
                 .map_err(error)?;
             }
-            self.fault(Point::StateWritten)?;
+            self.fault(FailPoint::StateWritten)?;
             run.finish().map_err(error)
         })
     }
 
-    /// Carries out a run or a merge of about `bytes`. If it fails, its files are left to [`Store::remove_unfinished`], and a
-    /// full volume becomes [`StorageError::NoRoom`].
+    /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished`],
+    /// and a full volume is reported as [`StorageError::NoRoom`].
     pub(crate) fn write_tables(
         &self,
         bytes: u64,
@@ -690,12 +706,12 @@ impl Store {
         if !error.is_full() {
             return Err(error);
         }
-        self.room.note_full();
-        Err(NoRoom::at_all(bytes).into())
+        self.room.record_disk_full();
+        Err(InsufficientSpace::disk_full(bytes).into())
     }
 
-    /// Waits for the run that is being written, and deletes what failed runs and merges have left. Only for the merging
-    /// thread, before each merge.
+    /// Waits for the run that is being written, and deletes the files left by failed runs and merges. Only called by
+    /// the merge thread, before each merge.
     pub(crate) fn remove_unfinished(&self) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(first) = self.layers().unfinished_from else {
@@ -713,30 +729,31 @@ impl Store {
         synced.map_err(|source| self.error(source))
     }
 
-    pub(crate) fn fault(&self, point: Point) -> Result<(), StorageError> {
+    pub(crate) fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
         self.faults
             .at(point)
             .map_err(|source| StorageError::file("cannot write", &self.folder, source))
     }
 
-    /// The error for a failed read or write. Unless the volume is full, the verifier looks for damage.
+    /// Converts the error of a failed read or write. Unless the volume is full, also triggers the verifier to check for
+    /// corruption.
     pub(crate) fn error(&self, source: fjall::Error) -> StorageError {
         let error = StorageError::state(&self.folder, source);
         if !error.is_full() {
-            self.verifier.hurry();
+            self.verifier.request_urgent_pass();
         }
         error
     }
 }
 
-impl Layers {
-    /// Seals the current gather so that it will be stored. No other gather may be in the process of being stored.
+impl BufferState {
+    /// Seals the active write buffer so that it will be flushed. No other flush may be in progress.
     fn seal(&mut self) {
         assert!(self.storing.is_none(), "a write buffer is already being flushed");
-        // After an idle time the memory is freed. Under load the next gather gets its capacity at once, so that it need
-        // not grow step by step.
+        // When idle, free the memory. Under load, preallocate the next write buffer, so that it need not grow
+        // incrementally.
         let next = if self.is_quiet {
-            Gather::default()
+            WriteBuffer::default()
         } else {
             self.gathering.next()
         };
@@ -745,15 +762,15 @@ impl Layers {
         self.storing = Some((gather, self.applied));
     }
 
-    /// Returns whether the next commit must wait for the current gather to be stored. It does not wait if that is
-    /// delayed by a lack of disk space.
+    /// Returns whether the next commit must wait for the current flush. It does not wait if the flush is delayed by a
+    /// lack of disk space.
     fn must_wait(&self, gathered_max: usize) -> bool {
         self.storing.is_some() && self.gathered_bytes >= gathered_max && self.held.is_none()
     }
 
-    /// Returns whether storing does not keep up with the commits.
+    /// Returns whether flushing lags behind the commits.
     fn is_behind(&self) -> bool {
-        self.storing.is_some() && self.gathered_bytes >= SLOW_FROM_BYTES && self.held.is_none()
+        self.storing.is_some() && self.gathered_bytes >= THROTTLE_THRESHOLD_BYTES && self.held.is_none()
     }
 
     fn check(&mut self) -> Result<(), StorageError> {

@@ -1,55 +1,55 @@
-//! Verifies the tables of a running node, so that damage is found while peers and backups still have a good copy.
+//! Scrubs the tables of a running node, so that corruption is detected while peers and backups still have a good copy.
 //!
-//! Most of the history is never read, and a merge may be months away. So a thread compares every table and manifest of
-//! both databases with its checksum: after a start, and then once a day. It uses 3 % of the disk's time. After a failed
-//! read it verifies at once and at full speed.
+//! Most of the history is never read, and the next merge may be months away. So a thread verifies the checksum of every
+//! table and manifest of both databases: after startup, and then once a day. It uses 3% of the disk time. After a
+//! failed read, it verifies immediately and at full speed.
 //!
-//! Nothing is recorded on the disk. After a restart the same damage is found again.
+//! Results are not persisted. After a restart, the same corruption is detected again.
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
-use crate::database::{Damage, Survey};
+use crate::database::{CorruptionMessage, DatabaseScan};
 use crate::dir::Paths;
 use crate::error::StorageError;
 use crate::journal::Database;
 
-/// Time between the beginnings of two passes.
-const EVERY: Duration = Duration::from_secs(24 * 3_600);
+/// Interval between the starts of two passes.
+const VERIFY_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
-/// The same after a pass that has failed or found damage. An operator may have put a good file back.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+/// Interval after a pass that failed or found corruption. An operator may have restored a good file.
+const VERIFY_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Interval at which the thread looks at the clock. The first pass begins this long after the start.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Interval at which the thread checks the clock. The first pass starts this long after startup.
+const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// After each piece, the thread pauses for this many times as long as the piece took.
+/// After each chunk, the thread pauses for this multiple of the time that the chunk took.
 const PAUSE_FACTOR: u32 = 32;
 
 /// Time after which a finding is checked again. A merge may have replaced the file while it was being read.
 const RECHECK_AFTER: Duration = Duration::from_millis(100);
 
-/// What the newest pass has found.
+/// Result of the latest verification pass.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
-    /// A sentence for each damaged file of the log.
+pub struct VerificationReport {
+    /// One message for each corrupt file of the log.
     pub log: Vec<String>,
-    /// A sentence for each damaged file of the state.
+    /// One message for each corrupt file of the state.
     pub state: Vec<String>,
     /// When the last complete pass ended.
     pub verified_at: Option<SystemTime>,
 }
 
-impl Verdict {
-    /// The sentences of both databases.
+impl VerificationReport {
+    /// The corruption messages of both databases.
     pub fn damage(&self) -> Vec<String> {
         [self.log.clone(), self.state.clone()].concat()
     }
 }
 
-/// The verification of a data folder. Clones share it.
+/// Verifies the files of a data directory. Clones share the same state.
 #[derive(Clone, Debug)]
 pub struct Verifier(Arc<Shared>);
 
@@ -62,7 +62,7 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Progress {
-    verdict: Verdict,
+    verdict: VerificationReport,
     /// Set after a failed read, until a pass has ended.
     is_urgent: bool,
     is_closing: bool,
@@ -77,33 +77,34 @@ impl Verifier {
         }))
     }
 
-    /// What the newest pass has found.
-    pub fn verdict(&self) -> Verdict {
+    /// Result of the latest verification pass.
+    pub fn verdict(&self) -> VerificationReport {
         self.progress().verdict.clone()
     }
 
-    /// True if the state is known to have a damaged file.
+    /// Returns whether the state is known to have a corrupt file.
     pub fn is_state_damaged(&self) -> bool {
         !self.progress().verdict.state.is_empty()
     }
 
-    /// Finds out whether damage explains a failed read. Verifies everything at full speed, unless damage is known. Blocks.
-    pub fn confirm(&self) -> Verdict {
+    /// Determines whether corruption explains a failed read. Verifies everything at full speed, unless corruption is
+    /// already known. Performs blocking I/O.
+    pub fn verify_now(&self) -> VerificationReport {
         if !self.is_state_damaged() {
-            self.pass(&mut |_| ControlFlow::Continue(()));
+            self.run_pass(&mut |_| ControlFlow::Continue(()));
         }
         self.verdict()
     }
 
-    /// A read has failed. Lets the thread verify at once, unless damage is known.
-    pub(crate) fn hurry(&self) {
+    /// Requests an immediate pass after a failed read, unless corruption is already known.
+    pub(crate) fn request_urgent_pass(&self) {
         let mut progress = self.progress();
         progress.is_urgent |= progress.verdict.state.is_empty();
         self.0.changed.notify_all();
     }
 
-    /// Starts the thread. It ends when the result is dropped.
-    pub(crate) fn start(&self) -> Result<Verifying, StorageError> {
+    /// Starts the thread. It stops when the returned handle is dropped.
+    pub(crate) fn start(&self) -> Result<VerifierThread, StorageError> {
         let verifier = self.clone();
         let builder = std::thread::Builder::new().name("verifier".into());
         let thread = builder.spawn(move || verifier.run()).map_err(|source| {
@@ -113,17 +114,17 @@ impl Verifier {
                 source,
             )
         })?;
-        Ok(Verifying {
+        Ok(VerifierThread {
             verifier: self.clone(),
             thread: Some(thread),
         })
     }
 
     fn run(&self) {
-        // The wall clock counts, because it goes on while a machine is suspended. If it is set back, a pass is due.
+        // Use the wall clock, because it keeps running while a machine is suspended. If it is set back, a pass is due.
         let (mut begun, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
         while self
-            .wait(LOOK_EVERY, |progress| progress.is_closing)
+            .wait(CLOCK_POLL_INTERVAL, |progress| progress.is_closing)
             .is_continue()
         {
             let is_early = begun.elapsed().is_ok_and(|elapsed| elapsed < interval);
@@ -132,13 +133,17 @@ impl Verifier {
             }
             begun = SystemTime::now();
             let is_hurried = |progress: &Progress| progress.is_closing || progress.is_urgent;
-            let is_clean = self.pass(&mut |took| self.wait(took * PAUSE_FACTOR, is_hurried));
+            let is_clean = self.run_pass(&mut |took| self.wait(took * PAUSE_FACTOR, is_hurried));
             self.progress().is_urgent = false;
-            interval = if is_clean { EVERY } else { AGAIN_AFTER };
+            interval = if is_clean {
+                VERIFY_INTERVAL
+            } else {
+                VERIFY_RETRY_INTERVAL
+            };
         }
     }
 
-    /// Waits for this time or until `ends` holds. Breaks if the thread must end.
+    /// Waits for `time` or until `ends` returns true. Breaks if the thread must stop.
     fn wait(&self, time: Duration, ends: impl Fn(&Progress) -> bool) -> ControlFlow<()> {
         let waited = self
             .0
@@ -151,9 +156,9 @@ impl Verifier {
     }
 
     /// Verifies both databases. Returns whether all files were read and are intact.
-    fn pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
+    fn run_pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
         let found = [Database::State, Database::Wal].map(|database| {
-            let found = self.damage_in(database, pause).inspect_err(|error| {
+            let found = self.find_corruption(database, pause).inspect_err(|error| {
                 tracing::warn!(%error, "failed to verify tables; retrying in a minute");
             });
             found.ok().map(|found| self.record(database, found))
@@ -164,20 +169,20 @@ impl Verifier {
         found == [Some(0); 2]
     }
 
-    fn damage_in(
+    fn find_corruption(
         &self,
         database: Database,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
-    ) -> Result<Vec<Damage>, StorageError> {
-        let survey = || Survey::of(&self.0.paths.of(database), database);
+    ) -> Result<Vec<CorruptionMessage>, StorageError> {
+        let survey = || DatabaseScan::of(&self.0.paths.of(database), database);
         let first = survey()?;
         let (mut suspected, mut unreadable) = (Vec::new(), None);
         for table in &first.tables {
             if pause(Duration::ZERO).is_break() {
                 return Ok(Vec::new());
             }
-            // A table that cannot be read must not hide damage in the others.
-            match table.verify_slowly(pause) {
+            // A table that cannot be read must not hide corruption in the others.
+            match table.verify_throttled(pause) {
                 Ok(damage) => suspected.extend(damage.map(|_| table)),
                 Err(error) => unreadable = Some(error),
             }
@@ -202,8 +207,8 @@ impl Verifier {
         Ok(lasting.cloned().chain(listed.map(|(_, damage)| damage)).collect())
     }
 
-    /// Logs new damage. Returns the number of damaged files.
-    fn record(&self, database: Database, found: Vec<Damage>) -> usize {
+    /// Logs newly found corruption. Returns the number of corrupt files.
+    fn record(&self, database: Database, found: Vec<CorruptionMessage>) -> usize {
         let verdict = &mut self.progress().verdict;
         let known = match database {
             Database::Wal => &mut verdict.log,
@@ -224,12 +229,12 @@ impl Verifier {
 }
 
 /// The thread of a [`Verifier`].
-pub(crate) struct Verifying {
+pub(crate) struct VerifierThread {
     verifier: Verifier,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Drop for Verifying {
+impl Drop for VerifierThread {
     fn drop(&mut self) {
         self.verifier.progress().is_closing = true;
         self.verifier.0.changed.notify_all();

@@ -1,33 +1,33 @@
-//! The log writer: one thread, which is the only one that writes `wal/`, the mark and received snapshots.
+//! The log writer: the only thread that writes `wal/`, the mark and received snapshots.
 //!
-//! The *mark* is a small file outside the log. It says up to which entry the log must exist, and repeats term and vote.
-//! If the log ends earlier at a start, entries were lost, and the node becomes *suspect*: nobody counts its votes and
-//! acknowledgements until a leader has sent it everything again.
+//! The *mark* is a small file outside the log. It records up to which entry the log must exist, and duplicates the term
+//! and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes and
+//! acknowledgements do not count until a leader has refilled its log.
 //!
-//! In each turn it takes all queued writes, reduces them to one final operation per key, commits them as one synced
-//! fjall batch, and completes all of them in order. Writes that arrive during a sync are queued and share the next one.
-//! The thread never delays a write to wait for others.
+//! In each iteration, the thread takes all queued writes, reduces them to one final operation per key, commits them as
+//! one synced fjall batch, and completes all of them in order (group commit). Writes that arrive during a sync are
+//! queued and share the next one. The thread never delays a write to wait for others.
 //!
-//! Steps of a turn, each durable before the next begins:
-//! 1. Pieces of snapshots are written as they arrive.
+//! Steps of an iteration, each durable before the next starts:
+//! 1. Snapshot chunks are written as they arrive.
 //! 2. If the batch removes entries at the end of the log, at or below the mark, the mark is lowered. Otherwise a crash
 //!    after step 3 would make a healthy node look as if it had lost entries.
 //! 3. The batch is committed.
 //! 4. If the term or the vote has changed, or the node becomes suspect or healthy, the mark is written. A vote must be
-//!    in the log and in the mark before it is sent: if one of them is damaged later, the other prevents a second vote
+//!    in the log and in the mark before it is sent: if one of them is corrupted later, the other prevents a second vote
 //!    in the same term.
 //! 5. The writes are reported as complete, and the messages that depend on them may be sent.
 //!
-//! Between turns the mark follows the log: every 8 MiB or every second during writes, and to the exact end after a
-//! short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete old
-//! journals and tables.
+//! Between iterations, the mark advances with the log: every 8 MiB or every second during writes, and to the exact end
+//! after a short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete
+//! old journals and tables.
 //!
-//! A write that fails because the volume is full is repeated when there is room (`writer/room.rs`). After any other
-//! failed write or sync nothing more is written or completed.
+//! A write that fails because the volume is full is retried when there is free space (`writer/room.rs`). After any
+//! other failed write or sync, no more writes are performed or completed.
 
 mod cleaner;
+mod disk_full;
 mod fold;
-mod room;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -42,50 +42,51 @@ use raft::{
 };
 
 use self::cleaner::Cleaner;
-use self::fold::Fold;
-use crate::acknowledgements::without_repeats;
+use self::fold::CoalescedWrites;
+use crate::acknowledgements::coalesce_acknowledgements;
 use crate::ballast::Ballast;
 use crate::codec;
-use crate::dir::Lock;
+use crate::dir::DataDirLock;
 use crate::error::StorageError;
-use crate::fault::{Faults, Point};
-use crate::hard_state::{BaseRecord, HardRecord};
+use crate::fault::{FailPoint, Faults};
+use crate::hard_state::{BaseRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, base_of};
 use crate::mark::{Mark, MarkFile};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
-use crate::space::{NoRoom, Room, SpaceWatch};
+use crate::space::{DiskBudget, InsufficientSpace, SpaceMonitor};
 use crate::table::Tables;
-use crate::verify::Verifying;
+use crate::verify::VerifierThread;
 
-/// Maximum size of the entries in one batch; the other queued writes wait for the next one. This limits the time of a
-/// sync and the memory of a batch. A single write that is larger still gets a batch of its own.
+/// Maximum size of the entries in one batch; the other queued writes wait for the next one. This limits the duration of
+/// a sync and the memory of a batch. A single larger write gets its own batch.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 /// Maximum number of writes ([`Persist`]) in one batch.
 const BATCH_PERSISTS_MAX: usize = 4_096;
 
-/// Bytes of log after which the mark is raised.
+/// Number of log bytes after which the mark is raised.
 const MARK_LAG_BYTES: u64 = 8 << 20;
 
 /// Time after which the mark is raised if there were writes.
 const MARK_LAG: Duration = Duration::from_secs(1);
 
 /// Time without writes after which the mark is raised to the exact end of the log.
-const IDLE: Duration = Duration::from_millis(100);
+const MARK_IDLE_DELAY: Duration = Duration::from_millis(100);
 
-/// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches a second,
-/// and no disk can lose its whole reserve within this time.
-const MEASURE_EVERY: Duration = Duration::from_millis(10);
+/// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
+/// and no disk can lose its entire reserve within this time.
+const SPACE_MEASURE_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Length of a pause after which the memtables are flushed.
-const REST_AFTER: Duration = Duration::from_secs(10);
+/// Idle time after which the memtables are flushed.
+const IDLE_FLUSH_DELAY: Duration = Duration::from_secs(10);
 
 /// Interval at which the thread checks the disk space and the state of fjall.
-const WATCH: Duration = Duration::from_secs(2);
+const PERIODIC_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Reports of the log writer. The callback gets them in order on the log writer's thread, and must not block.
+/// Events reported by the log writer. The callback receives them in order on the log writer's thread, and must not
+/// block.
 #[derive(Debug)]
 pub enum Completion {
     /// This write and all earlier ones are durable, so `then_send` may be sent. There is one report for all writes
@@ -93,44 +94,44 @@ pub enum Completion {
     Persisted {
         /// Token of the last write.
         token: Token,
-        /// Messages that depend on these writes, in order. Acknowledgements that a later one covers are left out.
+        /// Messages that depend on these writes, in order. Acknowledgements that a later one implies are omitted.
         then_send: Vec<(NodeId, Message)>,
     },
-    /// A snapshot that was being received is refused. Its file has been deleted. The acknowledgement of this piece is
-    /// missing from the [`Completion::Persisted`] that follows.
+    /// An incoming snapshot was rejected, and its file was deleted. The following [`Completion::Persisted`] omits the
+    /// acknowledgement of this chunk.
     SnapshotRefused {
         /// The snapshot as the leader announced it.
         meta: SnapshotMeta,
-        /// Why it is refused.
-        reason: SnapshotRefusal,
+        /// Why the snapshot was rejected.
+        reason: SnapshotRejection,
     },
-    /// The level of free disk space, reported at the start and after every change.
+    /// The level of free disk space, reported at startup and after every change.
     Space(Space),
-    /// A write or sync has failed. Writes that are not complete yet never will be. The process should log this, step
-    /// down, and exit after it has answered its callers.
+    /// A write or sync has failed. Pending writes will never complete. The process should log the error, step down,
+    /// respond to its callers, and exit.
     Failed(Arc<StorageError>),
 }
 
-/// Why a snapshot from another node is refused.
+/// Why a snapshot from another node was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SnapshotRefusal {
-    /// Its contents do not match its announcement.
+pub enum SnapshotRejection {
+    /// The contents do not match the announced metadata.
     #[error("the received snapshot is corrupt: {0}")]
     Damaged(&'static str),
     /// The volume has too little space for the file and the rows that it contains.
     #[error("not enough free space on the data volume for the snapshot: {0}")]
-    NoRoom(NoRoom),
+    NoRoom(InsufficientSpace),
 }
 
-impl SnapshotRefusal {
-    /// Converts an error into a refusal. Returns `Err` if the cause is a fault of this node's disk.
-    fn of(error: StorageError, chunk: &ChunkWrite) -> Result<SnapshotRefusal, StorageError> {
+impl SnapshotRejection {
+    /// Converts an error into a rejection. Returns `Err` if the cause is a failure of this node's disk.
+    fn of(error: StorageError, chunk: &ChunkWrite) -> Result<SnapshotRejection, StorageError> {
         match error {
-            StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRefusal::Damaged(reason)),
-            StorageError::NoRoom(no_room) => Ok(SnapshotRefusal::NoRoom(no_room)),
-            // Something else has filled the volume since the last measurement. The incomplete file can be given up
-            // without loss.
-            error if error.is_full() => Ok(SnapshotRefusal::NoRoom(NoRoom::at_all(
+            StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
+            StorageError::NoRoom(no_room) => Ok(SnapshotRejection::NoRoom(no_room)),
+            // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
+            // without data loss.
+            error if error.is_full() => Ok(SnapshotRejection::NoRoom(InsufficientSpace::disk_full(
                 chunk.meta.size_bytes - chunk.offset,
             ))),
             error => Err(error),
@@ -143,12 +144,12 @@ pub struct LogWriter {
     pub(crate) state: WriterState,
 }
 
-/// True if the message acknowledges a piece of this snapshot.
-fn answers_piece(message: &Message, meta: &SnapshotMeta) -> bool {
+/// Returns whether the message acknowledges a chunk of this snapshot.
+fn acknowledges_chunk(message: &Message, meta: &SnapshotMeta) -> bool {
     matches!(&message.body, Body::SnapshotReply(reply) if reply.last == meta.last)
 }
 
-/// What the thread owns.
+/// State owned by the log writer thread.
 pub(crate) struct WriterState {
     pub(crate) wal: Wal,
     pub(crate) mark: MarkFile,
@@ -159,17 +160,17 @@ pub(crate) struct WriterState {
     pub(crate) base: LogBase,
     /// The last durable entry, or the base if the log is empty.
     pub(crate) last: LogBase,
-    /// The membership in force at the base, and every later one in the log.
+    /// The membership in effect at the base, and every later one in the log.
     pub(crate) memberships: Memberships,
     /// First index of the log, shared with the readers.
     pub(crate) first: Arc<AtomicU64>,
     pub(crate) snapshots: Snapshots,
-    /// Tables of the state. They must be durable up to a point before the log is cut there.
+    /// The state tables. They must be durable up to an index before the log is compacted to it.
     pub(crate) tables: Tables,
-    pub(crate) space: SpaceWatch,
-    pub(crate) room: Arc<Room>,
+    pub(crate) space: SpaceMonitor,
+    pub(crate) room: Arc<DiskBudget>,
     pub(crate) ballast: Ballast,
-    pub(crate) lock: Arc<Lock>,
+    pub(crate) lock: Arc<DataDirLock>,
     pub(crate) members_path: std::path::PathBuf,
     pub(crate) metrics: Arc<WriterMetrics>,
     pub(crate) faults: Faults,
@@ -184,8 +185,8 @@ impl LogWriter {
         self,
         on_completion: impl FnMut(Completion) + Send + 'static,
     ) -> std::io::Result<WriterHandle> {
-        // This channel needs no limit. The core hands out at most `uncommitted_bytes_max` before it learns that a
-        // write is durable. A sender that had to wait here would delay heartbeats.
+        // This channel can be unbounded, because the core submits at most `uncommitted_bytes_max` before it learns that
+        // a write is durable. A sender that blocked here would delay heartbeats.
         let (submit, queue) = mpsc::channel();
         let metrics = self.state.metrics.clone();
         let is_closing = Arc::new(AtomicBool::new(false));
@@ -207,19 +208,19 @@ impl LogWriter {
     }
 }
 
-/// Passes writes to the log writer. Dropping the handle, or calling [`WriterHandle::close`], waits until the thread
-/// has written what is queued, raised the mark to the exact end of the log, and ended.
+/// Submits writes to the log writer. Dropping the handle, or calling [`WriterHandle::close`], waits until the thread
+/// has completed the queued writes, raised the mark to the exact end of the log, and exited.
 pub struct WriterHandle {
     submit: Option<Sender<Persist>>,
-    /// Ends a wait for disk space.
+    /// Set on shutdown to interrupt a wait for disk space.
     is_closing: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     metrics: Arc<WriterMetrics>,
 }
 
 impl WriterHandle {
-    /// Queues a write without blocking. The queue is limited by what the core allows to be uncommitted and in flight.
-    /// After a failure the write is dropped without a report.
+    /// Queues a write without blocking. The queue is bounded by the core's limits on uncommitted and in-flight data.
+    /// After a failure, the write is silently dropped.
     pub fn submit(&self, persist: Persist) {
         if let Some(submit) = &self.submit {
             // The send fails only after the thread has reported `Failed`.
@@ -232,7 +233,7 @@ impl WriterHandle {
         self.metrics.clone()
     }
 
-    /// Writes what is queued, raises the mark and ends the thread.
+    /// Completes the queued writes, raises the mark and stops the thread.
     pub fn close(mut self) {
         self.finish();
     }
@@ -255,8 +256,8 @@ impl Drop for WriterHandle {
 
 type OnCompletion = Box<dyn FnMut(Completion) + Send>;
 
-/// The thread's main function. A panic (a failed assertion) is reported like a failed write. Without a report the
-/// node would wait for this thread for ever.
+/// The thread's main function. A panic (a failed assertion) is reported like a failed write. Otherwise the node would
+/// wait for this thread forever.
 fn run(
     state: WriterState,
     queue: &Receiver<Persist>,
@@ -275,7 +276,7 @@ fn run(
     if let Err(error) = result {
         metrics.failed.store(1, Ordering::Relaxed);
         complete(Completion::Failed(Arc::new(error)));
-        // Go on emptying the queue until the handle is dropped, so that it cannot fill the memory.
+        // Keep draining the queue until the handle is dropped, so that it cannot exhaust the memory.
         for refused in queue {
             drop(refused);
         }
@@ -286,18 +287,18 @@ struct Writer<'a> {
     state: WriterState,
     complete: &'a dyn Fn(Completion),
     is_closing: Arc<AtomicBool>,
-    _verifying: Verifying,
-    receiving: Option<snapshot::Receiver>,
+    _verifying: VerifierThread,
+    receiving: Option<snapshot::SnapshotReceiver>,
     cleaner: Cleaner,
     /// Bytes written since the mark was last raised.
     unmarked_bytes: u64,
-    /// When the mark last stood at the end of the log.
+    /// When the mark was last at the end of the log.
     marked_at: Instant,
     /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
     commit: Index,
-    /// When the last turn began.
+    /// When the last iteration started.
     busy_at: Instant,
-    /// Whether the tables were told of the present pause.
+    /// Whether the tables were notified of the current idle period.
     is_resting: bool,
     /// When the free disk space was last measured.
     measured_at: Instant,
@@ -331,26 +332,30 @@ impl<'a> Writer<'a> {
     }
 
     fn run(mut self, queue: &Receiver<Persist>) -> Result<(), StorageError> {
-        if !self.say_space() {
+        if !self.report_space() {
             (self.complete)(Completion::Space(self.state.space.level()));
         }
         self.publish();
         let mut watched_at = Instant::now();
         loop {
-            let timeout = if self.is_marked() { WATCH } else { IDLE };
+            let timeout = if self.is_marked() {
+                PERIODIC_CHECK_INTERVAL
+            } else {
+                MARK_IDLE_DELAY
+            };
             match queue.recv_timeout(timeout) {
-                Ok(first) => self.turn(first, queue)?,
+                Ok(first) => self.process_queued_writes(first, queue)?,
                 Err(RecvTimeoutError::Timeout) => {
                     self.raise_mark()?;
                     if self.must_measure {
-                        self.say_space();
+                        self.report_space();
                     }
                 }
                 Err(RecvTimeoutError::Disconnected) => break,
             }
-            if watched_at.elapsed() >= WATCH {
+            if watched_at.elapsed() >= PERIODIC_CHECK_INTERVAL {
                 watched_at = Instant::now();
-                self.watch()?;
+                self.run_periodic_checks()?;
             }
         }
         self.raise_mark()?;
@@ -358,19 +363,23 @@ impl<'a> Writer<'a> {
     }
 
     /// Takes queued writes up to the limits, and commits them as one batch.
-    fn turn(&mut self, first: Persist, queue: &Receiver<Persist>) -> Result<(), StorageError> {
+    fn process_queued_writes(
+        &mut self,
+        first: Persist,
+        queue: &Receiver<Persist>,
+    ) -> Result<(), StorageError> {
         (self.busy_at, self.is_resting) = (Instant::now(), false);
         if self.is_marked() {
-            // The time until the mark is raised counts from the first write after it, not from the beginning of the
-            // pause before.
+            // Measure the mark's lag from the first write after it was raised, not from the start of the preceding idle
+            // period.
             self.marked_at = Instant::now();
         }
-        if self.measured_at.elapsed() >= MEASURE_EVERY {
-            self.say_space();
+        if self.measured_at.elapsed() >= SPACE_MEASURE_INTERVAL {
+            self.report_space();
         } else {
             self.must_measure = true;
         }
-        let mut fold = Fold::new(&self.state);
+        let mut fold = CoalescedWrites::new(&self.state);
         let mut bytes = size_bytes(&first);
         let mut answers = Vec::new();
         let mut next = Some(first);
@@ -392,7 +401,8 @@ impl<'a> Writer<'a> {
             .fetch_add(answers.len() as u64, Ordering::Relaxed);
         if let Some((token, _)) = answers.last() {
             let token = *token;
-            let then_send = without_repeats(answers.into_iter().flat_map(|(_, then_send)| then_send));
+            let then_send =
+                coalesce_acknowledgements(answers.into_iter().flat_map(|(_, then_send)| then_send));
             (self.complete)(Completion::Persisted { token, then_send });
         }
         if self.unmarked_bytes >= MARK_LAG_BYTES || self.marked_at.elapsed() >= MARK_LAG {
@@ -404,19 +414,19 @@ impl<'a> Writer<'a> {
     fn add(
         &mut self,
         persist: Persist,
-        fold: &mut Fold,
+        fold: &mut CoalescedWrites,
         answers: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
     ) -> Result<(), StorageError> {
         let mut persist = persist;
         if let Some(chunk) = &persist.chunk
             && let Err(error) = self.state.snapshots.receive(&mut self.receiving, chunk)
         {
-            let reason = SnapshotRefusal::of(error, chunk)?;
+            let reason = SnapshotRejection::of(error, chunk)?;
             self.receiving = None;
             let meta = chunk.meta.clone();
             persist
                 .then_send
-                .retain(|(_, message)| !answers_piece(message, &meta));
+                .retain(|(_, message)| !acknowledges_chunk(message, &meta));
             (self.complete)(Completion::SnapshotRefused { meta, reason });
         }
         if let Some(hard) = &persist.hard_state {
@@ -426,8 +436,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Steps 2 to 4 of a turn.
-    fn write(&mut self, fold: Fold) -> Result<(), StorageError> {
+    /// Steps 2 to 4 of an iteration.
+    fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
         if let Some(lower) = self.lower_mark(&fold)? {
             self.write_mark(lower)?;
         }
@@ -455,9 +465,9 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn commit_batch(&mut self, fold: Fold, hard: HardState) -> Result<(), StorageError> {
+    fn commit_batch(&mut self, fold: CoalescedWrites, hard: HardState) -> Result<(), StorageError> {
         let removed = fold.removed(&self.state);
-        let Fold {
+        let CoalescedWrites {
             entries,
             base,
             base_membership,
@@ -475,25 +485,25 @@ impl<'a> Writer<'a> {
         let change = WalChange {
             entries: entries.into(),
             removed,
-            hard: Some(HardRecord {
+            hard: Some(HardStateRecord {
                 hard_state: hard,
                 boot: self.state.boot,
             }),
             base: record,
         };
-        self.fault(Point::WalCommit)?;
+        self.fault(FailPoint::WalCommit)?;
         let started = Instant::now();
-        self.commit_with_room(&change, bytes as u64)?;
+        self.commit_when_space_available(&change, bytes as u64)?;
         self.state.metrics.batch(count, bytes as u64, started.elapsed());
         // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
-        self.state.room.wrote(2 * bytes as u64);
-        self.fault(Point::WalCommitted)?;
+        self.state.room.record_written(2 * bytes as u64);
+        self.fault(FailPoint::WalCommitted)?;
         self.unmarked_bytes += bytes as u64;
         self.state.hard = hard;
         self.state.base = base;
         self.state.last = last;
         if let Some(memberships) = memberships.filter(|changed| *changed != self.state.memberships) {
-            self.store_members_with_room(&memberships)?;
+            self.store_members_when_space_available(&memberships)?;
             self.state.memberships = memberships;
         }
         self.publish();
@@ -503,8 +513,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// The mark to be written before this batch, if the batch removes entries at or below the present mark.
-    fn lower_mark(&self, fold: &Fold) -> Result<Option<Mark>, StorageError> {
+    /// The mark to be written before this batch, if the batch removes entries at or below the current mark.
+    fn lower_mark(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
         let mark = *self.state.mark.mark();
         if let Some(snapshot) = fold.reset_to {
             return Ok(Some(Mark {
@@ -525,7 +535,7 @@ impl<'a> Writer<'a> {
         Ok(Some(Mark { synced, ..mark }))
     }
 
-    /// The mark for the present end of the log.
+    /// The mark for the current end of the log.
     fn mark_at_end(&self) -> Mark {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
         Mark {
@@ -563,9 +573,10 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Regular checks: free disk space, whether the data folder still exists, and whether another thread has failed.
-    fn watch(&mut self) -> Result<(), StorageError> {
-        self.say_space();
+    /// Periodic checks: free disk space, whether the data directory still exists, and whether another thread has
+    /// failed.
+    fn run_periodic_checks(&mut self) -> Result<(), StorageError> {
+        self.report_space();
         if !self.state.lock.is_in_place() {
             return Err(StorageError::FolderGone {
                 folder: self.folder().to_owned(),
@@ -579,16 +590,16 @@ impl<'a> Writer<'a> {
         let store = self.state.tables.store();
         store.check()?;
         if self.state.space.level() != Space::Ample {
-            store.free_room()?;
+            store.flush_to_free_space()?;
         }
-        if self.busy_at.elapsed() < REST_AFTER {
+        if self.busy_at.elapsed() < IDLE_FLUSH_DELAY {
             return Ok(());
         }
         if !std::mem::replace(&mut self.is_resting, true) {
-            store.rest();
+            store.flush_when_idle();
         }
-        if self.has_room_to_flush() {
-            self.state.wal.rest()?;
+        if self.has_space_to_flush() {
+            self.state.wal.flush_when_idle()?;
         }
         Ok(())
     }
@@ -608,7 +619,7 @@ impl<'a> Writer<'a> {
             .store(self.state.last.id.index.0, Ordering::Relaxed);
     }
 
-    fn fault(&self, point: Point) -> Result<(), StorageError> {
+    fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
         self.state
             .faults
             .at(point)

@@ -5,11 +5,11 @@ mod ai_files;
 mod copies;
 #[cfg(feature = "mysql")]
 mod database;
-mod folder;
+mod directory;
 mod limits;
-mod moving;
+mod migration;
 mod nacos;
-mod nacos_habits;
+mod nacos_quirks;
 mod pipes;
 mod results;
 mod rules;
@@ -24,7 +24,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use client::{Address, Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
+use client::{Address, Attributes, Client, Condition, Credentials, NewConfig, TlsFiles, Transport};
 use engine::backup::Backup;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -34,13 +34,13 @@ use support::ports;
 use support::process::{Node, output, wait_for_port};
 use support::wait::until_blocking;
 
-/// A backup of an earlier version. It has two configs, a namespace and a persistent instance.
-const KEPT: &str = concat!(
+/// A backup from an earlier version. It has two configs, a namespace and a persistent instance.
+const EARLIER_BACKUP: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
 
-/// Starts a node with its own gRPC port and these further settings. Returns its HTTP port, too.
+/// Starts a node with its own gRPC port and the additional settings `more`. Also returns its HTTP port.
 fn with_grpc(folder: &Path, more: &str) -> (Node, u16) {
     let (http, grpc) = (ports::free(), ports::free());
     let settings = format!(
@@ -68,7 +68,7 @@ fn publish(node: &Node, number: usize) {
 }
 
 #[test]
-fn a_backup_taken_during_writes_is_the_state_at_one_moment() {
+fn backup_during_writes_is_consistent() {
     let (folder, node) = started();
     let folder = folder.path();
     for number in 0..50 {
@@ -128,10 +128,10 @@ fn a_backup_taken_during_writes_is_the_state_at_one_moment() {
 }
 
 #[test]
-fn damage_is_found_wherever_it_is() {
+fn backup_corruption_is_detected_at_any_offset() {
     let folder = TempDir::new().expect("a folder");
     let path = folder.path().join("damaged.backup");
-    let whole = fs::read(KEPT).expect("a backup");
+    let whole = fs::read(EARLIER_BACKUP).expect("a backup");
     let is_whole = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("a file");
         Backup::open(&path).and_then(|backup| backup.verify()).is_ok()
@@ -147,25 +147,25 @@ fn damage_is_found_wherever_it_is() {
 }
 
 #[test]
-fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
+fn old_backup_is_restored_without_overwriting_data() {
     let (folder, node) = started();
     let folder = folder.path();
     assert_eq!(run(folder, &["health"]), "healthy\n");
     node.stop();
     assert!(refused(folder, &["health"]).contains("no server answers"));
     for more in [&["--dry-run"][..], &[]] {
-        let told = refused(folder, &[&["restore", KEPT], more].concat());
+        let told = refused(folder, &[&["restore", EARLIER_BACKUP], more].concat());
         assert!(told.contains("already contains node data"), "{told}");
     }
     fs::remove_dir_all(folder.join("db")).expect("it is there");
 
-    // The remains of a restore that was killed. No node starts with them, and the next restore begins again.
+    // Leftovers of a killed restore. A node does not start with them, and the next restore starts over.
     fs::create_dir(folder.join("db")).expect("a folder");
     fs::write(folder.join("db/restoring"), "").expect("a file");
     fs::create_dir(folder.join("db/wal")).expect("a folder");
     let told = refused(folder, &[]);
     assert!(told.contains("run `rnacos restore` again"), "{told}");
-    run(folder, &["restore", KEPT]);
+    run(folder, &["restore", EARLIER_BACKUP]);
 
     let node = Node::start(folder, "env", free_port(folder));
     node.wait_until_ready();
@@ -175,8 +175,16 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
     let url = format!("http://{}", node.http());
     assert!(run(folder, &["service", "get", "shop", "--url", &url]).contains("10.0.0.1:8080"));
 
-    // Single configs are restored as ordinary writes, here into another namespace.
-    let put_back = ["restore", KEPT, "--configs-of", "public", "--as", "dev", "--yes"];
+    // Individual configs are restored as ordinary writes, here into another namespace.
+    let put_back = [
+        "restore",
+        EARLIER_BACKUP,
+        "--configs-of",
+        "public",
+        "--as",
+        "dev",
+        "--yes",
+    ];
     assert!(run(folder, &put_back).contains("1 new"));
     assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 unchanged"));
     assert_eq!(
@@ -187,7 +195,7 @@ fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
 }
 
 #[test]
-fn of_two_people_who_edit_a_config_none_loses_anything() {
+fn concurrent_edits_lose_no_changes() {
     let (folder, node) = started();
     let folder = folder.path();
     let text = |a: u32, b: u32| format!("a: {a}\nx: 0\ny: 0\nz: 0\nb: {b}\n");
@@ -221,14 +229,18 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
     );
     assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(9, 2));
 
-    // Both users change the same line. The second one gets both versions to decide, and no partial result is
+    // Both users change the same line. The second user gets both versions to resolve, and no partial result is
     // published.
     run(folder, &["config", "put", "app.yaml", "first"]);
     fs::write(folder.join("theirs"), text(5, 1)).expect("a file");
     let overlapping = edit(folder);
     let told = String::from_utf8_lossy(&overlapping.stderr).into_owned();
     assert!(told.contains("still has conflict markers"), "{told}");
-    let kept = told.split("Your changes are saved in ").nth(1).expect("a path").trim();
+    let kept = told
+        .split("Your changes are saved in ")
+        .nth(1)
+        .expect("a path")
+        .trim();
     assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
     fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
     assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(5, 1));
@@ -236,7 +248,7 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
 }
 
 #[test]
-fn a_folder_is_published_where_it_differs() {
+fn push_publishes_only_changed_configs() {
     let (folder, node) = started();
     let folder = folder.path();
     let file = |number: u32| folder.join(format!("tree/app/c{number}.yaml"));
@@ -265,10 +277,10 @@ fn a_folder_is_published_where_it_differs() {
 }
 
 #[test]
-fn a_release_is_promoted_and_a_machine_taken_out() {
+fn release_is_promoted_and_machine_taken_offline() {
     let (folder, node) = started();
     let folder = folder.path();
-    // The audit begins once the new cluster has raised its feature level.
+    // Auditing starts once the new cluster has raised its feature level.
     for number in 0.. {
         publish(&node, number);
         if run(folder, &["changes", "--of", "c0"]).contains("config.publish") {
@@ -292,7 +304,7 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
         "{told}"
     );
 
-    // One command takes back the whole release.
+    // One command reverts the entire release.
     fs::write(folder.join("b"), "b: 2").expect("a file");
     run(folder, &["config", "put", "b.yaml", "b", "-n", "test"]);
     run(folder, &["config", "put", "c.yaml", "b", "-n", "test"]);
@@ -315,16 +327,16 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
             &["service", "register", "shop", address, "--metadata", "zone=a"],
         );
     }
-    // Another machine whose address begins in the same way.
+    // Another machine whose address has the same prefix.
     run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
-    assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("took 1 instance offline"));
+    assert!(run(folder, &["machine", "offline", "10.0.0.1"]).contains("took 1 instance offline"));
     assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("offline"));
-    let told = refused(folder, &["machine", "take-out", "10.0.0.2"]);
+    let told = refused(folder, &["machine", "offline", "10.0.0.2"]);
     assert!(told.contains("shop has no other available instance"), "{told}");
-    run(folder, &["machine", "put-back", "10.0.0.1"]);
-    let told = run(folder, &["machine", "take-out", "10.0.0.1", "--for", "30m"]);
+    run(folder, &["machine", "online", "10.0.0.1"]);
+    let told = run(folder, &["machine", "offline", "10.0.0.1", "--for", "30m"]);
     assert!(told.contains("offline for 30 minutes"), "{told}");
-    run(folder, &["machine", "put-back", "10.0.0.1"]);
+    run(folder, &["machine", "online", "10.0.0.1"]);
     let there = run(folder, &["service", "get", "shop"]);
     assert_eq!(there.matches("healthy").count(), 2, "{there}");
     assert_eq!(there.matches("zone").count(), 2, "{there}");
@@ -332,7 +344,7 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
 }
 
 #[test]
-fn versions_are_what_was_published_with_their_message() {
+fn history_lists_published_versions_with_messages() {
     let (folder, node) = started();
     let folder = folder.path();
     for size in 1..=3 {
@@ -373,9 +385,9 @@ fn versions_are_what_was_published_with_their_message() {
     node.stop();
 }
 
-/// Scripts that start a container wait for `health`, and log in at once.
+/// Scripts that start a container wait for `health`, and then log in immediately.
 #[test]
-fn a_node_that_is_well_knows_its_first_administrator() {
+fn healthy_node_accepts_first_administrator_login() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
     let (node, _) = with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
@@ -386,9 +398,9 @@ fn a_node_that_is_well_knows_its_first_administrator() {
     node.stop();
 }
 
-/// A command that uses a node without a login gets a token from it. The token ends with the node's process.
+/// A command without credentials gets a token from the local node. The token expires when the node's process exits.
 #[test]
-fn a_watch_goes_on_after_a_restart() {
+fn watch_continues_after_restart() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
     fs::write(folder.join("text"), "a: 0").expect("a file");
@@ -420,11 +432,14 @@ fn a_watch_goes_on_after_a_restart() {
 }
 
 #[test]
-fn a_publish_waits_for_those_who_listen() {
+fn publish_waits_for_listeners() {
     let (folder, node) = started();
     let folder = folder.path();
     fs::write(folder.join("a"), "a: 1").expect("a file");
-    assert!(run(folder, &["config", "put", "a.yaml", "a", "--wait"]).contains("listeners with the new version: 0 of 0"));
+    assert!(
+        run(folder, &["config", "put", "a.yaml", "a", "--wait"])
+            .contains("listeners with the new version: 0 of 0")
+    );
     // This client listens, but does not read the config after a notification.
     let md5 = domain::model::Md5::of(b"a: 1").hex();
     let listened = format!("Listening-Configs=a.yaml%02DEFAULT_GROUP%02{}%01", md5.as_str());
@@ -441,7 +456,7 @@ fn a_publish_waits_for_those_who_listen() {
     node.stop();
 }
 
-/// Runs a command that ends after one change, and repeats the change until then.
+/// Runs a command that exits after one change, and repeats the change until it does.
 fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
     std::thread::scope(|scope| {
         let watching = scope.spawn(|| run(folder, arguments));
@@ -456,7 +471,7 @@ fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(u
 }
 
 #[test]
-fn changes_are_shown_as_they_happen() {
+fn watch_prints_changes() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
     let (node, _) = with_grpc(folder, "");
@@ -477,10 +492,10 @@ fn changes_are_shown_as_they_happen() {
 }
 
 #[tokio::test]
-async fn servers_that_know_v1_only_are_asked_with_it() {
+async fn cli_falls_back_to_api_v1() {
     let (_folder, node) = started();
     let url = format!("http://{}", node.http());
-    let transport = || Transport::new(&url, Login::None, &TlsFiles::default()).expect("a URL");
+    let transport = || Transport::new(&url, Credentials::None, &TlsFiles::default()).expect("a URL");
     let mut client = Client::of_v1(transport());
     client
         .add_namespace("dev", "Development", "")
@@ -553,10 +568,10 @@ async fn servers_that_know_v1_only_are_asked_with_it() {
     node.stop();
 }
 
-/// Stands for `...` in examples with a password.
+/// Replaces the `...` placeholder in examples with a password.
 const PASSWORD: &str = "correct horse";
 
-/// Starts the node again with an administrator.
+/// Restarts the node with an administrator.
 fn with_administrator(folder: &Path, node: Node) -> Node {
     node.stop();
     let settings = folder.join("env");
@@ -574,8 +589,8 @@ fn with_administrator(folder: &Path, node: Node) -> Node {
     node
 }
 
-/// Runs the examples of a page of the manual in one shell, like a user who follows it.
-fn follow(page: &str) {
+/// Runs the examples of a manual page in one shell, as a user would.
+fn run_manual_page(page: &str) {
     let (folder, mut node) = started();
     let folder = folder.path();
     for namespace in ["", "dev"] {
@@ -586,7 +601,7 @@ fn follow(page: &str) {
         fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page)).expect("a page");
     let blocks = text.split("```sh\n").skip(1);
     let mut script: String = blocks.filter_map(|rest| rest.split("```").next()).collect();
-    // The server of this test is built and running already.
+    // The server for this test is already built and running.
     let lines = script.lines().filter(|line| !line.starts_with("cargo "));
     script = lines.map(|line| format!("{line}\n")).collect();
     assert!(script.lines().count() > 1, "{page} has no examples");
@@ -596,12 +611,12 @@ fn follow(page: &str) {
     if script.contains("password=...") {
         node = with_administrator(folder, node);
         settings.extend([("RNACOS_USER", "nacos"), ("RNACOS_PASSWORD", PASSWORD)]);
-        // The code for the first administrator is in the log. `tests/server/access.rs` has this request.
+        // The setup code for the first administrator is in the log. `tests/server/access.rs` covers this request.
         let lines = script.lines().filter(|line| !line.contains("setupCode=..."));
         script = lines.map(|line| format!("{line}\n")).collect();
     }
     let port = http_port_of(&settings);
-    // The old server of the page on moving is this one, too.
+    // This server also acts as the source server of the migration page.
     let script = script
         .replace("10.0.0.9:8848", "127.0.0.1:8848")
         .replace("127.0.0.1:8848", &format!("127.0.0.1:{port}"))
@@ -631,7 +646,7 @@ fn http_port_of<'a>(settings: &[(&str, &'a str)]) -> &'a str {
 }
 
 #[test]
-fn the_examples_of_the_manual_run() {
+fn manual_examples_run() {
     for page in [
         "../README.md",
         "command-line.md",
@@ -639,6 +654,6 @@ fn the_examples_of_the_manual_run() {
         "operations.md",
         "api.md",
     ] {
-        follow(page);
+        run_manual_page(page);
     }
 }

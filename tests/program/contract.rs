@@ -1,5 +1,5 @@
-//! The contract of the command line with scripts: exit codes, JSON documents, table columns and defaults. Sentences for
-//! people are not part of it.
+//! The contract of the CLI with scripts: exit codes, JSON documents, table columns and defaults. Human-readable
+//! messages are not part of it.
 //!
 //! `tests/fixtures/released/f9e5643.commands.txt` is what version 0.4 does for the cases in `contract/cases.txt`. To record
 //! it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields.
@@ -22,7 +22,7 @@ const RECORDED: &str = concat!(
 const DIFFERENCES: &[(&str, &str)] = &[
     // A display name is not an ID.
     ("config put a.yaml one -n Production --dry-run", "1 nothing"),
-    // Nothing is relaxed.
+    // No approval rule is relaxed.
     ("namespace approvals prod 0 --of-group sandbox", "1 nothing"),
     // These succeed again, as in version 0.3.
     (
@@ -37,12 +37,12 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("prompt rm absent", "0 text"),
     ("skill rm absent", "0 text"),
     ("skill push nightly", "0 text"),
-    // These were refused.
+    // Version 0.4 rejected these.
     ("role add ROLE_ADMIN bob", "0 text"),
     ("changes $ANN", "0 WHEN (UTC)|WHO|WHAT|TO WHAT"),
 ];
 
-/// Commands that refused or ignored `--json` in version 0.4, and now print a document.
+/// Commands that rejected or ignored `--json` in version 0.4, and now print a document.
 const NEW_JSON: &[&str] = &[
     "user ",
     "role ",
@@ -52,6 +52,22 @@ const NEW_JSON: &[&str] = &[
     "config diff ",
     "config history a.yaml $VERSION",
 ];
+
+/// Commands that were renamed after version 0.4, with the names under which their cases are recorded.
+const RENAMED: &[(&str, &str)] = &[
+    ("config compare", "config stages"),
+    ("machine offline", "machine take-out"),
+    ("machine online", "machine put-back"),
+    ("recover unquarantine", "recover put-back"),
+];
+
+/// Commands that version 0.4 does not have.
+const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
+
+fn released_name(command: &str) -> &str {
+    let renamed = RENAMED.iter().find(|(name, _)| *name == command);
+    renamed.map_or(command, |(_, old)| old)
+}
 
 /// Commands that print no data.
 const WITHOUT_JSON: &[&str] = &["completions", "man"];
@@ -80,6 +96,7 @@ fn observe(program: &Path) -> String {
     });
     let mut observed = plain + &json;
     for (command, help) in help_of_all_commands(program) {
+        let command = released_name(&command);
         for (flag, default) in observe::defaults(&help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
@@ -88,7 +105,7 @@ fn observe(program: &Path) -> String {
 }
 
 #[test]
-fn commands_keep_the_contract_of_version_0_4() {
+fn commands_keep_contract_of_version_0_4() {
     if let Some(released) = std::env::var_os("RECORD_WITH") {
         std::fs::write(RECORDED, observe(Path::new(&released))).expect("the file is writable");
     }
@@ -124,15 +141,18 @@ fn commands_keep_the_contract_of_version_0_4() {
 }
 
 #[test]
-fn every_command_has_a_case_and_accepts_json() {
+fn every_command_has_case_and_accepts_json() {
     for (command, help) in help_of_all_commands(&program()) {
         if help.contains("\nCommands:") && command != "backup" {
             continue;
         }
         let has_case = CASES
             .lines()
-            .any(|case| format!("{case} ").starts_with(&format!("{command} ")));
-        assert!(has_case, "add `{command}` to contract/cases.txt");
+            .any(|case| format!("{case} ").starts_with(&format!("{} ", released_name(&command))));
+        assert!(
+            has_case || NEW_COMMANDS.contains(&&*command),
+            "add `{command}` to contract/cases.txt"
+        );
         assert!(
             help.contains("--json") || WITHOUT_JSON.contains(&&*command),
             "{command} lacks --json"

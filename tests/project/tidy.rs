@@ -1,7 +1,7 @@
-//! Rules of this project that the compiler does not check: dependencies between modules, forbidden calls, the length
-//! of functions, a description at the beginning of each file, and the accepted packages.
+//! Project rules that the compiler does not check: dependencies between modules, forbidden calls, function length, a
+//! doc comment at the top of each file, and allowed packages.
 
-mod loops;
+mod cycles;
 mod sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,381 +9,36 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Folders with the modules of the server: the root crate and the crates below it.
+/// Source directories of the server: the root crate and the crates below it.
 const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 
-/// Crates that count as one module, and their folders.
-const WHOLE: &[(&str, &str)] = &[
+/// Crates that are treated as a single module, and their directories.
+const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("cli", "crates/cli/src"),
     ("client", "crates/client/src"),
     ("identity", "crates/identity/src"),
     ("migration", "crates/migration/src"),
 ];
 
-/// The modules of the server that each module may use. The order is that of docs/architecture.md: a module may
-/// only use modules below it. All may use `platform`.
-const ARROWS: &[(&str, &[&str])] = &[
-    ("main", &["cli", "server", "settings", "telemetry", "error"]),
-    (
-        "cli",
-        &[
-            "capacity",
-            "proposal",
-            "kinds",
-            "ai",
-            "follow",
-            "migration",
-            "config",
-            "client",
-            "backup",
-            "cluster",
-            "local_command",
-            "settings",
-            "state",
-            "archive",
-            "access",
-            "model",
-            "clock",
-            "error",
-            "terminal",
-        ],
-    ),
-    ("identity", &["client", "settings", "access", "clock", "error"]),
-    (
-        "migration",
-        &["ai", "follow", "kinds", "client", "archive", "model"],
-    ),
-    ("client", &["ai", "model", "clock", "error", "terminal"]),
-    ("backup", &["clock", "state", "config", "access"]),
-    ("local_command", &[]),
-    (
-        "server",
-        &[
-            "urgent",
-            "capacity",
-            "backup",
-            "lock",
-            "access",
-            "local_command",
-            "http",
-            "dns",
-            "grpc",
-            "listener",
-            "service",
-            "discovery",
-            "naming",
-            "probe",
-            "push",
-            "state",
-            "consensus",
-            "cluster",
-            "model",
-            "error",
-            "settings",
-            "clock",
-            "shutdown",
-            "telemetry",
-            "tls",
-            "open_files",
-            "seeded",
-        ],
-    ),
-    (
-        "http",
-        &[
-            "follow",
-            "listener",
-            "shared_json",
-            "ai",
-            "kinds",
-            "proposal",
-            "migration",
-            "client",
-            "access",
-            "service",
-            "api_code",
-            "model",
-            "metrics",
-            "error",
-            "settings",
-            "clock",
-            "shutdown",
-            "config",
-            "namespace",
-            "naming",
-            "archive",
-            "syntax",
-            "telemetry",
-            "tls",
-            "open_files",
-        ],
-    ),
-    (
-        "grpc",
-        &[
-            "shared_json",
-            "ai",
-            "listener",
-            "lock",
-            "access",
-            "service",
-            "api_code",
-            "model",
-            "metrics",
-            "error",
-            "clock",
-            "shutdown",
-            "cluster",
-            "config",
-            "naming",
-            "tls",
-            "open_files",
-        ],
-    ),
-    (
-        "dns",
-        &[
-            "service", "zone", "naming", "model", "metrics", "settings", "clock", "shutdown",
-        ],
-    ),
-    (
-        "service",
-        &[
-            "zone",
-            "addresses",
-            "overload",
-            "shared_json",
-            "capacity",
-            "kinds",
-            "ai",
-            "proposal",
-            "identity",
-            "migration",
-            "client",
-            "follow",
-            "lock",
-            "access",
-            "consensus",
-            "discovery",
-            "naming",
-            "probe",
-            "push",
-            "config",
-            "namespace",
-            "cluster",
-            "state",
-            "model",
-            "error",
-            "settings",
-            "clock",
-            "metrics",
-            "shutdown",
-            "seeded",
-            "archive",
-            "syntax",
-            "local_command",
-            "backup",
-            "tls",
-        ],
-    ),
-    (
-        "listener",
-        &[
-            "addresses",
-            "urgent",
-            "capacity",
-            "cluster",
-            "clock",
-            "metrics",
-            "open_files",
-            "shutdown",
-            "tls",
-        ],
-    ),
-    ("zone", &["naming", "model", "metrics"]),
-    ("probe", &["naming", "model", "clock"]),
-    (
-        "push",
-        &[
-            "capacity", "state", "config", "naming", "model", "clock", "metrics", "seeded",
-        ],
-    ),
-    ("consensus", &["state", "model", "clock", "shutdown", "seeded"]),
-    (
-        "state",
-        &[
-            "overload",
-            "kinds",
-            "ai",
-            "proposal",
-            "follow",
-            "lock",
-            "access",
-            "config",
-            "namespace",
-            "naming",
-            "model",
-            "seeded",
-        ],
-    ),
-    (
-        "kinds",
-        &[
-            "overload",
-            "access",
-            "ai",
-            "config",
-            "lock",
-            "model",
-            "namespace",
-            "proposal",
-            "syntax",
-        ],
-    ),
-    (
-        "cluster",
-        &["capacity", "tls", "clock", "shutdown", "settings", "urgent"],
-    ),
-    ("syntax", &["config", "model"]),
-    ("ai", &["archive", "model"]),
-    ("proposal", &["ai", "config", "access", "syntax", "model"]),
-    ("archive", &["model"]),
-    ("config", &["access", "model"]),
-    ("follow", &["naming", "model"]),
-    ("namespace", &["model"]),
-    ("overload", &["model", "access"]),
-    ("naming", &["model", "seeded"]),
-    (
-        "discovery",
-        &[
-            "shared_json",
-            "capacity",
-            "distro",
-            "naming",
-            "model",
-            "cluster",
-            "clock",
-            "error",
-            "seeded",
-        ],
-    ),
-    ("distro", &["naming", "model"]),
-    ("model", &[]),
-    ("api_code", &["error"]),
-    ("error", &["access", "consensus"]),
-    ("settings", &["capacity", "access", "model", "tls"]),
-    ("access", &["model"]),
-    ("lock", &[]),
-    ("addresses", &[]),
-    ("capacity", &[]),
-    ("clock", &[]),
-    ("metrics", &[]),
-    ("open_files", &[]),
-    ("platform", &[]),
-    ("shared_json", &[]),
-    ("shutdown", &[]),
-    ("seeded", &[]),
-    ("telemetry", &["settings"]),
-    ("terminal", &[]),
-    ("urgent", &[]),
-    ("tls", &["clock"]),
-    // The topics of `src/service`. Those that are not in `SERVICE_BASE` may also use all of that.
-    ("service::activity", &["access", "services"]),
-    ("service::namespace_settings", &["access", "services"]),
-    ("service::undo", &["config", "release", "services"]),
-    ("service::status", &["access", "services"]),
-    ("service::neighbours", &["clients", "naming", "services"]),
-    ("service::metrics_page", &["services"]),
-    ("service::fuzzy", &["config", "services"]),
-    ("service::answers", &["clients", "services", "webhooks"]),
-    (
-        "service::services",
-        &[
-            "access",
-            "ai",
-            "backup",
-            "clients",
-            "cluster",
-            "config",
-            "dns",
-            "follow",
-            "imports",
-            "locks",
-            "namespace",
-            "naming",
-            "proposals",
-            "webhooks",
-        ],
-    ),
-    ("service::webhooks", &["access", "backup", "naming"]),
-    (
-        "service::imports",
-        &["access", "ai", "config", "follow", "namespace", "naming"],
-    ),
-    ("service::follow", &["ai", "config", "namespace", "naming"]),
-    ("service::ai", &["access", "config", "naming", "release"]),
-    (
-        "service::config",
-        &["access", "clients", "namespace", "quota", "release"],
-    ),
-    ("service::release", &["access", "proposals", "syntax"]),
-    ("service::proposals", &["access", "syntax"]),
-    ("service::dns", &["access", "naming"]),
-    ("service::naming", &["access", "clients"]),
-    ("service::syntax", &["namespace"]),
-    ("service::quota", &[]),
-    ("service::namespace", &[]),
-    ("service::locks", &[]),
-    ("service::cluster", &["access", "clients"]),
-    ("service::clients", &[]),
-    ("service::backup", &["access"]),
-    ("service::access", &[]),
-    (
-        "service::shared",
-        &["log", "metrics", "node", "questions", "readiness", "wall_clock"],
-    ),
-    ("service::documents", &["caller", "log", "outcome"]),
-    ("service::search", &[]),
-    ("service::wall_clock", &[]),
-    ("service::questions", &[]),
-    ("service::outcome", &[]),
-    ("service::node", &[]),
-    ("service::metrics", &[]),
-    ("service::log", &["caller", "readiness", "routing"]),
-    ("service::readiness", &[]),
-    ("service::freshness", &[]),
-    ("service::caller", &["routing"]),
-    ("service::routing", &[]),
-    ("service::failure_log", &[]),
-    ("service::bugs", &[]),
-];
+/// The rows of `tidy/layers.txt`: each module with the modules that it may use.
+fn allowed_dependencies() -> Vec<(&'static str, Vec<&'static str>)> {
+    let lines = include_str!("tidy/layers.txt").lines();
+    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let rows = lines.map(|line| {
+        let mut words = line.split_whitespace();
+        let module = words.next().and_then(|word| word.strip_suffix(':'));
+        (module.expect("a module and a colon"), words.collect())
+    });
+    rows.collect()
+}
 
-/// The topics of `src/service` that all others are built on.
-const SERVICE_BASE: &[&str] = &[
-    "bugs",
-    "caller",
-    "documents",
-    "failure_log",
-    "freshness",
-    "log",
-    "metrics",
-    "node",
-    "outcome",
-    "questions",
-    "readiness",
-    "routing",
-    "search",
-    "shared",
-    "wall_clock",
-];
-
-/// Forbidden texts, the files in which they are allowed, and the reason.
+/// Forbidden strings, the files in which they are allowed, and the reason.
 const BANNED: &[(&str, &[&str], &str)] = &[
-    ("dbg!(", &[], "left over from a search for a bug"),
+    ("dbg!(", &[], "left over from debugging"),
     (
         "FIXME",
         &[],
-        "mend it or say what is missing and why: TODO(reason)",
+        "fix it or say what is missing and why: TODO(reason)",
     ),
     (
         ": Table = Table(",
@@ -407,7 +62,7 @@ const BANNED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "Instant::now()",
-        &["crates/engine/src/clock.rs", "storage/src/"],
+        &["crates/engine/src/clock.rs", "crates/client/src/", "storage/src/"],
         "time comes from clock",
     ),
     (
@@ -433,20 +88,20 @@ const LONG_FUNCTIONS: &[&str] = &[
     "crates/engine/src/consensus/node.rs: start",
     // A single struct literal with the initial state of the core.
     "raft/src/node.rs: new",
-    // Lists: a command or a question each, with the one call that answers it.
+    // Dispatch functions: one match arm with a single call for each command or query.
     "crates/cli/src/config.rs: run",
-    "src/service/answers.rs: answer_node",
+    "src/service/peer_handlers.rs: answer_node",
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;
 
 #[test]
-fn modules_use_only_what_lies_below_them() {
+fn modules_depend_only_on_lower_layers() {
     let mut wrong = Vec::new();
-    let table: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
+    let table = BTreeMap::from_iter(allowed_dependencies());
     for file in SERVER
         .iter()
-        .chain(WHOLE.iter().map(|(_, dir)| dir))
+        .chain(SINGLE_MODULE_CRATES.iter().map(|(_, dir)| dir))
         .flat_map(|dir| rust_files(dir))
         .filter(|file| !is_test(file))
     {
@@ -456,7 +111,7 @@ fn modules_use_only_what_lies_below_them() {
         }
         let Some(allowed) = table.get(module.as_str()) else {
             wrong.push(format!(
-                "{}: module `{module}` has no row in ARROWS",
+                "{}: module `{module}` has no row in tidy/layers.txt",
                 file.display()
             ));
             continue;
@@ -475,15 +130,11 @@ fn modules_use_only_what_lies_below_them() {
             }
         }
     }
-    assert!(
-        wrong.is_empty(),
-        "arrows that point the wrong way:\n{}",
-        wrong.join("\n")
-    );
+    assert!(wrong.is_empty(), "forbidden dependencies:\n{}", wrong.join("\n"));
 }
 
 #[test]
-fn every_test_file_is_part_of_a_program() {
+fn every_test_file_belongs_to_test_binary() {
     let mut lost = Vec::new();
     for file in rust_files("tests") {
         let folder = file.parent().expect("a folder");
@@ -508,7 +159,7 @@ fn every_test_file_is_part_of_a_program() {
 }
 
 #[test]
-fn modules_lie_where_their_names_say() {
+fn module_paths_match_module_names() {
     let mut files = all_rust_files();
     files.retain(|file| read(file).contains("#[path"));
     assert!(
@@ -518,7 +169,7 @@ fn modules_lie_where_their_names_say() {
 }
 
 #[test]
-fn nothing_banned_is_written() {
+fn banned_patterns_are_absent() {
     let mut wrong = Vec::new();
     for file in all_rust_files() {
         let name = file.display().to_string();
@@ -542,8 +193,8 @@ fn nothing_banned_is_written() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Texts that tie code to an operating system.
-const OF_ONE_SYSTEM: &[&str] = &[
+/// Strings that indicate OS-specific code.
+const OS_SPECIFIC_PATTERNS: &[&str] = &[
     "os::unix",
     "os::fd",
     "os::linux",
@@ -563,9 +214,9 @@ const OF_ONE_SYSTEM: &[&str] = &[
     "target_os",
 ];
 
-/// Builds for Windows and macOS take too long for each change. This finds what would break most of them.
+/// Windows and macOS builds are too slow to run for each change. This test catches most changes that would break them.
 #[test]
-fn only_platform_knows_the_operating_system() {
+fn os_specific_code_is_confined_to_platform() {
     let platforms = ["storage/src/platform", "crates/engine/src/platform"];
     let mut wrong = Vec::new();
     for file in ["src", "crates", "raft/src", "storage/src", "proto/src"]
@@ -578,9 +229,9 @@ fn only_platform_knows_the_operating_system() {
         }
         let lines = production_lines(&file).into_iter();
         for (number, line) in lines.take_while(|(_, line)| !line.starts_with("#[cfg(all(test")) {
-            // Only the program can choose its allocator.
+            // Only the binary can choose its allocator.
             let is_excused = line.trim_start().starts_with("//") || line.contains("\"jemalloc\"");
-            if !is_excused && OF_ONE_SYSTEM.iter().any(|word| line.contains(word)) {
+            if !is_excused && OS_SPECIFIC_PATTERNS.iter().any(|word| line.contains(word)) {
                 wrong.push(format!("{name}:{number}: {}", line.trim()));
             }
         }
@@ -593,7 +244,7 @@ fn only_platform_knows_the_operating_system() {
 }
 
 #[test]
-fn every_file_says_what_it_is_for() {
+fn every_file_has_module_doc() {
     let silent: Vec<String> = all_rust_files()
         .into_iter()
         .filter(|file| !file.to_string_lossy().contains("generated"))
@@ -607,7 +258,7 @@ fn every_file_says_what_it_is_for() {
 }
 
 #[test]
-fn functions_do_not_cross_the_limit() {
+fn functions_stay_within_line_limit() {
     let mut long = BTreeSet::new();
     for file in [
         "src",
@@ -647,7 +298,7 @@ fn functions_do_not_cross_the_limit() {
 }
 
 #[test]
-fn nothing_points_outside_the_project() {
+fn no_references_outside_project() {
     let mut wrong = Vec::new();
     for file in tracked_files() {
         let Ok(text) = fs::read_to_string(&file) else {
@@ -665,7 +316,7 @@ fn nothing_points_outside_the_project() {
     assert!(wrong.is_empty(), "paths of some machine:\n{}", wrong.join("\n"));
 }
 
-/// Accepted licences of packages.
+/// Allowed package licenses.
 const LICENCES: &[&str] = &[
     "MIT",
     "Apache-2.0",
@@ -682,8 +333,8 @@ const LICENCES: &[&str] = &[
     "Apache-2.0 WITH LLVM-exception",
 ];
 
-/// Packages that are used in two versions, and the packages that cause this.
-const TWICE: &[&str] = &[
+/// Packages that are allowed in two versions, with the dependents that cause this.
+const ALLOWED_DUPLICATES: &[&str] = &[
     // tonic uses an older version.
     "base64",
     // mysql_async uses older versions.
@@ -706,7 +357,7 @@ const TWICE: &[&str] = &[
 ];
 
 #[test]
-fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
+fn packages_are_from_registry_unique_and_acceptably_licensed() {
     let metadata = metadata();
     let mut wrong = Vec::new();
     let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -733,7 +384,7 @@ fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
             .insert(package["version"].as_str().unwrap_or_default().to_owned());
     }
     for (name, versions) in versions {
-        if versions.len() > 1 && !TWICE.contains(&name.as_str()) {
+        if versions.len() > 1 && !ALLOWED_DUPLICATES.contains(&name.as_str()) {
             wrong.push(format!(
                 "{name} comes in {} versions: {versions:?}",
                 versions.len()
@@ -743,18 +394,18 @@ fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Packages whose private file formats `storage` reads, with the versions for which it was tested.
-const EXACT: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.1.10")];
+/// Packages whose private file formats `storage` reads, pinned to the tested versions.
+const PINNED_VERSIONS: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.1.10")];
 
 #[test]
-fn packages_whose_files_we_read_ourselves_do_not_move() {
+fn packages_with_parsed_file_formats_are_pinned() {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("packages");
     let storage = packages.iter().find(|package| package["name"] == "storage");
     let wanted = storage.expect("storage is a package")["dependencies"]
         .as_array()
         .expect("it depends on some");
-    for (name, version) in EXACT {
+    for (name, version) in PINNED_VERSIONS {
         let requirement = wanted.iter().find(|dependency| dependency["name"] == *name);
         let requirement = requirement.map(|dependency| &dependency["req"]);
         assert_eq!(
@@ -769,15 +420,19 @@ fn packages_whose_files_we_read_ourselves_do_not_move() {
     }
 }
 
-/// Crates whose tests cannot wait, because they have no threads, sockets or processes.
-const NEVER_WAITING: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
+/// Crates whose tests cannot hang on a wait, because they have no threads, sockets or processes.
+const CRATES_WITHOUT_WATCHDOG: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
 
 #[test]
-fn every_test_program_has_a_time_limit() {
+fn every_test_binary_has_timeout() {
     let metadata = metadata();
     let packages = metadata["packages"].as_array().expect("packages").iter();
     let ours = packages.filter(|package| package["source"].is_null());
-    let waiting = ours.filter(|package| !NEVER_WAITING.iter().any(|name| package["name"] == *name));
+    let waiting = ours.filter(|package| {
+        !CRATES_WITHOUT_WATCHDOG
+            .iter()
+            .any(|name| package["name"] == *name)
+    });
     let targets = waiting.flat_map(|package| package["targets"].as_array().expect("targets"));
     let mut unlimited = Vec::new();
     for target in targets.filter(|target| target["test"] == true) {
@@ -831,7 +486,7 @@ fn read(file: &Path) -> String {
     fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
-/// Rust files below a folder of the project, as sorted relative paths.
+/// Rust files below a project directory, as sorted relative paths.
 fn rust_files(dir: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut open = vec![root().join(dir)];
@@ -871,14 +526,14 @@ fn tracked_files() -> Vec<PathBuf> {
         .collect()
 }
 
-/// Name of the crate that counts as one module, if the file belongs to one.
-fn whole(file: &Path) -> Option<&'static str> {
-    let found = WHOLE.iter().find(|(_, dir)| file.starts_with(dir));
+/// Returns the name of the file's crate, if that crate is treated as a single module.
+fn single_module_crate(file: &Path) -> Option<&'static str> {
+    let found = SINGLE_MODULE_CRATES.iter().find(|(_, dir)| file.starts_with(dir));
     found.map(|(name, _)| *name)
 }
 
 fn top_module(file: &Path) -> String {
-    if let Some(name) = whole(file) {
+    if let Some(name) = single_module_crate(file) {
         return name.to_owned();
     }
     let inside = SERVER.iter().find_map(|dir| file.strip_prefix(dir).ok());
@@ -906,7 +561,7 @@ fn production_lines(file: &Path) -> Vec<(usize, String)> {
 /// Names of the modules of the server that a line of code uses.
 fn used_modules(file: &Path, line: &str) -> Vec<String> {
     let code = line.split("//").next().unwrap_or_default();
-    let crates = WHOLE.iter().map(|(name, _)| name);
+    let crates = SINGLE_MODULE_CRATES.iter().map(|(name, _)| name);
     let used = crates.filter(|name| {
         let path = format!("{name}::");
         let mut places = code.match_indices(&path);
@@ -917,7 +572,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     if !used.is_empty() {
         return used;
     }
-    let crates: &[&str] = if whole(file).is_some() {
+    let crates: &[&str] = if single_module_crate(file).is_some() {
         &["engine::", "domain::"]
     } else {
         &["crate::", "engine::", "domain::"]
@@ -925,7 +580,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     crates
         .iter()
         .flat_map(|name| code.match_indices(name))
-        // In texts, such as log filters, a path is no use of the module.
+        // A path inside a string literal, such as a log filter, is not a use of the module.
         .filter(|(at, _)| !code[..*at].ends_with('"'))
         .map(|(at, word)| {
             let rest = &code[at + word.len()..];
@@ -937,7 +592,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
         .collect()
 }
 
-/// Functions of a file with their numbers of lines. This relies on the formatting of rustfmt.
+/// Returns the functions of a file with their line counts. Relies on rustfmt formatting.
 fn functions(file: &Path) -> Vec<(String, usize)> {
     let lines = production_lines(file);
     let mut found = Vec::new();

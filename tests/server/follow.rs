@@ -1,4 +1,4 @@
-//! Servers that follow another registry: a small Nacos from which applications move here, or another site.
+//! Servers that sync with another registry: a mock Nacos from which applications migrate, or another site.
 
 mod nacos;
 mod sites;
@@ -6,7 +6,7 @@ mod sites;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use domain::follow::{Edit, Task};
+use domain::follow::{SyncEdit, SyncTask};
 use domain::state::{Command, Outcome};
 use engine::clock;
 use rnacos::server::Tuning;
@@ -14,43 +14,43 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use self::nacos::Nacos;
+use self::nacos::MockNacos;
 use support::cluster::Cluster;
-use support::door::{Door, read_answer};
-use support::wait::{PATIENCE, until};
+use support::test_server::{TestServer, read_response};
+use support::wait::{TEST_TIMEOUT, until};
 
 const ROUTE: &str = "/nacos/v3/console/rnacos/follow";
 
-async fn status(door: &Door) -> Value {
+async fn status(door: &TestServer) -> Value {
     let answer = door.get(ROUTE).await;
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn open() -> Door {
-    Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+async fn open() -> TestServer {
+    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
-async fn follow(door: &Door, nacos: &Nacos) {
+async fn follow(door: &TestServer, nacos: &MockNacos) {
     let form = format!("url={}", nacos.url);
-    // The feature level rises a moment after the start.
+    // The feature level is raised shortly after startup.
     until("it follows", async || door.post(ROUTE, &form).await.status == 200).await;
 }
 
-async fn publish(door: &Door, group: &str, data_id: &str, content: &str) {
+async fn publish(door: &TestServer, group: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&group={group}&content={content}");
     let answer = door.post("/nacos/v1/cs/configs", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-async fn config(door: &Door, group: &str, data_id: &str) -> Option<String> {
+async fn config(door: &TestServer, group: &str, data_id: &str) -> Option<String> {
     let target = format!("/nacos/v1/cs/configs?dataId={data_id}&group={group}");
     let answer = door.get(&target).await;
     (answer.status == 200).then_some(answer.body)
 }
 
-/// Ports and weights of the instances that subscribers see here.
-async fn seen(door: &Door, service: &str) -> Vec<(u64, f64)> {
+/// Ports and weights of the instances that local subscribers see.
+async fn visible_instances(door: &TestServer, service: &str) -> Vec<(u64, f64)> {
     let target = format!("/nacos/v1/ns/instance/list?serviceName={service}");
     let body: Value = serde_json::from_str(&door.get(&target).await.body).unwrap_or_default();
     let hosts = body["hosts"].as_array().cloned().unwrap_or_default();
@@ -63,7 +63,7 @@ async fn seen(door: &Door, service: &str) -> Vec<(u64, f64)> {
     hosts.collect()
 }
 
-async fn request(door: &Door, verb: &str, target: &str) {
+async fn request(door: &TestServer, verb: &str, target: &str) {
     let answer = door
         .raw(format!(
             "{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
@@ -72,8 +72,8 @@ async fn request(door: &Door, verb: &str, target: &str) {
     assert_eq!(answer.status, 200, "{verb} {target}: {}", answer.body);
 }
 
-/// Waits until the configs of both sides were compared once more, by a new one that is copied.
-async fn until_configs_are_compared(door: &Door, nacos: &Nacos, mark: &str) {
+/// Waits for one more config sync pass, by publishing a marker config and waiting until it is copied.
+async fn until_configs_are_compared(door: &TestServer, nacos: &MockNacos, mark: &str) {
     nacos.publish("g", mark, mark);
     until("the configs are compared", async || {
         config(door, "g", mark).await.as_deref() == Some(mark)
@@ -81,19 +81,19 @@ async fn until_configs_are_compared(door: &Door, nacos: &Nacos, mark: &str) {
     .await;
 }
 
-/// The same for services.
-async fn until_services_are_compared(door: &Door, nacos: &Nacos, mark: u16) {
+/// Waits for one more service sync pass, in the same way.
+async fn until_services_are_compared(door: &TestServer, nacos: &MockNacos, mark: u16) {
     let service = format!("mark{mark}");
     nacos.connect(&service, "10.0.0.9", mark);
     until("the services are compared", async || {
-        seen(door, &service).await == [(mark.into(), 1.0)]
+        visible_instances(door, &service).await == [(mark.into(), 1.0)]
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn configs_are_equal_on_both_sides_whoever_changes_them() {
-    let nacos = Nacos::start();
+async fn configs_sync_in_both_directions() {
+    let nacos = MockNacos::start();
     nacos.publish("g", "theirs", "1");
     nacos.publish("g", "both", "there");
     nacos.publish("mapping", "com.shop.Order", "order,pay");
@@ -138,7 +138,7 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
     request(&door, "PUT", &format!("{ROUTE}?action=dismiss")).await;
     assert_eq!(status(&door).await["lost"], json!([]));
 
-    // A second cluster must not follow the same registry.
+    // A second cluster must not sync with the same registry.
     let other = open().await;
     let form = format!("url={}", nacos.url);
     until("the other cluster is refused", async || {
@@ -161,8 +161,8 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn applications_move_and_everybody_sees_them() {
-    let nacos = Nacos::start();
+async fn migrating_applications_stay_visible_on_both_sides() {
+    let nacos = MockNacos::start();
     for port in 1..=3 {
         nacos.connect("shop", "10.0.0.1", port);
     }
@@ -170,11 +170,12 @@ async fn applications_move_and_everybody_sees_them() {
     follow(&door, &nacos).await;
     let all = vec![(1, 1.0), (2, 1.0), (3, 1.0)];
     until("the instances there are seen here", async || {
-        seen(&door, "shop").await == all
+        visible_instances(&door, "shop").await == all
     })
     .await;
 
-    // The first one moves. It registers the same here as there, so its subscribers see no difference.
+    // The first application migrates. It registers the same instance locally as it did remotely, so its subscribers see
+    // no difference.
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1&metadata=by%3Dapplication";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
     request(&door, "POST", register).await;
@@ -185,7 +186,7 @@ async fn applications_move_and_everybody_sees_them() {
     })
     .await;
     assert_eq!(nacos.listed("shop").len(), 3);
-    assert_eq!(seen(&door, "shop").await, all);
+    assert_eq!(visible_instances(&door, "shop").await, all);
     until("beats keep the copy alive", async || {
         request(&door, "PUT", beat).await;
         assert_eq!(nacos.listed("shop").len(), 3);
@@ -193,7 +194,7 @@ async fn applications_move_and_everybody_sees_them() {
     })
     .await;
 
-    // Silence removes nothing.
+    // An unavailable remote registry causes no removals.
     nacos.state().is_closed = true;
     nacos.disconnect("10.0.0.1", 2);
     until("the follower has asked several times", async || {
@@ -201,15 +202,15 @@ async fn applications_move_and_everybody_sees_them() {
         nacos.state().refused >= 4
     })
     .await;
-    assert_eq!(seen(&door, "shop").await.len(), 3);
+    assert_eq!(visible_instances(&door, "shop").await.len(), 3);
     nacos.state().is_closed = false;
     until("what is gone there is gone here", async || {
         request(&door, "PUT", beat).await;
-        seen(&door, "shop").await == [(1, 1.0), (3, 1.0)]
+        visible_instances(&door, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
 
-    // The application moves back. Nacos lists it twice until the copy is deleted.
+    // The application migrates back. Nacos lists it twice until the copy is deleted.
     nacos.connect("shop", "10.0.0.1", 1);
     until("the copy is deleted", async || {
         request(&door, "PUT", beat).await;
@@ -223,7 +224,7 @@ async fn applications_move_and_everybody_sees_them() {
     )
     .await;
     until("it is seen here again", async || {
-        seen(&door, "shop").await == [(1, 1.0), (3, 1.0)]
+        visible_instances(&door, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
     let answer = door
@@ -239,9 +240,9 @@ async fn applications_move_and_everybody_sees_them() {
     door.close().await;
 }
 
-/// A busy machine can only make the time longer, so one run within the limit shows that the server keeps it.
+/// A busy machine can only increase the duration, so one run within the limit shows that the server meets it.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_address_is_listed_twice_for_long() {
+async fn duplicate_listings_are_short_lived() {
     let mut times = Vec::new();
     while times.last().is_none_or(|time| *time >= Duration::from_secs(1)) {
         assert!(times.len() < 3, "an address was listed twice for {times:?}");
@@ -249,10 +250,11 @@ async fn no_address_is_listed_twice_for_long() {
     }
 }
 
-/// Applications of many services move here and back while the small Nacos lists an address twice if two clients have it.
+/// Migrates the applications of many services and back, and returns the longest time for which the mock Nacos listed an
+/// address twice because two clients had registered it.
 async fn longest_double_listing() -> Duration {
     const SERVICES: u16 = 40;
-    let nacos = Nacos::start();
+    let nacos = MockNacos::start();
     let name = |port: u16| format!("shop{port}");
     let instance = |port: u16| {
         let name = name(port);
@@ -300,7 +302,7 @@ async fn longest_double_listing() -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_can_be_changed_on_both_sides() {
-    let nacos = Nacos::start();
+    let nacos = MockNacos::start();
     let door = open().await;
     let instance = "/nacos/v1/ns/instance?serviceName=db&ip=10.0.0.1&port=1&ephemeral=false";
     request(&door, "POST", instance).await;
@@ -311,12 +313,12 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
             nacos.listed("db") == [("10.0.0.1:1".to_owned(), here)]
         })
         .await;
-        nacos.weigh(1, there);
+        nacos.override_weight(1, there);
         until("the change there is seen here", async || {
-            seen(&door, "db").await == [(1, there)]
+            visible_instances(&door, "db").await == [(1, there)]
         })
         .await;
-        // After further comparisons, too.
+        // This still holds after more sync passes.
         for mark in [1, 2] {
             until_services_are_compared(&door, &nacos, mark + there as u16 * 10).await;
         }
@@ -326,14 +328,17 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_confirms_many_removals_and_can_follow_less() {
-    let nacos = Nacos::start();
+async fn operator_confirms_mass_removal_and_can_narrow_sync() {
+    let nacos = MockNacos::start();
     for port in 1..=4 {
         nacos.connect("shop", "10.0.0.1", port);
     }
     let door = open().await;
     follow(&door, &nacos).await;
-    until("all are seen here", async || seen(&door, "shop").await.len() == 4).await;
+    until("all are seen here", async || {
+        visible_instances(&door, "shop").await.len() == 4
+    })
+    .await;
     for port in 1..=3 {
         nacos.disconnect("10.0.0.1", port);
     }
@@ -341,7 +346,7 @@ async fn an_operator_confirms_many_removals_and_can_follow_less() {
         status(&door).await["instanceRemovals"]["unconfirmed"] == 3
     })
     .await;
-    assert_eq!(seen(&door, "shop").await.len(), 4);
+    assert_eq!(visible_instances(&door, "shop").await.len(), 4);
     for action in ["pause", "confirm", "resume"] {
         let before = status(&door).await["sinceMs"].clone();
         request(&door, "PUT", &format!("{ROUTE}?action={action}")).await;
@@ -351,22 +356,22 @@ async fn an_operator_confirms_many_removals_and_can_follow_less() {
         .await;
     }
     until("they are carried out", async || {
-        seen(&door, "shop").await == [(4, 1.0)]
+        visible_instances(&door, "shop").await == [(4, 1.0)]
     })
     .await;
 
     let form = format!("url={}&namespaces=dev", nacos.url);
     assert_eq!(door.post(ROUTE, &form).await.status, 200);
     until("no copy is left outside the namespace", async || {
-        seen(&door, "shop").await.is_empty()
+        visible_instances(&door, "shop").await.is_empty()
     })
     .await;
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_cluster_can_take_over() {
-    let (nacos, unused) = (Nacos::start(), Nacos::start());
+async fn another_cluster_can_take_over_sync() {
+    let (nacos, unused) = (MockNacos::start(), MockNacos::start());
     let (first, second) = (open().await, open().await);
     follow(&first, &nacos).await;
     let refused = first.post(ROUTE, &format!("url={}", unused.url)).await;
@@ -392,31 +397,31 @@ async fn another_cluster_can_take_over() {
         nacos.listed("shop").is_empty()
     })
     .await;
-    assert_eq!(seen(&first, "shop").await.len(), 1);
+    assert_eq!(visible_instances(&first, "shop").await.len(), 1);
     first.close().await;
     second.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_node_goes_on_before_copies_expire() {
-    let nacos = Nacos::start();
+async fn sync_fails_over_before_copies_expire() {
+    let nacos = MockNacos::start();
     nacos.connect("shop", "10.0.0.1", 1);
     let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let begin = Task {
+    let begin = SyncTask {
         url: nacos.url.as_str().into(),
-        ..Task::default()
+        ..SyncTask::default()
     };
     until("it follows", async || {
-        let command = Command::Follow(Box::new(Edit::Begin(begin.clone())));
+        let command = Command::Follow(Box::new(SyncEdit::Begin(begin.clone())));
         let core = cluster.node(1).server().consensus();
-        core.propose(command, clock::now() + PATIENCE).await == Ok(Outcome::FollowDone)
+        core.propose(command, clock::now() + TEST_TIMEOUT).await == Ok(Outcome::FollowDone)
     })
     .await;
     let ask = async |at: SocketAddr, verb: &str, target: &str| {
         let mut socket = TcpStream::connect(at).await.expect("a connection");
         let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
         socket.write_all(request.as_bytes()).await.expect("it takes it");
-        read_answer(&mut socket).await
+        read_response(&mut socket).await
     };
     let list = "/nacos/v1/ns/instance/list?serviceName=shop";
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=2";

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::grpc_identity::reviewed;
+use crate::grpc_identity::wait_for_permission_check;
 use proto::nacos::ai::{McpServerEndpointRequest, QueryMcpServerRequest};
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
@@ -14,7 +14,7 @@ use proto::nacos::naming::{
     ServiceListRequest, ServiceQueryRequest, SubscribeServiceRequest,
 };
 use proto::nacos::remote::HealthCheckRequest;
-use support::accounts::{guarded, is_reviewed, post, token, user};
+use support::accounts::{assert_matches_fixture, post, server_with_auth, token, user};
 use support::grpc_node::Client;
 use support::wait::until;
 
@@ -66,7 +66,7 @@ fn subscribe() -> SubscribeServiceRequest<'static> {
     }
 }
 
-/// Writes a line for each type of request, with `yes` or `-` (refused) for each user.
+/// Writes a line for each request type, with `yes` or `-` (rejected) for each user.
 macro_rules! lines {
     ($table:ident, $clients:ident, $($request:expr;)*) => {
         $(
@@ -86,11 +86,11 @@ fn name_of<M: proto::nacos::Message>(_: &M) -> &'static str {
     M::TYPE
 }
 
-/// The table is in a file, so that reviewers see changes of it. `REWRITE=1 cargo test --test server grpc_access` updates the
-/// file.
+/// The table is stored in a file, so that changes show up in review. `REWRITE=1 cargo test --test server grpc_access`
+/// updates the file.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
-    let door = guarded().await;
+async fn permission_matrix_matches_fixture() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let mut clients = Vec::new();
     for (name, resource, action) in [
@@ -154,13 +154,13 @@ async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
             kind: "registerEndpoint".into(), ..McpServerEndpointRequest::default()
         };
     }
-    is_reviewed("rights_grpc.txt", &table);
+    assert_matches_fixture("rights_grpc.txt", &table);
     door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
-    let door = guarded().await;
+async fn revoking_permission_ends_only_affected_watches() {
+    let door = server_with_auth().await;
     let admin = token(&door, "nacos").await;
     let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
     let keeper = user(&door, &admin, "keeper", "dev:*:*", "rw").await;
@@ -183,7 +183,7 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
          host: x\r\n\r\n"
     );
     assert_eq!(door.raw(revoke).await.status, 200);
-    reviewed(&door, &admin).await;
+    wait_for_permission_check(&door, &admin).await;
 
     let header = [("accessToken", admin.as_str())];
     assert_eq!(
@@ -203,7 +203,7 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
     let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.pushed()).await;
     assert!(waited.is_err(), "told of {}", waited.expect("a push").type_name());
 
-    // A waiting poll is refused at the moment at which it would report a change.
+    // A pending long poll is rejected at the moment when it would report a change.
     let token = user(&door, &admin, "poller", "dev:*:*", "r").await;
     let poll = format!(
         "POST /nacos/v1/cs/configs/listener?accessToken={token} HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 30000\r\n\
@@ -235,15 +235,15 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
     door.close().await;
 }
 
-/// At feature level 1 there are no users yet. Clients try another node, and keep their copies of configs.
+/// At feature level 1 there are no users yet. Clients try another node, and keep their cached configs.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_knows_no_users_refuses_like_a_starting_one() {
+async fn node_without_users_rejects_like_starting_node() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let door = support::door::Door::open(&settings).await;
+    let door = support::test_server::TestServer::open(&settings).await;
     let mut client = Client::at(door.grpc_address()).await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
@@ -259,7 +259,7 @@ async fn a_node_that_knows_no_users_refuses_like_a_starting_one() {
     ];
     for answer in refused {
         assert_eq!(answer.body["errorCode"], 300, "{answer:?}");
-        // In an answer of its own type, 300 would say that there is no such config.
+        // In a config response type, error code 300 would mean that the config does not exist.
         let is_about_configs = answer.type_name.starts_with("Config");
         assert!(!is_about_configs, "{answer:?}");
     }

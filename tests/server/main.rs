@@ -1,7 +1,7 @@
-//! Tests of servers that run within the test program: each protocol, access, metrics, and nodes that work together.
+//! Tests of in-process servers: each protocol, access control, metrics, and multi-node clusters.
 //!
-//! They share a program, because linking one takes longer than compiling most of the tests. What sets something for a
-//! whole process needs a program of its own in Cargo.toml.
+//! They share one test binary, because linking takes longer than compiling most of the tests. A test that changes
+//! process-wide state needs its own binary in Cargo.toml.
 
 mod access;
 mod addresses;
@@ -9,10 +9,8 @@ mod ai;
 mod ai_permissions;
 mod ai_releases;
 mod approvals;
-mod at_provider;
 mod bad_input;
 mod capacity;
-mod company;
 mod conformance;
 mod copies;
 mod cross_site;
@@ -25,21 +23,23 @@ mod grpc_config;
 mod grpc_identity;
 mod grpc_lock;
 mod grpc_naming;
-mod http_door;
 mod http_naming;
+mod http_server;
 mod http_tls;
 mod importing;
-mod large_answers;
+mod large_responses;
+mod ldap;
 mod library;
 mod listener;
 mod metrics;
 mod naming_persistent;
+mod oidc;
 mod overload;
 mod peer_tls;
 mod previews;
 mod proposals;
 mod redo;
-mod refused_clients;
+mod rejected_clients;
 mod releases;
 mod scaling;
 mod syntax;

@@ -1,16 +1,16 @@
-//! Persistent instances in a whole server: log, registry, health checks and restart. The tests wait for states, never
-//! for fixed times.
+//! Persistent instances in a complete server: log, registry, health checks and restart. The tests wait for states,
+//! never for fixed times.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{ClusterMetadata, Instance, OverridePatch, Persistent};
+use domain::naming::{ClusterMetadata, Instance, OverridePatch, StoredInstance};
 use domain::state::{Command, NamingCommand, Outcome};
 use engine::clock;
 use engine::settings::Settings;
 use rnacos::server::Server;
-use support::wait::{PATIENCE, until, within};
+use support::wait::{TEST_TIMEOUT, until, within};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -29,7 +29,10 @@ async fn start(folder: &TempDir) -> Server {
 }
 
 async fn propose(server: &Server, command: Command) -> Outcome {
-    let proposed = server.consensus().propose(command, clock::now() + PATIENCE).await;
+    let proposed = server
+        .consensus()
+        .propose(command, clock::now() + TEST_TIMEOUT)
+        .await;
     proposed.expect("applied")
 }
 
@@ -45,7 +48,7 @@ fn put(port: u16, healthy: bool) -> Command {
     Command::Naming(NamingCommand::InstancePut {
         service: service(),
         endpoint: at(port),
-        persistent: Persistent {
+        persistent: StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy,
         },
@@ -86,7 +89,7 @@ async fn list_of(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> 
     Some(hosts)
 }
 
-async fn shows(server: &Server, wanted: &[(u64, f64, bool)]) {
+async fn wait_until_listed(server: &Server, wanted: &[(u64, f64, bool)]) {
     let http = server.http_address();
     until(&format!("{wanted:?} is listed"), async || {
         let found = listed(http).await;
@@ -95,7 +98,7 @@ async fn shows(server: &Server, wanted: &[(u64, f64, bool)]) {
     .await;
 }
 
-/// A port on which nobody listens. No other process can use it as long as the socket exists.
+/// A port that is bound but not listening. No other process can use it as long as the socket exists.
 fn closed_port() -> (TcpSocket, u16) {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket
@@ -106,10 +109,10 @@ fn closed_port() -> (TcpSocket, u16) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
+async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = start(&folder).await;
-    // First without health checks: the registered health is shown at once and does not change.
+    // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
         check_port: 80,
         use_instance_port: true,
@@ -164,11 +167,11 @@ async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
         (alive_port.into(), 3.0, true),
         (dead_port.into(), 1.0, false),
     ]);
-    shows(&server, &found).await;
+    wait_until_listed(&server, &found).await;
     assert!(server.stop().await);
     // The results of the checks are in the log. So a restarted node knows them before its first check.
     let server = start(&folder).await;
-    shows(&server, &found).await;
+    wait_until_listed(&server, &found).await;
     drop((alive, dead));
     assert!(server.stop().await);
 }
@@ -176,17 +179,17 @@ async fn persistent_instances_are_shown_checked_and_there_after_a_restart() {
 /// After a start the registry waits for clients to register again. Persistent instances are in the log, so they are
 /// listed as soon as the node is the leader.
 #[tokio::test(flavor = "multi_thread")]
-async fn persistent_instances_need_no_clients_to_come_back() {
+async fn persistent_instances_are_listed_without_waiting_for_clients() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = start(&folder).await;
     assert_eq!(propose(&server, put(80, true)).await, Outcome::NamingDone);
     assert!(server.stop().await);
-    // If this file is damaged, the node must assume that it had clients before.
+    // If this file is corrupt, the node must assume that it had clients before.
     std::fs::write(folder.path().join("naming"), "damaged").expect("it is written");
     let server = start(&folder).await;
     let http = server.http_address();
     assert_eq!(list_of(http, "somebody-elses").await, None);
-    // The answer comes once the node is the leader. Waiting for clients takes much longer.
+    // The response arrives once the node is the leader. Waiting for clients would take much longer.
     let begun = std::time::Instant::now();
     let first = until("an answer", async || listed(http).await).await;
     assert!(begun.elapsed().as_secs() < 10, "it has waited for clients");

@@ -1,4 +1,4 @@
-//! The route for releases: dry runs, proposals, emergencies, and taking a release back.
+//! The release API: dry runs, proposals, emergencies, and reverts.
 
 mod activity;
 mod ai;
@@ -7,18 +7,18 @@ mod namespaces;
 mod undo;
 
 use serde_json::{Value, json};
-use support::accounts::{guarded, post, token, user};
-use support::door::Door;
+use support::accounts::{post, server_with_auth, token, user};
+use support::test_server::TestServer;
 
-/// A server that requires logins, with the namespaces `test` and `prod`.
+/// A server that requires authentication, with the namespaces `test` and `prod`.
 struct Site {
-    door: Door,
+    door: TestServer,
     admin: String,
 }
 
 impl Site {
     async fn open() -> Site {
-        let door = guarded().await;
+        let door = server_with_auth().await;
         let admin = token(&door, "nacos").await;
         let site = Site { door, admin };
         for id in ["test", "prod"] {
@@ -49,7 +49,7 @@ impl Site {
         (answer.status, body["data"].take())
     }
 
-    /// The data in the answer to the administrator.
+    /// Sends a request as the administrator, and returns the `data` field of the response.
     async fn ask(&self, verb: &str, path: &str, query: &str) -> Value {
         let (status, data) = self.send(&self.admin, verb, &format!("{path}?{query}"), "").await;
         assert!([200, 404].contains(&status), "{verb} {path}?{query}: {data}");
@@ -67,7 +67,7 @@ impl Site {
         data
     }
 
-    /// What clients can read of a config: text and attributes, and its variants.
+    /// Returns a config as clients can read it: content, attributes and gray versions.
     async fn config(&self, namespace: &str, name: &str) -> Value {
         let query = format!("namespaceId={namespace}&groupName=g&dataId={name}");
         let formal = self.ask("GET", "/v3/admin/cs/config", &query).await;
@@ -91,7 +91,8 @@ fn form(fields: &[(&str, &str)]) -> String {
         .finish()
 }
 
-/// The target that publishes a prompt, or with `template` as its address a version of an MCP server. Both are named `pay`.
+/// Returns the request target that publishes a prompt, or a version of an MCP server or an agent with `template` as its
+/// address. All are named `pay`.
 fn ai_target(kind: &str, namespace: &str, version: &str, template: &str) -> String {
     let server = json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": version, "is_latest": true}});
     let endpoint = json!({"type": "DIRECT", "data": {"address": template, "port": 80}});
@@ -130,7 +131,7 @@ fn with(mut object: Value, more: Value) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn history_and_audit_have_the_id_of_a_release_of_several_entries() {
+async fn history_and_audit_record_id_of_multi_entry_release() {
     let site = Site::open().await;
     let first = site
         .release(json!({"changes": [change("prod", "a", Some("1"))]}))
@@ -158,7 +159,7 @@ async fn history_and_audit_have_the_id_of_a_release_of_several_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_is_unclear_is_refused() {
+async fn ambiguous_request_is_rejected() {
     let site = Site::open().await;
     let changes = json!({"changes": [change("prod", "a", Some("1"))]});
     for more in [
@@ -201,7 +202,7 @@ async fn a_request_that_is_unclear_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_can_propose_to_clone_configs() {
+async fn reader_can_propose_cloning_configs() {
     let site = Site::open().await;
     let reader = site.user("rita", "*:*:*", "r").await;
     let changes = ["a", "b"].map(|name| change("test", name, Some("new")));
@@ -237,7 +238,7 @@ async fn a_reader_can_propose_to_clone_configs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_cannot_outdate_the_timed_proposal_of_another() {
+async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
     let site = Site::open().await;
     let tess = site.user("tess", "test:*:*", "rw").await;
     site.ask(

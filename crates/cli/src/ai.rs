@@ -1,7 +1,7 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
+mod directory;
 mod documents;
-mod folder;
 mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
@@ -12,15 +12,15 @@ use std::path::Path;
 use http::Method;
 use serde_json::Value;
 
-use self::publishing::{Change, NewVersion, Published, sentence};
+use self::publishing::{Change, NewVersion, Published, outcome_message};
 use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
 use crate::config::text_file::read_text;
 use crate::output::{counted, field};
 use crate::{CommandResult, Context, Failure, Output, release};
-use client::{ClientError, Route};
+use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
 use engine::settings::Settings;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Kind of entry in the AI registry that a command reads or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// The path of its routes below `/v3/admin/ai`.
+    /// Path of the routes for this kind, relative to `/v3/admin/ai`.
     fn path(self) -> &'static str {
         match self {
             Kind::Mcp => "/mcp",
@@ -42,7 +42,7 @@ impl Kind {
         }
     }
 
-    /// Parameter with the name.
+    /// The request parameter that carries the entry's name.
     fn parameter(self) -> &'static str {
         match self {
             Kind::Mcp => "mcpName",
@@ -61,12 +61,12 @@ impl Kind {
         }
     }
 
-    /// The name in a row of a list.
+    /// Extracts the entry's name from a row of a list response.
     fn name(self, row: &Value) -> String {
         field(row, if self == Kind::Prompt { "promptKey" } else { "name" })
     }
 
-    /// The latest version in a row of a list.
+    /// Extracts the latest version from a row of a list response.
     fn latest(self, row: &Value) -> Option<String> {
         let found = match self {
             Kind::Mcp | Kind::Agent => row.get("latestPublishedVersion"),
@@ -100,7 +100,7 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
     ];
     let found = context
         .client
-        .own_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
+        .extension_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
         let description = field(row, "description")
@@ -123,7 +123,8 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
     ))
 }
 
-/// The version for clients that name none; `None` if there is none, or the user may only write.
+/// Returns the version served to clients that do not specify one; `None` if there is none, or if the user has only
+/// write permission.
 async fn latest(
     context: &mut Context,
     kind: Kind,
@@ -136,7 +137,7 @@ async fn latest(
         (kind.parameter(), name),
     ];
     let path = format!("/v3/admin/ai{}/list", kind.path());
-    match context.client.own_list(&path, &params).await {
+    match context.client.extension_list(&path, &params).await {
         Ok(rows) => Ok(rows
             .iter()
             .find(|row| kind.name(row) == name)
@@ -146,13 +147,13 @@ async fn latest(
     }
 }
 
-/// The end of a sentence about a version that has not become the latest.
-fn served(latest: &str) -> String {
+/// Message suffix for a published version that did not become the latest.
+fn still_latest_note(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
-/// The server's message if it has no such entry or version.
-async fn missing(
+/// Returns the server's error message if the entry or version does not exist.
+async fn not_found_message(
     context: &mut Context,
     kind: Kind,
     name: &str,
@@ -177,9 +178,9 @@ async fn missing(
     }
 }
 
-/// Asks before a change of a protected server.
-fn confirm(context: &Context, verb: &str, what: &str, route: &Route) -> Result<(), Failure> {
-    match (route.is_dry_run, route.is_later()) {
+/// Asks for confirmation before changing a protected server.
+fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
+    match (route.is_dry_run, route.becomes_proposal()) {
         (true, _) => Ok(()),
         (false, true) => context.confirm_write(&format!("propose to {verb} {what}")),
         (false, false) => context.confirm_write(&format!("{verb} {what}")),
@@ -207,9 +208,11 @@ async fn remove(
         (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
         (None, None) => (whole, None),
     };
-    // Except for MCP servers, the answer is "ok" even if there is nothing. An entry that cannot be read can still be deleted.
+    // Except for MCP servers, the server responds "ok" even if the entry does not exist. An unreadable entry can still
+    // be deleted.
     if kind != Kind::Mcp
-        && let Ok(Some(why)) = missing(&mut context, kind, name, deleted.release.as_deref(), place).await
+        && let Ok(Some(why)) =
+            not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
         return Output::already_gone(context.json, deleted.existence.must_exist, why);
     }
@@ -219,7 +222,7 @@ async fn remove(
         (kind.parameter(), name),
     ];
     params.extend(part);
-    // The route for a whole prompt or skill ignores a version.
+    // The route that deletes an entire prompt or skill ignores the version parameter.
     let end = if part.is_some() && matches!(kind, Kind::Prompt | Kind::Skill) {
         "/versions"
     } else {
@@ -237,7 +240,7 @@ async fn remove(
     }
     Ok(release::output(
         &context,
-        sentence(["delete", "deleted"], &what, &released, &route),
+        outcome_message(["delete", "deleted"], &what, &released, &route),
         &released,
     ))
 }
@@ -337,7 +340,9 @@ async fn put_prompt(
         Ok(variables) => variables,
         Err(ClientError::NotFound(_)) => None,
         Err(ClientError::NotAllowed(_)) => {
-            complain("warning: cannot preserve the prompt's variables without permission to read the prompt");
+            print_error(
+                "warning: cannot preserve the prompt's variables without permission to read the prompt",
+            );
             None
         }
         Err(error) => return Err(error.into()),
@@ -352,12 +357,12 @@ async fn put_prompt(
     let mut made = publish(&mut context, name, params, None, way, place).await?;
     let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&made.version);
     made.said
-        .extend(before.filter(is_greater).map(|before| served(&before)));
+        .extend(before.filter(is_greater).map(|before| still_latest_note(&before)));
     Ok(release::output(&context, made.said, &made.released))
 }
 
-/// The variables for a new template as JSON: those of the latest version. If the newest version is offline and has this
-/// template, they are its variables, so that it is not published again.
+/// Returns the variables for a new template as JSON, taken from the latest version. If the newest version is offline
+/// and has the same template, its variables are used instead, so that it is not published again.
 async fn variables(
     context: &mut Context,
     name: &str,
@@ -392,7 +397,7 @@ async fn variables(
     Ok(None)
 }
 
-/// Publishes a version of a prompt, or with a file of a skill.
+/// Publishes a version of a prompt, or of a skill if a file is given.
 async fn publish(
     context: &mut Context,
     name: &str,

@@ -3,12 +3,12 @@
 use std::io::{self, IsTerminal as _, Write as _};
 
 use crate::Failure;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
 /// Who can confirm a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Confirmer {
-    /// Only somebody at a terminal. Standard input may be a file that was piped into the command for another purpose.
+    /// Only a user at a terminal. Standard input may be a file that was piped into the command for another purpose.
     Terminal,
     /// Also a script that writes `yes` to standard input. For changes that lose data: `y` is not enough.
     Anyone,
@@ -16,7 +16,7 @@ pub(crate) enum Confirmer {
 
 /// Shows what would be done and asks for confirmation. Both go to standard error, because standard output may be a file.
 pub(crate) fn confirm(shown: &str, by: Confirmer) -> Result<(), Failure> {
-    complain(shown.trim_end());
+    print_error(shown.trim_end());
     if by == Confirmer::Terminal && !io::stdin().is_terminal() {
         return Err(Failure::NotDone(
             "nothing was changed: confirmation requires a terminal; run the command interactively, or pass --yes \
@@ -24,7 +24,7 @@ pub(crate) fn confirm(shown: &str, by: Confirmer) -> Result<(), Failure> {
                 .to_owned(),
         ));
     }
-    // An answer only counts if the question could be printed.
+    // A reply is accepted only if the prompt could be printed.
     let is_asked = writeln!(io::stderr().lock(), "Type yes to continue:").is_ok();
     let mut answer = String::new();
     let is_read = is_asked && io::stdin().read_line(&mut answer).is_ok();

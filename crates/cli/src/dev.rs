@@ -1,5 +1,5 @@
-//! `rnacos dev`: everything around a throw-away server, which `main` starts and stops. This module makes its folder and its
-//! settings, loads its configs, and notices when it must end.
+//! `rnacos dev`: support for a throwaway server, which `main` starts and stops. This module creates its data directory
+//! and settings, loads its configs, and detects when it must shut down.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -18,11 +18,11 @@ use crate::selection::Selection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
-use engine::platform::{Hangups, StopSignals};
+use engine::platform::{HangupSignal, StopSignals};
 use engine::settings::{self, Settings};
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
-/// Settings that differ from those of a normal server, unless a flag gives them.
+/// Defaults that differ from those of a normal server. Flags override them.
 const DEFAULTS: [(&str, &str); 5] = [
     ("RNACOS_HTTP_ALLOWED_HOSTS", "localhost"),
     ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -31,8 +31,8 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("RUST_LOG", "error"),
 ];
 
-/// Settings with which the server would use files or nodes that outlast it.
-const LASTING: [&str; 5] = [
+/// Settings that would make the server use files or nodes that outlive it.
+const PERSISTENT_SETTINGS: [&str; 5] = [
     "RNACOS_DATA_DIR",
     "RNACOS_CONFIG_DB_DIR",
     "RNACOS_BACKUP_DIR",
@@ -40,18 +40,18 @@ const LASTING: [&str; 5] = [
     "RNACOS_RAFT_MEMBERS",
 ];
 
-/// HTTP ports for `--free-ports`. With their gRPC ports, they lie below those that systems give to outgoing connections.
+/// HTTP ports for `--free-ports`. They and their gRPC ports are below the ephemeral port range.
 const PORTS: std::ops::Range<u16> = 11_000..19_000;
 
 /// Number of random ports that are tried.
 const ATTEMPTS_MAX: usize = 100;
 
-/// Time limit for the started server to take writes, in seconds.
-const READY_WITHIN_S: u64 = 60;
+/// Timeout for the started server to accept writes, in seconds.
+const READY_TIMEOUT_S: u64 = 60;
 
-/// Time for which the folder is deleted again and again. Threads of the database can write for a moment after the stop, and
-/// on Windows a virus scanner can hold a file.
-const DELETED_WITHIN: Duration = Duration::from_secs(5);
+/// How long deletion of the data directory is retried. Database threads can still write briefly after shutdown, and on
+/// Windows a virus scanner can keep a file open.
+const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Values of settings, by their names.
 pub(crate) type Flags = BTreeMap<String, String>;
@@ -60,8 +60,8 @@ pub(crate) type Flags = BTreeMap<String, String>;
 ///
 /// # Errors
 /// A flag contradicts the purpose of the command.
-pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
-    // An empty value would stand for the default of a normal server.
+pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
+    // An empty value would select the default of a normal server.
     flags.retain(|_, value| !value.trim().is_empty());
     for (name, value) in &flags {
         let flag = settings::find(name).map_or(name.as_str(), |setting| setting.flag);
@@ -72,7 +72,7 @@ pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags,
                  accept remote connections, run `rnacos` without `dev`"
             ));
         }
-        if LASTING.contains(&name.as_str()) {
+        if PERSISTENT_SETTINGS.contains(&name.as_str()) {
             return Err(format!(
                 "`rnacos dev` runs a single node without persistent data and does not support --{flag}. Run `rnacos` \
                  without `dev`"
@@ -93,7 +93,7 @@ pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags,
 pub struct Dev {
     command: DevCommand,
     flags: Flags,
-    /// The data folder. It has a new, random name, and nothing else is ever deleted.
+    /// The data directory. It is newly created with a random name, and nothing else is ever deleted.
     folder: TempDir,
 }
 
@@ -108,11 +108,11 @@ impl Dev {
         })
     }
 
-    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, ports are tried until the server
-    /// has opened both. A check before the start would leave time for another process to take them.
+    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports until the
+    /// server has bound both. Checking them before the start would race with other processes.
     ///
     /// # Errors
-    /// The reason why the server does not start.
+    /// Returns the reason why the server failed to start.
     pub async fn start<S, E: AsRef<dyn Error + Send + Sync>>(
         &self,
         start: impl AsyncFn(Settings) -> Result<S, E>,
@@ -126,7 +126,7 @@ impl Dev {
                 Err(error) => error,
             };
             let why = with_causes(error.as_ref());
-            match (is_about_port(error.as_ref()), self.command.free_ports) {
+            match (is_port_unavailable(error.as_ref()), self.command.free_ports) {
                 (true, true) if attempts < ATTEMPTS_MAX => {}
                 (true, false) => {
                     return Err(format!(
@@ -153,10 +153,10 @@ impl Dev {
         Ok(settings)
     }
 
-    /// Loads the folders into the server at `http`, and then prints its address.
+    /// Loads the config directories into the server at `http`, and then prints its address.
     ///
     /// # Errors
-    /// A config is not published, or the address cannot be printed.
+    /// A config cannot be published, or the address cannot be printed.
     pub async fn announce(&self, mut settings: Settings, http: SocketAddr) -> Result<(), String> {
         settings.network.http_port = http.port();
         let loaded = Box::pin(self.load(&settings)).await;
@@ -175,7 +175,7 @@ impl Dev {
     async fn load(&self, settings: &Settings) -> Result<(), Failure> {
         let ready = HealthCommand {
             ready: false,
-            wait: READY_WITHIN_S,
+            wait: READY_TIMEOUT_S,
             server: Server::default(),
         };
         health::run(&ready, settings, &Selection::default()).await?;
@@ -186,27 +186,27 @@ impl Dev {
         Ok(())
     }
 
-    /// Begins to listen for everything that ends the server. Needs a runtime.
+    /// Starts listening for all shutdown triggers. Requires a runtime.
     ///
     /// # Errors
-    /// The system refuses a signal handler or a thread.
-    pub fn endings(&self) -> io::Result<Endings> {
-        // Under `nohup` the input is no terminal, and the signal must stay without effect.
+    /// A signal handler cannot be installed, or a thread cannot be spawned.
+    pub fn shutdown_triggers(&self) -> io::Result<ShutdownTriggers> {
+        // Under `nohup`, standard input is not a terminal, and the hangup signal must be ignored.
         let is_attached = self.command.json || io::stdin().is_terminal();
-        let hangups = is_attached.then(Hangups::listen).transpose()?;
-        Ok(Endings {
+        let hangups = is_attached.then(HangupSignal::listen).transpose()?;
+        Ok(ShutdownTriggers {
             signals: StopSignals::listen()?,
             hangups,
-            input: self.command.json.then(end_of_input).transpose()?,
+            input: self.command.json.then(watch_stdin_eof).transpose()?,
         })
     }
 
-    /// Deletes the data folder, after the server has stopped. Blocks.
+    /// Deletes the data directory after the server has stopped. Blocks the calling thread.
     ///
     /// # Errors
-    /// The folder is still there.
+    /// The directory could not be deleted.
     pub fn delete(self) -> Result<(), String> {
-        let (folder, until) = (self.folder.keep(), clock::now() + DELETED_WITHIN);
+        let (folder, until) = (self.folder.keep(), clock::now() + DELETE_TIMEOUT);
         loop {
             match std::fs::remove_dir_all(&folder) {
                 Ok(()) => return Ok(()),
@@ -214,41 +214,42 @@ impl Dev {
                 Err(error) if clock::now() >= until => {
                     return Err(format!("failed to delete {}: {error}", folder.display()));
                 }
-                Err(_) => std::thread::sleep(DELETED_WITHIN / 100),
+                Err(_) => std::thread::sleep(DELETE_TIMEOUT / 100),
             }
         }
     }
 }
 
-/// Whether a start has failed because a port is taken. Windows also refuses ports that it has set aside.
-fn is_about_port(error: &(dyn Error + 'static)) -> bool {
+/// Whether the start failed because a port is in use. Windows also denies binding to reserved ports.
+fn is_port_unavailable(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |&error| error.source());
     let kind = causes.find_map(|cause| cause.downcast_ref().map(io::Error::kind));
     let is_refused = matches!(kind, Some(ErrorKind::AddrInUse | ErrorKind::PermissionDenied));
     is_refused && error.to_string().starts_with("cannot listen on")
 }
 
-/// What ends `rnacos dev`: a signal, the end of its terminal, or with `--json` the end of its input.
+/// The events that stop `rnacos dev`: a signal, a terminal hangup, or, with `--json`, EOF on standard input.
 #[derive(Debug)]
-pub struct Endings {
+pub struct ShutdownTriggers {
     signals: StopSignals,
-    hangups: Option<Hangups>,
-    /// Is closed at the end of the input.
+    hangups: Option<HangupSignal>,
+    /// Closed on EOF of standard input.
     input: Option<oneshot::Receiver<()>>,
 }
 
-impl Endings {
-    /// Completes when the server must end. It must not be called again after that.
+impl ShutdownTriggers {
+    /// Completes when the server must shut down. Must not be called again after that.
     ///
     /// # Errors
-    /// The input has ended although the caller `is_starting`. Usually it was never connected to a pipe.
+    /// Standard input reached EOF while the caller `is_starting`. Usually this means that it was never connected to a
+    /// pipe.
     ///
     /// # Cancel safety
     /// Cancel safe.
     pub async fn next(&mut self, is_starting: bool) -> Result<(), String> {
         tokio::select! {
             () = self.signals.next() => Ok(()),
-            Some(()) = optional(self.hangups.as_mut().map(Hangups::next)) => Ok(()),
+            Some(()) = optional(self.hangups.as_mut().map(HangupSignal::next)) => Ok(()),
             Some(_) = optional(self.input.as_mut()) => match is_starting {
                 true => Err("with --json, the server exits when stdin is closed; connect stdin to a pipe and keep it open".to_owned()),
                 false => Ok(()),
@@ -261,12 +262,12 @@ async fn optional<F: Future>(future: Option<F>) -> Option<F::Output> {
     Some(future?.await)
 }
 
-/// Reads the input in a thread of its own. The runtime would wait for a blocking task at its end.
-fn end_of_input() -> io::Result<oneshot::Receiver<()>> {
+/// Reads standard input until EOF on a dedicated thread. A blocking task would stall the shutdown of the runtime.
+fn watch_stdin_eof() -> io::Result<oneshot::Receiver<()>> {
     let (open, closed) = oneshot::channel();
     let read = move || {
         if let Err(error) = io::copy(&mut io::stdin().lock(), &mut io::sink()) {
-            complain(format_args!("rnacos: failed to read stdin: {error}"));
+            print_error(format_args!("rnacos: failed to read stdin: {error}"));
         }
         drop(open);
     };

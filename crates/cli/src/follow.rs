@@ -10,9 +10,9 @@ use crate::output::{one_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::address_to_store;
 use engine::settings::Settings;
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
-/// The route for all of it.
+/// The API route for all `follow` subcommands.
 const ROUTE: &str = "/v3/console/rnacos/follow";
 
 pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> CommandResult {
@@ -49,19 +49,19 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             let mut context = Context::read_only(server, settings)?;
             if *dismiss {
                 context.confirm_write("dismiss the conflicts")?;
-                turn(&mut context, "dismiss").await?;
+                send_action(&mut context, "dismiss").await?;
             }
             let status = context.client.own(Method::GET, ROUTE, &[]).await?;
             if context.json {
                 return Ok(Output::json(&status));
             }
             let is_nothing = status.is_null();
-            Ok(Output::text(status_text(&status)).no_if(is_nothing))
+            Ok(Output::text(status_text(&status)).not_done_if(is_nothing))
         }
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write("pause sync")?;
-            turn(&mut context, "pause").await?;
+            send_action(&mut context, "pause").await?;
             Ok(Output::done(
                 context.json,
                 "sync paused: copying stops within a second, and existing copies are kept",
@@ -71,9 +71,9 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             let mut context = Context::open(server, settings)?;
             context.confirm_write("resume sync between the registries")?;
             if *remove {
-                turn(&mut context, "confirm").await?;
+                send_action(&mut context, "confirm").await?;
             }
-            turn(&mut context, "resume").await?;
+            send_action(&mut context, "resume").await?;
             Ok(Output::done(context.json, "sync resumed"))
         }
         FollowCommand::Finish { force, server } => {
@@ -87,7 +87,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
 async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
     let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
-        complain("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
+        print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
     let login = [
         ("url", registry.as_str()),
@@ -101,7 +101,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
         .await
     {
         Err(error) if error.is_unsupported() && !remote.dry_run => {
-            complain(
+            print_error(
                 "warning: the server is older than 0.5 and cannot preview its writes to the remote registry",
             );
             Value::Null
@@ -124,9 +124,9 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
             false => Output::text(listed + "Nothing was written.\n"),
         });
     }
-    // The list comes before the first write, so that it is there even if the command fails.
+    // The plan is printed before the first write, so that the user has it even if the command fails.
     match context.json {
-        true => complain(listed.trim_end()),
+        true => print_error(listed.trim_end()),
         false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
     }
     context.confirm_write(&format!("start sync with {registry}"))?;
@@ -138,7 +138,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     })
 }
 
-/// Ends following, or lists who still uses the other registry.
+/// Ends the sync, or lists the clients that still use the other registry.
 async fn finish(context: &mut Context, force: bool) -> CommandResult {
     let force = if force { "true" } else { "false" };
     let done = context
@@ -153,7 +153,7 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
             "finishing sync: the copies are being removed",
         ));
     }
-    complain("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
+    print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining
         .iter()
         .map(|user| ["service", "kind", "who"].map(|name| text(user, name)))
@@ -162,10 +162,10 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
         true => ["NOT EQUAL", "AS", "REASON"],
         false => ["STILL USED THERE", "AS", "BY"],
     };
-    Ok(Output::table(context.json, &remaining, head, &rows).no_if(true))
+    Ok(Output::table(context.json, &remaining, head, &rows).not_done_if(true))
 }
 
-async fn turn(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
+async fn send_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
     context
         .client
         .own(Method::PUT, ROUTE, &[("action", action)])
@@ -181,7 +181,7 @@ fn text(value: &Value, name: &str) -> String {
     }
 }
 
-/// The status as lines: a name and a value.
+/// Formats the status as lines of name and value.
 fn status_text(status: &Value) -> String {
     if status.is_null() {
         return "not syncing with any remote registry\n".to_owned();
@@ -204,8 +204,8 @@ fn status_text(status: &Value) -> String {
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
         lines.push(("instances copied from remote", number("/copiesHere").to_string()));
         lines.extend(problems(status));
-        lines.extend(named(status));
-        return rendered(&lines);
+        lines.extend(problem_items(status));
+        return render_lines(&lines);
     }
     lines.extend([
         (
@@ -226,16 +226,16 @@ fn status_text(status: &Value) -> String {
         ),
     ]);
     lines.extend(problems(status));
-    lines.extend(named(status));
-    rendered(&lines)
+    lines.extend(problem_items(status));
+    render_lines(&lines)
 }
 
-fn rendered(lines: &[(&str, String)]) -> String {
+fn render_lines(lines: &[(&str, String)]) -> String {
     let lines = lines.iter().map(|(name, value)| format!("{name}: {value}\n"));
     lines.collect()
 }
 
-/// What needs attention.
+/// Returns the problems in the status that need attention.
 fn problems(status: &Value) -> Vec<(&'static str, String)> {
     let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
     let mut lines = Vec::new();
@@ -284,8 +284,8 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
     lines
 }
 
-/// The services, configs and other things that need attention.
-fn named(status: &Value) -> Vec<(&'static str, String)> {
+/// Returns the individual services, configs and other items that need attention.
+fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
     let mut lines = Vec::new();
     let list = |name: &str| {
         status
@@ -311,7 +311,7 @@ fn named(status: &Value) -> Vec<(&'static str, String)> {
     for left in list("leftOut") {
         lines.push(("excluded from sync", one_line(left.as_str().unwrap_or_default())));
     }
-    // Without a base, a difference at the start is all that is known.
+    // Without a sync base, it is only known that the two sides differed at the start.
     let conflict = match status["hasBase"] == false {
         true => "conflict (initially different, or changed on both sides)",
         false => "conflict (changed on both sides)",

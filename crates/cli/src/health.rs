@@ -8,10 +8,10 @@ use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;
 
-/// Interval of the queries.
-const POLL_EVERY: Duration = Duration::from_millis(200);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Asks whether the server is healthy, until it is or the time limit has passed.
+/// Polls the server until it is healthy or the timeout expires.
 pub(super) async fn run(
     command: &HealthCommand,
     settings: &Settings,
@@ -38,7 +38,7 @@ pub(super) async fn run(
                 return Ok(Output::done(command.server.json, state));
             }
             Err(error) if clock::now() >= until => return Err(error),
-            Err(_) => tokio::time::sleep(POLL_EVERY).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

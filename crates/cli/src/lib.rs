@@ -1,15 +1,14 @@
 //! The command line of rnacos. Without a command, the program is the server; the commands use a running server over HTTP or
 //! gRPC, or work on files.
 //!
-//! [`start`] reads the command line and the settings, and carries the command out. `arguments` has all commands and flags
-//! with their help. Each other module is a command or a group of them, or something that they share: the `client`, their
-//! `output`, the questions to `confirm`, and the `exit` codes.
+//! [`start`] reads the command line and the settings, and runs the command. `arguments` defines all commands and flags
+//! with their help. Every other module implements a command or a group of commands, or a shared part: the `client`, the
+//! `output`, the `confirm` prompts, and the `exit` codes.
 
 mod advice;
 mod ai;
 mod arguments;
 mod backup;
-mod base;
 mod callers;
 mod changes;
 mod clients;
@@ -36,6 +35,7 @@ mod recover;
 mod release;
 mod selection;
 mod service;
+mod sync_base;
 mod users;
 mod watch;
 mod webhook;
@@ -43,45 +43,46 @@ mod webhook;
 use std::path::Path;
 use std::process::ExitCode;
 
+pub use self::arguments::summary::commands_markdown;
 use self::arguments::{Action, Command, Refusal};
 use self::context::Context;
-pub use self::dev::{Dev, Endings};
+pub use self::dev::{Dev, ShutdownTriggers};
 use self::exit::fail;
-pub use self::exit::{Exit, exit_codes_markdown, refuse};
+pub use self::exit::{Exit, exit_codes_markdown, report_failure};
 use self::output::Output;
 use self::selection::Selection;
 use client::ClientError;
 use engine::backup::BackupError;
 use engine::settings::{Loaded, Settings};
-use engine::terminal::{complain, print};
+use engine::terminal::{print, print_error};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]
 pub enum Start {
     /// Run the server.
     Server(Box<Loaded>),
-    /// Run a throw-away server. The settings name neither its folder nor free ports; [`Dev`] adds them.
+    /// Run a throwaway server. The settings include neither its data directory nor free ports; [`Dev`] adds them.
     Dev(Box<Loaded>, Dev),
     /// Exit with this code.
     End(ExitCode),
 }
 
-/// Reads the command line of this process, and carries out the command in it.
+/// Parses the command line of this process and runs the command.
 pub fn start() -> Start {
     let invocation = match arguments::from_process() {
         Ok(invocation) => invocation,
-        Err(refusal) => return Start::End(refused(refusal)),
+        Err(refusal) => return Start::End(report_invalid_arguments(refusal)),
     };
     let loaded = invocation.loaded;
     match invocation.action {
         Action::Serve => Start::Server(Box::new(loaded)),
         Action::Dev(command, flags) => match Dev::new(command, flags) {
             Ok(dev) => Start::Dev(Box::new(loaded), dev),
-            Err(reason) => Start::End(refuse(reason)),
+            Err(reason) => Start::End(report_failure(reason)),
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            Start::End(end(printed, Exit::NotDone, false))
+            Start::End(print_result(printed, Exit::NotDone, false))
         }
         Action::Run(command) => Start::End(run(
             command,
@@ -92,28 +93,29 @@ pub fn start() -> Start {
     }
 }
 
-fn refused(refusal: Refusal) -> ExitCode {
+fn report_invalid_arguments(refusal: Refusal) -> ExitCode {
     match refusal {
         Refusal::CommandLine(error) => {
             let is_help = !error.use_stderr();
-            // A reader that stops early, as `head` does, is not a failure, and nothing can be said about any other.
+            // A reader that closes the pipe early, as `head` does, is not a failure, and other write errors cannot be
+            // reported.
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }
-        Refusal::Mistakes(mistakes) => refuse(mistakes),
+        Refusal::Mistakes(mistakes) => report_failure(mistakes),
     }
 }
 
 /// Reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("{}", advice::advised(.0))]
+    #[error("{}", advice::error_with_hint(.0))]
     Client(#[from] ClientError),
     #[error(transparent)]
     Backup(#[from] BackupError),
     #[error("{0}")]
     NotDone(String),
-    /// It is not known whether the command was or will be carried out.
+    /// It is unknown whether the command took effect or still will.
     #[error("{0}")]
     Unknown(String),
 }
@@ -130,26 +132,26 @@ type CommandResult = Result<Output, Failure>;
 fn run(mut command: Command, mut settings: Settings, selection: &Selection, json: bool) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return refuse(error),
+        Err(error) => return report_failure(error),
     };
-    // If the output of a change to the cluster is lost, the command can be repeated.
+    // If the output of a cluster change is lost, the command can safely be retried.
     let without_output = match command {
         Command::Cluster(_) => Exit::Unknown,
         _ => Exit::NotDone,
     };
-    // Standard output is the data itself, and a document must not be appended to a part of it.
+    // Standard output carries the data itself, so a JSON error must not be appended to partial data.
     let is_streamed = match &command {
         Command::Backup(command) => command.file.as_deref() == Some(Path::new("-")),
         _ => false,
     };
     let selected = select(&mut command, &mut settings, selection);
-    let result = selected.and_then(|()| runtime.block_on(carry_out(command, &settings, selection)));
+    let result = selected.and_then(|()| runtime.block_on(execute(command, &settings, selection)));
     // Does not wait for blocking tasks, such as the resolution of a host name.
     runtime.shutdown_background();
-    end(result, without_output, json && !is_streamed)
+    print_result(result, without_output, json && !is_streamed)
 }
 
-/// Finds the server of a command.
+/// Resolves the target server of a command.
 fn select(command: &mut Command, settings: &mut Settings, selection: &Selection) -> Result<(), Failure> {
     let directory = format!("the data directory {}", settings.storage.dir.display());
     match command {
@@ -167,13 +169,17 @@ fn select(command: &mut Command, settings: &mut Settings, selection: &Selection)
         }
         Command::Backup(backup) if backup.query.is_some() => {}
         // `health` selects its server for each attempt.
-        Command::Cluster(_) | Command::Health(_) | Command::Completions { .. } | Command::Man => {}
+        Command::Cluster(_)
+        | Command::Health(_)
+        | Command::Completions { .. }
+        | Command::Man
+        | Command::Version { .. } => {}
         _ => selection.select_server(settings)?,
     }
     Ok(())
 }
 
-async fn carry_out(command: Command, settings: &Settings, selection: &Selection) -> CommandResult {
+async fn execute(command: Command, settings: &Settings, selection: &Selection) -> CommandResult {
     match command {
         Command::Config(command) => Box::pin(config::run(&command, settings)).await,
         Command::Service(command) => service::run(&command, settings).await,
@@ -201,12 +207,13 @@ async fn carry_out(command: Command, settings: &Settings, selection: &Selection)
         Command::Completions { shell } => Ok(manual::completions(shell)),
         Command::Dev(_) => unreachable!("`dev` is handled as a separate action"),
         Command::Man => manual::page(),
+        Command::Version { json } => Ok(manual::version(json)),
     }
 }
 
-/// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be written.
-/// With `json`, a failure also prints a document.
-fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
+/// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be
+/// written. With `json`, a failure also prints a JSON document.
+fn print_result(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
     let output = result.unwrap_or_else(|failure| Output {
         exit: if matches!(failure, Failure::Unknown(_)) {
             Exit::Unknown
@@ -220,7 +227,7 @@ fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
         }
     });
     let printed = print(&output.text);
-    output.note.into_iter().for_each(complain);
+    output.note.into_iter().for_each(print_error);
     match printed {
         Ok(_) => output.exit.into(),
         Err(error) => fail(without_output, format!("failed to write output: {error}")),

@@ -1,4 +1,4 @@
-//! Shows the progress of long work on the terminal. Output that goes to a file or another program is not changed.
+//! Shows a progress bar for long operations on the terminal. Redirected output is not affected.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::RecvTimeoutError;
@@ -7,9 +7,9 @@ use std::time::Duration;
 use indicatif::style::TemplateError;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// Shorter work shows no bar.
-const QUIET: Duration = Duration::from_millis(500);
-/// Interval at which a bar follows work in another thread.
+/// Delay before the bar appears, so that short operations show none.
+const SHOW_DELAY: Duration = Duration::from_millis(500);
+/// Refresh interval of a bar that tracks work on another thread.
 const TICK: Duration = Duration::from_millis(100);
 
 /// Unit of a progress bar.
@@ -25,39 +25,39 @@ pub(super) enum Unit {
 pub(super) struct Progress(ProgressBar);
 
 impl Progress {
-    /// `all` is `None` if the total is not known.
+    /// Creates a bar. `all` is the total, or `None` if it is unknown.
     pub(super) fn new(all: Option<u64>, unit: Unit) -> Progress {
         let bar = ProgressBar::with_draw_target(all, ProgressDrawTarget::hidden());
         Progress(match style(all.is_some(), unit) {
             Ok(style) => bar.with_style(style),
-            // The test excludes this. The default style is readable, too.
+            // Unreachable, as a test verifies. The default style is an acceptable fallback.
             Err(_) => bar,
         })
     }
 
-    /// Sets what is done so far.
-    pub(super) fn is_at(&self, done: u64) {
+    /// Sets the current position.
+    pub(super) fn set_position(&self, done: u64) {
         self.0.set_position(done);
         // This stays hidden if stderr is not a terminal.
-        if self.0.is_hidden() && self.0.elapsed() > QUIET {
+        if self.0.is_hidden() && self.0.elapsed() > SHOW_DELAY {
             self.0.set_draw_target(ProgressDrawTarget::stderr());
         }
     }
 
-    /// Counts one more.
+    /// Advances the position by one.
     pub(super) fn step(&self) {
-        self.is_at(self.0.position() + 1);
+        self.set_position(self.0.position() + 1);
     }
 
-    /// Runs `work`, and shows meanwhile how many bytes it has read of so many.
-    pub(super) fn beside<T>(all: u64, read: &AtomicU64, work: impl FnOnce() -> T) -> T {
+    /// Runs `work` while showing how many of `all` bytes it has `read`.
+    pub(super) fn track_bytes_read<T>(all: u64, read: &AtomicU64, work: impl FnOnce() -> T) -> T {
         let (ended, end) = std::sync::mpsc::channel::<()>();
         std::thread::scope(|scope| {
             scope.spawn(move || {
                 let progress = Progress::new(Some(all), Unit::Bytes);
                 // An error other than a timeout means that the work has ended.
                 while end.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-                    progress.is_at(read.load(Relaxed));
+                    progress.set_position(read.load(Relaxed));
                 }
             });
             let done = work();

@@ -1,13 +1,13 @@
-//! Tells the user what has become of a release.
+//! Reports the outcome of a release to the user.
 
 use crate::output::{result_json, warn};
 use crate::{Context, Failure, Output};
-use client::{Released, Route};
+use client::{ReleaseOptions, ReleaseResult};
 use domain::model::date_time;
-use engine::terminal::complain;
+use engine::terminal::print_error;
 
-/// The end of a sentence about a release that becomes a proposal: its number, if it has one, and its time.
-pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
+/// Message suffix for a release that becomes a proposal: the proposal ID, if any, and its scheduled time.
+pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) -> String {
     let more: String = released
         .more_proposals
         .iter()
@@ -20,8 +20,8 @@ pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
     number.unwrap_or_default() + &when.unwrap_or_default()
 }
 
-/// The output of a command that has made a release. Warnings go to standard error.
-pub(crate) fn output(context: &Context, sentence: String, released: &Released) -> Output {
+/// The output of a command that created a release. Warnings go to standard error.
+pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
     released.warnings.iter().for_each(warn);
     if !context.json {
         return Output::done(false, sentence);
@@ -38,18 +38,23 @@ pub(crate) fn output(context: &Context, sentence: String, released: &Released) -
     Output::json(&done)
 }
 
-/// As [`output`], for a release of many things. `shown` has a line for each of them, and then their numbers.
-pub(crate) fn summary(context: &Context, mut shown: String, released: &Released, route: &Route) -> Output {
-    if released.proposal.is_some() || (released.is_dry_run && route.is_later()) {
+/// Like [`output`], for a release of many items. `shown` has one line for each item, followed by the counts.
+pub(crate) fn summary(
+    context: &Context,
+    mut shown: String,
+    released: &ReleaseResult,
+    route: &ReleaseOptions,
+) -> Output {
+    if released.proposal.is_some() || (released.is_dry_run && route.becomes_proposal()) {
         let verb = if released.is_dry_run {
             "would propose the changes"
         } else {
             "proposed the changes"
         };
-        shown.push_str(&format!("\n{verb}{}", about_proposal(released, route)));
+        shown.push_str(&format!("\n{verb}{}", proposal_suffix(released, route)));
     }
     if let Some(id) = released.release.filter(|_| context.offers_undo && !context.json) {
-        complain(format!("to revert, run `rnacos config undo --release {id}`"));
+        print_error(format!("to revert, run `rnacos config undo --release {id}`"));
     }
     Output {
         release: released.release,
@@ -57,23 +62,23 @@ pub(crate) fn summary(context: &Context, mut shown: String, released: &Released,
     }
 }
 
-/// The result of a dry run on a server that has none.
-pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
+/// The result of a dry run on a server that does not support dry runs.
+pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
     if route.needs_login() {
-        return Err(lacks_route());
+        return Err(unsupported_route_error());
     }
-    Ok(Released {
+    Ok(ReleaseResult {
         is_dry_run: true,
         warnings: vec![
             "the server does not support dry runs, so its approval rules and syntax check were not evaluated"
                 .to_owned(),
         ],
-        ..Released::default()
+        ..ReleaseResult::default()
     })
 }
 
-/// The failure for a route that the server does not have.
-pub(crate) fn lacks_route() -> Failure {
+/// The error for a publish route that the server does not support.
+pub(crate) fn unsupported_route_error() -> Failure {
     Failure::NotDone(
         "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),
     )

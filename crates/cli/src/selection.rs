@@ -1,5 +1,5 @@
-//! Makes sure that a command reaches the server that the user has selected. A URL, a profile, a data directory and a port
-//! each select one, and not every command uses all of them. None of them is ignored without a warning.
+//! Ensures that a command reaches the server that the user selected. A URL, a profile, a data directory and a port can
+//! each select a server, and not every command uses all of them. None of them is ignored without a warning.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
@@ -9,7 +9,7 @@ use crate::output::warn;
 use crate::{Failure, profile};
 use domain::model::nearest;
 use engine::local_command::LocalNode;
-use engine::settings::{self, COMMAND_LINE, Settings};
+use engine::settings::{self, CLI_VARIABLES, Settings};
 
 const DATA_DIR: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
 const HTTP_PORT: [&str; 1] = ["RNACOS_HTTP_PORT"];
@@ -19,7 +19,7 @@ const HTTP_PORT: [&str; 1] = ["RNACOS_HTTP_PORT"];
 pub(crate) struct Selection {
     /// The value of `--url`, or of its variable for a command that has the flag.
     pub(crate) url: Option<String>,
-    /// The same for `--profile`.
+    /// The value of `--profile`, or of its variable for a command that has the flag.
     pub(crate) profile: Option<String>,
     /// Settings that are given as flags.
     pub(crate) flags: BTreeMap<String, String>,
@@ -29,10 +29,10 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    /// For a command that uses the HTTP API. Sets the address of the local node in the settings.
+    /// Selects the server for a command that uses the HTTP API. Stores the address of the local node in the settings.
     ///
     /// # Errors
-    /// A flag selects a node that is not running, or another one than the URL.
+    /// A flag selects a node that is not running, or a different node than the URL.
     pub(crate) fn select_server(&self, settings: &mut Settings) -> Result<(), Failure> {
         self.warn_of_unused_variables();
         let directory = settings.storage.dir.clone();
@@ -77,11 +77,11 @@ impl Selection {
         }
         let is_local = matches!(node, Some(LocalNode::Running(_))) || self.is_given(&HTTP_PORT);
         let local = SocketAddr::new(network.host, network.http_port);
-        match url.filter(|url| is_local && !is_at(url, local)) {
+        match url.filter(|url| is_local && !url_points_to(url, local)) {
             Some(url) => {
                 let why = format!(
                     "URL {} does not match the local node at {local}, which the settings select",
-                    domain::model::without_login(&url)
+                    domain::model::without_credentials(&url)
                 );
                 self.reject(
                     &[&DATA_DIR[..], &HTTP_PORT].concat(),
@@ -93,7 +93,7 @@ impl Selection {
         }
     }
 
-    /// For a command that does not use the HTTP API. `instead` says what it uses.
+    /// Warns if a URL is given to a command that does not use the HTTP API. `instead` describes what the command uses.
     pub(crate) fn warn_of_unused_url(&self, instead: &str) {
         for (name, value) in [("RNACOS_URL", &self.url), ("RNACOS_PROFILE", &self.profile)] {
             if value.is_some() || self.environment.get(name).is_some_and(|value| !value.is_empty()) {
@@ -102,7 +102,7 @@ impl Selection {
         }
     }
 
-    /// For a command that talks to a node through its data directory.
+    /// Checks the selection for a command that talks to a node through its data directory.
     ///
     /// # Errors
     /// `--http-port` selects another node.
@@ -136,7 +136,7 @@ impl Selection {
         let directory = &settings.storage.dir;
         match LocalNode::of(directory) {
             LocalNode::Running(node) => Ok(Some(
-                SocketAddr::new(reachable(node.http.ip()), node.grpc_port).to_string(),
+                SocketAddr::new(connect_address(node.http.ip()), node.grpc_port).to_string(),
             )),
             LocalNode::Stopped => {
                 let why = format!("no node is running with data directory {}", directory.display());
@@ -147,8 +147,8 @@ impl Selection {
         }
     }
 
-    /// Fails if one of these settings is a flag. A variable or a file may be meant for a server in the same environment,
-    /// so those only get a warning.
+    /// Fails if one of these settings is given as a flag. An environment variable or a settings file may be meant for a
+    /// server in the same environment, so those only cause a warning.
     fn reject(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
         if self.is_flag(names) {
             return Err(Failure::NotDone(format!("{why}; {advice}")));
@@ -190,11 +190,11 @@ impl Selection {
             warn("RNACOS_PROTECTED is ignored in the environment: set it in a profile");
         }
         let is_unknown =
-            |name: &&String| settings::find(name).is_none() && !COMMAND_LINE.contains(&name.as_str());
+            |name: &&String| settings::find(name).is_none() && !CLI_VARIABLES.contains(&name.as_str());
         for name in self.environment.keys().filter(is_unknown) {
             // Kubernetes sets RNACOS_PORT for a Service of this name, and NACOS_URL belongs to other tools.
             let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
-            if let Some(meant) = nearest(name, COMMAND_LINE, 2).filter(|_| is_ours) {
+            if let Some(meant) = nearest(name, CLI_VARIABLES, 2).filter(|_| is_ours) {
                 warn(format_args!(
                     "unknown environment variable {name} is ignored; did you mean {meant}?"
                 ));
@@ -210,7 +210,7 @@ fn has_any(values: &BTreeMap<String, String>, names: &[&str]) -> bool {
 }
 
 /// The address at which this machine reaches a port that listens on `ip`.
-pub(crate) fn reachable(ip: IpAddr) -> IpAddr {
+pub(crate) fn connect_address(ip: IpAddr) -> IpAddr {
     if ip.is_unspecified() {
         Ipv4Addr::LOCALHOST.into()
     } else {
@@ -218,8 +218,8 @@ pub(crate) fn reachable(ip: IpAddr) -> IpAddr {
     }
 }
 
-/// Whether a URL leads to the local node that listens on this address. An invalid URL is reported later.
-fn is_at(url: &str, node: SocketAddr) -> bool {
+/// Whether a URL points to the local node that listens on this address. An invalid URL is reported later.
+fn url_points_to(url: &str, node: SocketAddr) -> bool {
     let Ok(url) = client::nacos_url(url) else {
         return true;
     };

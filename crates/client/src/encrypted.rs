@@ -1,7 +1,7 @@
-//! Reads and writes encrypted configs as cipher text with its key.
+//! Reads and writes encrypted configs as ciphertext plus data key.
 //!
-//! A Nacos with an encryption plugin decrypts configs in all its answers to operators. Only the routes for SDKs give the
-//! stored text: gRPC, and the client API of Nacos 3.
+//! Nacos with an encryption plugin decrypts configs in all admin API responses. Only the SDK routes return the stored
+//! ciphertext: gRPC, and the client API of Nacos 3.
 
 use std::time::Duration;
 
@@ -9,37 +9,39 @@ use http::Method;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQueryResponse};
 
 use super::configs::modern;
-use super::{Client, ClientError, Config, FOLLOWER, Key, Listening, Module, Result, broken, refusals, text};
+use super::{
+    Client, ClientError, Config, FOLLOWER, Key, Module, Result, WatchConnection, broken, error_responses,
+    text,
+};
 use domain::model::Md5;
-use engine::clock;
 
-/// Time for which a gRPC port that did not answer is not tried again. Each attempt may take seconds.
-const GRPC_RESTS: Duration = Duration::from_mins(1);
-/// Number of attempts to get the text. SDKs get a new one a moment later than operators.
+/// Delay before an unresponsive gRPC port is tried again. Each attempt may take seconds.
+const GRPC_RETRY_DELAY: Duration = Duration::from_mins(1);
+/// Number of attempts to fetch the ciphertext. New content reaches the SDK routes slightly later than the admin API.
 const ATTEMPTS: u32 = 5;
-/// Pause between these attempts.
+/// Delay between attempts to fetch the ciphertext.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Whether Nacos and its SDKs encrypt the config with this data id, if they have a plugin.
+/// Whether Nacos and its SDKs encrypt the config with this Data ID when an encryption plugin is installed.
 pub fn is_cipher(data_id: &str) -> bool {
     data_id.starts_with("cipher-")
 }
 
-/// A config as SDKs get it.
+/// A config as SDKs receive it.
 #[derive(Debug, Default)]
-struct Served {
+struct ServedConfig {
     content: String,
     key: String,
-    /// Whether it is the beta variant, because this machine is among its addresses.
+    /// Whether this is the beta version, because this machine is among the beta IPs.
     is_beta: bool,
 }
 
 impl Client {
-    /// The config as it is stored: if the server has decrypted it, with its cipher text and key.
+    /// The config as stored. If the server decrypted it, fetches its ciphertext and data key.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] if no route gives the cipher text, [`ClientError::Conflict`] if the config was changed since
-    /// it was read.
+    /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
+    /// since it was read.
     pub async fn encrypted(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
         if !config.is_decrypted {
             return Ok(config);
@@ -52,7 +54,7 @@ impl Client {
         for _ in 0..ATTEMPTS {
             let served = match self.served(key).await {
                 Ok(served) => served,
-                Err(ClientError::NotFound(_)) => Served::default(),
+                Err(ClientError::NotFound(_)) => ServedConfig::default(),
                 Err(error @ ClientError::Unreachable(_)) if !self.is_old => return Err(error),
                 Err(error) => return Err(withheld(&error)),
             };
@@ -72,10 +74,10 @@ impl Client {
         ))
     }
 
-    async fn served(&mut self, key: Key<'_>) -> Result<Served> {
+    async fn served(&mut self, key: Key<'_>) -> Result<ServedConfig> {
         let path = "/v3/client/cs/config";
         if let Some(found) = self.modern(Method::GET, path, &modern(key)).await? {
-            return Ok(Served {
+            return Ok(ServedConfig {
                 content: text(&found, &["content"]),
                 key: text(&found, &["encryptedDataKey"]),
                 is_beta: text(&found, &["beta"]) == "true",
@@ -88,16 +90,17 @@ impl Client {
             ..ConfigQueryRequest::default()
         };
         let connection = self.connect().await?;
-        let answer = connection.asker().ask(&request).await?;
+        let answer = connection.request_sender().ask(&request).await?;
         let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| broken(&error))?;
-        Ok(Served {
+        Ok(ServedConfig {
             content: answer.content.unwrap_or_default().into_owned(),
             key: answer.encrypted_data_key.unwrap_or_default().into_owned(),
             is_beta: answer.beta,
         })
     }
 
-    /// Publishes cipher text as an SDK does. `fields` are the attributes with the key, and the audience of a variant.
+    /// Publishes ciphertext as an SDK does. `fields` are the attributes, including the data key, and the target clients
+    /// of a gray version.
     pub(super) async fn publish_over_grpc(
         &mut self,
         key: Key<'_>,
@@ -120,20 +123,23 @@ impl Client {
                 "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
             ))
         })?;
-        match connection.asker().ask(&request).await {
-            Err(ClientError::Refused(why)) => Err(ClientError::Refused(refusals::plain(&why))),
+        match connection.request_sender().ask(&request).await {
+            Err(ClientError::Refused(why)) => {
+                Err(ClientError::Refused(error_responses::readable_message(&why)))
+            }
             answer => answer.map(drop),
         }
     }
 
-    /// A connection for one request. It has the name of a follower, so that `follow finish` does not count it as an application.
-    async fn connect(&mut self) -> Result<Listening> {
+    /// Opens a connection for one request. It identifies itself as a sync client, so that `follow finish` does not
+    /// count it as an application.
+    async fn connect(&mut self) -> Result<WatchConnection> {
         if self.transport.http.route().proxy.is_some() {
             let why = "the server's gRPC port cannot be reached through a proxy";
             return Err(ClientError::Unreachable(why.to_owned()));
         }
         if let Some((at, error)) = &self.grpc_failure
-            && at.elapsed() < GRPC_RESTS
+            && at.elapsed() < GRPC_RETRY_DELAY
         {
             return Err(error.clone());
         }
@@ -141,12 +147,12 @@ impl Client {
         self.grpc_failure = connection
             .as_ref()
             .err()
-            .map(|error| (clock::now(), error.clone()));
+            .map(|error| (tokio::time::Instant::now(), error.clone()));
         connection
     }
 }
 
-/// Nacos 2 has an empty id for the default namespace.
+/// Nacos 2 uses an empty ID for the default namespace.
 fn tenant<'a>((namespace, ..): Key<'a>) -> &'a str {
     if namespace == "public" { "" } else { namespace }
 }

@@ -1,4 +1,4 @@
-//! Carries encoded messages to and from the gRPC port of a server. Only this file uses tonic.
+//! Transports encoded messages to and from the gRPC port of a server. Only this file uses tonic.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -16,15 +16,15 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
-use super::transport::Login;
+use super::transport::Credentials;
 use super::{ClientError, Result, Transport, broken};
 use crate::http::{Route, open_for_http2};
 
-/// Difference between the gRPC port and the HTTP port. SDKs rely on it.
+/// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
-/// Time limit for an answer of the server.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// Maximum size of a message from the server. A notification has all instances of its service.
+/// Response timeout.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum size of a message from the server. A notification contains all instances of its service.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 impl Transport {
@@ -35,26 +35,26 @@ impl Transport {
         self
     }
 
-    /// Connects to the gRPC port. Also returns the token for it, which is empty if there is none.
-    pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
+    /// Connects to the gRPC port. Also returns the access token, which is empty if there is none.
+    pub(super) async fn connect_grpc(&mut self) -> Result<(GrpcChannel, String)> {
         self.log_in().await?;
-        if let Login::Machine(folder, token_of) = &self.login {
-            // A new one for each connection, because a restart of the node ends the validity of the last one.
+        if let Credentials::Machine(folder, token_of) = &self.login {
+            // Fetch a new token for each connection, because a node restart invalidates the previous one.
             self.token = token_of(folder);
         }
         let mut route = self.http.route().clone();
         let port = self.grpc_port.or(route.url.port.checked_add(PORT_OFFSET));
         route.url.port = port.ok_or_else(|| unreachable("no valid gRPC port"))?;
         let calls = Grpc::new(connect(route).await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        Ok((Calls(calls), self.token.clone().unwrap_or_default()))
+        Ok((GrpcChannel(calls), self.token.clone().unwrap_or_default()))
     }
 }
 
-/// tonic gets a finished connection, so that addresses and certificates are treated as over HTTP.
+/// Passes an established connection to tonic, so that addresses and certificates are handled as for HTTP.
 async fn connect(route: Route) -> Result<Channel> {
     let scheme = if route.url.is_tls { "https" } else { "http" };
     let origin = format!("{scheme}://{}", route.url.host_header());
-    // For `https`, tonic would want to make the TLS connection itself.
+    // With `https`, tonic would try to perform the TLS handshake itself.
     let endpoint = Endpoint::from_static("http://connected").origin(origin.parse().map_err(unreachable)?);
     let connector = tower::service_fn(move |_| {
         let route = route.clone();
@@ -71,23 +71,24 @@ fn unreachable(why: impl Display) -> ClientError {
     ClientError::Unreachable(format!("failed to connect over gRPC: {why}"))
 }
 
-/// A connection. Its clones share it.
+/// A gRPC connection, shared by its clones.
 #[derive(Clone)]
-pub(super) struct Calls(Grpc<Channel>);
+pub(super) struct GrpcChannel(Grpc<Channel>);
 
-impl Calls {
-    /// Sends a request and returns its answer.
+impl GrpcChannel {
+    /// Sends a request and returns the response.
     pub(super) async fn request(&mut self, request: Bytes) -> Result<Payload> {
         self.0.ready().await.map_err(|error| broken(&error))?;
         let path = PathAndQuery::from_static("/Request/request");
-        let answer = self.0.unary(Request::new(request), path, Envelopes);
-        let answer = tokio::time::timeout(ANSWER_WITHIN, answer).await;
+        let answer = self.0.unary(Request::new(request), path, PayloadCodec);
+        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
         let answer = answer.map_err(|_| broken(&"no answer within 10 s"))?;
         Ok(answer.map_err(|error| broken(&error))?.into_inner())
     }
 
-    /// Runs the stream in both directions: sends what arrives in `waiting`, and hands each message of the server to `pushes`.
-    /// Returns why the stream has ended. Nacos sends its headers only with its first message, so callers run this in a task.
+    /// Runs the bidirectional stream: sends the messages from `waiting` and passes each server message to `pushes`.
+    /// Returns the reason why the stream ended. Nacos sends its headers only with its first message, so callers run
+    /// this in a task.
     pub(super) async fn stream(
         mut self,
         waiting: mpsc::Receiver<Bytes>,
@@ -98,7 +99,7 @@ impl Calls {
         });
         self.0.ready().await.map_err(|error| broken(&error))?;
         let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
-        let opened = self.0.streaming(Request::new(sent), path, Envelopes).await;
+        let opened = self.0.streaming(Request::new(sent), path, PayloadCodec).await;
         let mut received = opened.map_err(|error| broken(&error))?.into_inner();
         while let Some(push) = received.message().await.map_err(|error| broken(&error))? {
             pushes.send(Ok(push)).await.map_err(|error| broken(&error))?;
@@ -109,24 +110,24 @@ impl Calls {
 
 /// Codec for gRPC messages: sends already encoded messages and decodes received ones.
 #[derive(Clone, Copy, Default)]
-struct Envelopes;
+struct PayloadCodec;
 
-impl Codec for Envelopes {
+impl Codec for PayloadCodec {
     type Encode = Bytes;
     type Decode = Payload;
-    type Encoder = Envelopes;
-    type Decoder = Envelopes;
+    type Encoder = PayloadCodec;
+    type Decoder = PayloadCodec;
 
-    fn encoder(&mut self) -> Envelopes {
-        Envelopes
+    fn encoder(&mut self) -> PayloadCodec {
+        PayloadCodec
     }
 
-    fn decoder(&mut self) -> Envelopes {
-        Envelopes
+    fn decoder(&mut self) -> PayloadCodec {
+        PayloadCodec
     }
 }
 
-impl Encoder for Envelopes {
+impl Encoder for PayloadCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -136,7 +137,7 @@ impl Encoder for Envelopes {
     }
 }
 
-impl Decoder for Envelopes {
+impl Decoder for PayloadCodec {
     type Item = Payload;
     type Error = Status;
 

@@ -1,66 +1,70 @@
 //! A client for Nacos-compatible servers over HTTP. It supports this server, Nacos 1 to 3 and r-nacos.
 //!
-//! It begins with API v3. If the server does not support it, the client uses v1 from then on.
-//! [`http`] sends the requests, and serves also those who call other kinds of servers.
+//! The client starts with API v3 and falls back to v1 permanently if the server does not support it. [`http`] sends the
+//! requests, and is also used to call other kinds of servers.
 
+mod atomic_changes;
 mod attributes;
 mod configs;
 mod consumer;
 mod details;
 mod encrypted;
-mod followed;
+mod error_responses;
+mod gray_versions;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod history;
 pub mod http;
+mod implicit_namespaces;
 mod limits;
 mod listeners;
-mod listening;
 mod lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
 mod product;
-mod refusals;
+mod registry_sync;
 mod releases;
 mod resources;
 mod service_settings;
 mod services;
-mod together;
 mod transport;
-mod uncreated;
-mod variants;
+mod watch_connection;
 
 use ::http::Method;
 use bytes::Bytes;
 use serde_json::Value;
 use tokio::time::Instant;
 
+pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
-pub use self::consumer::Consumed;
+pub use self::consumer::ConsumedConfig;
 pub use self::details::{AccessList, Variant};
 pub use self::encrypted::is_cipher;
-pub use self::followed::{AllServices, Connected, FullInstance};
+pub use self::gray_versions::Audience;
 pub use self::history::Version;
 use self::http::HttpError;
 pub use self::http::TlsFiles;
-pub use self::limits::{About, Limits, NO_PLACE_FOR_KEYS};
+pub use self::implicit_namespaces::ImplicitNamespaces;
+pub use self::limits::{DATA_KEYS_UNSUPPORTED, Limits, ServerInfo};
 pub use self::listeners::{Listener, Listeners};
-pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, Module, News};
-pub use self::lists::Listed;
+pub use self::lists::ListedConfig;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::product::Product;
-pub use self::releases::{Released, Route, TakenBack, Undo, Undone};
+pub use self::registry_sync::{AllServices, ConnectedApplication, FullInstance};
+pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, Undo, UndoResult};
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
-pub use self::services::{Address, Instance, Placed, Service};
-pub use self::together::ConfigChange;
-use self::transport::Asked;
-pub use self::transport::{HttpAnswer, Login, Reads, Streamed, Transport, nacos_url};
-pub use self::uncreated::Uncreated;
-pub use self::variants::Audience;
+pub use self::services::{Address, Instance, Service, ServiceInstance};
+use self::transport::ApiRequest;
+pub use self::transport::{
+    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, nacos_url,
+};
+pub use self::watch_connection::{
+    ChangeNotification, ConfigName, FOLLOWER, Module, RequestSender, WatchConnection,
+};
 
 /// Reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,22 +72,22 @@ pub enum ClientError {
     /// The requested item does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// The item was changed in the meantime.
+    /// The item was modified concurrently.
     #[error("{0}")]
     Conflict(String),
-    /// The server requires a login, or the user lacks the permission.
+    /// The server requires a login, or the user does not have the permission.
     #[error("{0}")]
     NotAllowed(String),
-    /// The server refused the request or could not carry it out.
+    /// The server rejected the request or could not execute it.
     #[error("{0}")]
     Refused(String),
-    /// The server did not answer.
+    /// The server did not respond.
     #[error("{0}")]
     Unreachable(String),
 }
 
 impl ClientError {
-    /// Whether the same request may succeed a moment later.
+    /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         matches!(self, ClientError::Unreachable(_) | ClientError::Refused(_))
     }
@@ -103,24 +107,24 @@ fn broken(why: &dyn std::fmt::Display) -> ClientError {
 /// Result of a request.
 pub type Result<T> = std::result::Result<T, ClientError>;
 
-/// Identifies a config or a service: namespace, group, and data id or name.
+/// Identifies a config or a service: namespace, group, and Data ID or name.
 pub type Key<'a> = (&'a str, &'a str, &'a str);
 
-/// A client for one server. A clone has the same login and another connection, so requests of several clones run at the same
-/// time.
+/// A client for one server. A clone shares the credentials but has its own connection, so clones can send requests
+/// concurrently.
 #[derive(Clone, Debug)]
 pub struct Client {
     transport: Transport,
     /// Whether the server only supports API v1.
     is_old: bool,
-    /// Whether it has answered with API v3.
+    /// Whether the server has responded to an API v3 request.
     is_modern: bool,
-    /// When and why a connection for an encrypted config has failed last.
+    /// Time and cause of the last failed gRPC connection for an encrypted config.
     grpc_failure: Option<(Instant, ClientError)>,
 }
 
 impl Client {
-    /// Creates a client. It connects with the first request.
+    /// Creates a client, which connects on the first request.
     pub fn new(transport: Transport) -> Client {
         Client {
             transport,
@@ -130,9 +134,9 @@ impl Client {
         }
     }
 
-    /// Takes over the login of another client, which has sent a request a moment ago.
-    pub fn log_in_like(&mut self, other: &Client) {
-        self.transport.log_in_like(&other.transport);
+    /// Reuses the access token of another client that has just sent a request.
+    pub fn reuse_token_of(&mut self, other: &Client) {
+        self.transport.reuse_token_of(&other.transport);
     }
 
     /// Creates a client for a server that only supports API v1.
@@ -146,14 +150,14 @@ impl Client {
     /// Sends a request with API v3. `None` if the server does not support it.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn modern(
         &mut self,
         verb: Method,
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
-        self.modern_with(Asked {
+        self.request_v3_with(ApiRequest {
             verb: &verb,
             path,
             params,
@@ -162,7 +166,7 @@ impl Client {
         .await
     }
 
-    async fn modern_with(&mut self, asked: Asked<'_>) -> Result<Option<Value>> {
+    async fn request_v3_with(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
         if self.is_old {
             return Ok(None);
         }
@@ -175,18 +179,18 @@ impl Client {
         Ok(answer)
     }
 
-    /// The data in an answer of API v3. `None` if the server does not have the route.
-    async fn answer(&mut self, asked: Asked<'_>) -> Result<Option<Value>> {
+    /// The data of an API v3 response. `None` if the server does not have the route.
+    async fn answer(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
         let answer = self.transport.ask(asked).await?;
         self.data(&answer)
-            .map_err(|error| refusals::of_form(error, asked.params))
+            .map_err(|error| error_responses::of_form(error, asked.params))
     }
 
-    /// Posts JSON to a route that only this server has.
+    /// Posts JSON to an rnacos-specific route.
     ///
     /// # Errors
-    /// The server does not have the route or refuses the request.
-    pub async fn own_json(
+    /// The server does not have the route or rejects the request.
+    pub async fn post_extension_json(
         &mut self,
         path: &str,
         params: &[(&str, &str)],
@@ -194,17 +198,22 @@ impl Client {
     ) -> Result<Value> {
         let answer = self
             .transport
-            .ask_body(path, params, "application/json", &body.into())
+            .request_with_body(path, params, "application/json", &body.into())
             .await?;
-        self.data(&answer)?.ok_or_else(only_own)
+        self.data(&answer)?.ok_or_else(unsupported_error)
     }
 
     /// Uploads a file as the field `file` of a form.
     ///
     /// # Errors
-    /// The server does not have the route or refuses the request.
-    pub async fn own_file(&mut self, path: &str, params: &[(&str, &str)], file: &[u8]) -> Result<Value> {
-        // No zip file has this line but by chance, and then the server refuses the form.
+    /// The server does not have the route or rejects the request.
+    pub async fn upload_extension_file(
+        &mut self,
+        path: &str,
+        params: &[(&str, &str)],
+        file: &[u8],
+    ) -> Result<Value> {
+        // A zip file contains this line only by chance, in which case the server rejects the form.
         const BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
         let head = format!(
             "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"file.zip\"\r\nContent-Type: \
@@ -213,11 +222,14 @@ impl Client {
         let tail = format!("\r\n--{BOUNDARY}--\r\n");
         let body = Bytes::from([head.as_bytes(), file, tail.as_bytes()].concat());
         let kind = format!("multipart/form-data; boundary={BOUNDARY}");
-        let answer = self.transport.ask_body(path, params, &kind, &body).await?;
-        self.data(&answer)?.ok_or_else(only_own)
+        let answer = self
+            .transport
+            .request_with_body(path, params, &kind, &body)
+            .await?;
+        self.data(&answer)?.ok_or_else(unsupported_error)
     }
 
-    fn data(&mut self, answer: &HttpAnswer) -> Result<Option<Value>> {
+    fn data(&mut self, answer: &HttpResponse) -> Result<Option<Value>> {
         let mut body = serde_json::from_slice::<Value>(&answer.body).ok();
         let code = body
             .as_ref()
@@ -227,21 +239,21 @@ impl Client {
             if answer.status.as_u16() == 404 {
                 return Ok(None);
             }
-            return Err(refusals::of_answer(answer));
+            return Err(error_responses::of_response(answer));
         };
         self.is_modern = true;
         if answer.status.is_success() && code == 0 {
             return Ok(Some(body.get_mut("data").map(Value::take).unwrap_or_default()));
         }
-        Err(refusals::of_code(answer, code, body))
+        Err(error_responses::of_code(answer, code, body))
     }
 
     /// Sends a request with API v1.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
-    pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpAnswer> {
-        self.old_with(Asked {
+    /// The server rejects the request or does not respond.
+    pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpResponse> {
+        self.request_v1_with(ApiRequest {
             verb: &verb,
             path,
             params,
@@ -250,25 +262,28 @@ impl Client {
         .await
     }
 
-    async fn old_with(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
+    async fn request_v1_with(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         let answer = self.transport.ask(asked).await?;
         if answer.status.is_success() {
             return Ok(answer);
         }
-        Err(refusals::of_form(refusals::of_answer(&answer), asked.params))
+        Err(error_responses::of_form(
+            error_responses::of_response(&answer),
+            asked.params,
+        ))
     }
 
-    async fn old_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
+    async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.old(verb, path, params).await?;
         serde_json::from_slice(&answer.body).map_err(|error| {
             ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
         })
     }
 
-    /// Checks whether the server needs no attention or, with `only_ready`, whether new clients should come to it.
+    /// Checks the health of the server or, with `only_ready`, its readiness for new clients.
     ///
     /// # Errors
-    /// The reason why it is not, or no answer.
+    /// The server is unhealthy or not ready, with the reason, or does not respond.
     pub async fn health(&mut self, only_ready: bool) -> Result<()> {
         let probe = [("probe", if only_ready { "pod" } else { "health" })];
         let well = self
@@ -281,28 +296,29 @@ impl Client {
         Ok(())
     }
 
-    /// Sends a request and returns the body as a stream, for large answers.
+    /// Sends a request and returns the body as a stream, for large responses.
     ///
     /// # Errors
-    /// A refusal by the server, or no answer.
-    pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Streamed> {
+    /// The server rejects the request or does not respond.
+    pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(answer) => Err(refusals::of_answer(&answer)),
+            Err(answer) => Err(error_responses::of_response(&answer)),
         }
     }
 
-    /// Sends a request that only this server supports, not Nacos or r-nacos.
+    /// Sends an rnacos-specific request, which Nacos and r-nacos do not support.
     ///
     /// # Errors
-    /// The server does not support the request or refuses it.
+    /// The server does not support the request or rejects it.
     pub async fn own(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.extension(verb, path, params).await?;
-        answer.ok_or_else(only_own)
+        answer.ok_or_else(unsupported_error)
     }
 
-    /// The same; `None` if the server does not support the request. It may support all others of API v3.
+    /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the
+    /// rest of API v3.
     async fn extension(
         &mut self,
         verb: Method,
@@ -314,7 +330,7 @@ impl Client {
         }
         let verb = &verb;
         let headers = &[];
-        self.answer(Asked {
+        self.answer(ApiRequest {
             verb,
             path,
             params,
@@ -323,11 +339,11 @@ impl Client {
         .await
     }
 
-    /// All pages of a list that only this server has.
+    /// Fetches all pages of an rnacos-specific list.
     ///
     /// # Errors
     /// As [`Client::own`].
-    pub async fn own_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
+    pub async fn extension_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -344,11 +360,11 @@ impl Client {
     }
 }
 
-fn only_own() -> ClientError {
+fn unsupported_error() -> ClientError {
     ClientError::Refused("that server cannot do this: the operation requires an rnacos server".into())
 }
 
-/// The beginning of each error for a route that the server does not have.
+/// Prefix of every error message for a route that the server does not have.
 const UNSUPPORTED: &str = "that server cannot do this";
 
 impl ClientError {
@@ -358,7 +374,7 @@ impl ClientError {
     }
 }
 
-/// The text of the first of these fields that exists; empty if there is none.
+/// The value of the first of these fields that exists, as a string; empty if none exists.
 fn text(value: &Value, names: &[&str]) -> String {
     let found = names
         .iter()

@@ -1,4 +1,4 @@
-//! Who listens to a config.
+//! Queries the listeners of a config.
 
 use http::Method;
 use serde::Deserialize;
@@ -8,30 +8,30 @@ use super::configs::{modern, old};
 use super::{Client, ClientError, Key, Result};
 
 /// The clients that listen to a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Listeners {
-    /// MD5 of the newest formal version; empty if there is none.
+    /// MD5 of the latest stable version; empty if there is none.
     pub md5: String,
-    /// Ids of nodes that did not answer.
+    /// IDs of nodes that did not respond.
     pub silent: Vec<u64>,
-    /// Number of clients that listen.
+    /// Number of listeners.
     pub listening: usize,
-    /// Number of them that have the newest version.
+    /// Number of listeners that have the latest version.
     pub current: usize,
     /// The clients, or some of them if there are too many.
     pub clients: Vec<Listener>,
 }
 
 /// A client that listens to a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Listener {
-    /// Whether it has the newest version.
+    /// Whether the client has the latest version.
     pub is_current: bool,
     /// IP address of the client.
     pub ip: String,
-    /// Id of its gRPC connection; empty for a long poll, and if the server does not return it.
+    /// ID of the client's gRPC connection; empty for a long poll, or if the server does not return it.
     pub id: String,
 }
 
@@ -39,9 +39,9 @@ impl Client {
     /// The clients that listen to a config.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn listeners(&mut self, key: Key<'_>) -> Result<Listeners> {
-        // Only rnacos has this route. Nacos returns addresses, so clients that share one are a single client there.
+        // Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
         let path = "/v3/admin/cs/config/listener/clients";
         if let Ok(Some(found)) = self.extension(Method::GET, path, &modern(key)).await {
             return serde_json::from_value(found).map_err(|error| ClientError::Refused(error.to_string()));
@@ -53,7 +53,7 @@ impl Client {
             Some(found) => found.get("listenersStatus").cloned(),
             None => {
                 let found = self
-                    .old_json(Method::GET, "/v1/cs/configs/listener", &old(key))
+                    .request_v1_json(Method::GET, "/v1/cs/configs/listener", &old(key))
                     .await?;
                 found.get("lisentersGroupkeyStatus").cloned()
             }

@@ -17,32 +17,32 @@ const PAGE: usize = 500;
 /// Maximum size of the compact list of rnacos, in bytes: more than 3,000,000 configs.
 const NAMES_BYTES_MAX: usize = 256 << 20;
 
-/// A config in a list. Lists have hundreds of thousands of them, so short texts are stored without an allocation.
+/// A config in a list. Lists can have hundreds of thousands of entries, so short strings are stored inline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", from = "NamesRow")]
-pub struct Listed {
+pub struct ListedConfig {
     /// Group of the config.
     pub group: SmolStr,
-    /// Data id of the config.
+    /// Data ID of the config.
     pub data_id: SmolStr,
     /// MD5 of its content. `None` if the server does not return it.
     #[serde(serialize_with = "write_md5")]
     pub md5: Option<Md5Hex>,
-    /// Name of its type.
+    /// Name of the config type.
     pub kind: SmolStr,
-    /// What it has beside the content. `None` if it was not asked for, or if the server's lists do not contain it.
+    /// Attributes of the config. `None` if they were not requested, or if the server's lists do not contain them.
     #[serde(skip)]
     pub attributes: Option<Box<Attributes>>,
 }
 
-impl Listed {
+impl ListedConfig {
     /// The MD5; empty if there is none.
     pub fn md5(&self) -> &str {
         self.md5.as_ref().map_or("", Md5Hex::as_str)
     }
 }
 
-/// Group, data id, type and MD5 of a config in the compact list, and its attributes if they were asked for.
+/// Group, Data ID, type and MD5 of a config in the compact list, and its attributes if requested.
 #[derive(Deserialize)]
 struct NamesRow(
     SmolStr,
@@ -52,9 +52,9 @@ struct NamesRow(
     #[serde(default)] Option<Value>,
 );
 
-impl From<NamesRow> for Listed {
-    fn from(NamesRow(group, data_id, kind, md5, attributes): NamesRow) -> Listed {
-        Listed {
+impl From<NamesRow> for ListedConfig {
+    fn from(NamesRow(group, data_id, kind, md5, attributes): NamesRow) -> ListedConfig {
+        ListedConfig {
             group,
             data_id,
             md5,
@@ -76,60 +76,70 @@ fn md5_hex(text: &str) -> Option<Md5Hex> {
     Md5::from_hex(text).map(|md5| md5.hex())
 }
 
-/// Servers compare a text without `*` to the whole name.
-fn part(text: &str) -> String {
+/// Servers match a pattern without `*` against the entire name.
+fn substring_pattern(text: &str) -> String {
     if text.is_empty() || text.contains('*') {
         return text.to_owned();
     }
     format!("*{text}*")
 }
 
-/// The order of lists.
-fn by_name(a: &Listed, b: &Listed) -> Ordering {
+/// Sort order of config lists.
+fn by_name(a: &ListedConfig, b: &ListedConfig) -> Ordering {
     (&*a.group, &*a.data_id).cmp(&(&*b.group, &*b.data_id))
 }
 
-/// Sorts a list. A config that moved to another page while the list was read is kept once.
-fn sorted(mut found: Vec<Listed>) -> Vec<Listed> {
+/// Sorts a list and removes duplicates, which occur if a config moves to another page while the list is read.
+fn sorted(mut found: Vec<ListedConfig>) -> Vec<ListedConfig> {
     found.sort_by(by_name);
     found.dedup_by(|a, b| by_name(a, b).is_eq());
     found
 }
 
 impl Client {
-    /// The configs of a namespace whose group and data id contain these texts, or match them if they contain `*`.
+    /// The configs of a namespace whose group and Data ID contain these strings, or match them if they contain `*`.
     ///
     /// # Errors
-    /// A refusal, or no answer.
-    pub async fn configs(&mut self, namespace: &str, group: &str, data_id: &str) -> Result<Vec<Listed>> {
-        let (group, data_id) = (part(group), part(data_id));
+    /// The server rejects the request or does not respond.
+    pub async fn configs(
+        &mut self,
+        namespace: &str,
+        group: &str,
+        data_id: &str,
+    ) -> Result<Vec<ListedConfig>> {
+        let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
         self.list((namespace, &group, &data_id), None).await
     }
 
-    /// As [`Client::configs`], for a search: this server does not distinguish capital and small letters then.
+    /// Like [`Client::configs`], but case-insensitive on rnacos, for searches.
     ///
     /// # Errors
-    /// A refusal, or no answer.
-    pub async fn find_configs(&mut self, namespace: &str, group: &str, data_id: &str) -> Result<Vec<Listed>> {
-        let (group, data_id) = (part(group), part(data_id));
+    /// The server rejects the request or does not respond.
+    pub async fn find_configs(
+        &mut self,
+        namespace: &str,
+        group: &str,
+        data_id: &str,
+    ) -> Result<Vec<ListedConfig>> {
+        let (group, data_id) = (substring_pattern(group), substring_pattern(data_id));
         self.list((namespace, &group, &data_id), Some("ignoreCase")).await
     }
 
     /// Number of configs of a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn config_count(&mut self, namespace: &str) -> Result<u64> {
         let page = [("search", "blur"), ("pageNo", "1"), ("pageSize", "1")];
         let (_, total) = self.page_of_configs((namespace, "", ""), &page).await?;
         Ok(total)
     }
 
-    /// The config at a position in the list of a namespace, from 0; `None` if the list is shorter.
+    /// The config at a zero-based position in the list of a namespace; `None` if the list is shorter.
     ///
     /// # Errors
-    /// A refusal, or no answer.
-    pub async fn config_at(&mut self, namespace: &str, position: usize) -> Result<Option<Listed>> {
+    /// The server rejects the request or does not respond.
+    pub async fn config_at(&mut self, namespace: &str, position: usize) -> Result<Option<ListedConfig>> {
         let number = (position + 1).to_string();
         let page = [("search", "blur"), ("pageNo", number.as_str()), ("pageSize", "1")];
         let (rows, _) = self.page_of_configs((namespace, "", ""), &page).await?;
@@ -139,12 +149,12 @@ impl Client {
     /// All configs of a namespace, with their attributes if the server lists them.
     ///
     /// # Errors
-    /// A refusal, or no answer.
-    pub async fn configs_with_attributes(&mut self, namespace: &str) -> Result<Vec<Listed>> {
+    /// The server rejects the request or does not respond.
+    pub async fn configs_with_attributes(&mut self, namespace: &str) -> Result<Vec<ListedConfig>> {
         self.list((namespace, "", ""), Some("attributes")).await
     }
 
-    async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<Listed>> {
+    async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<ListedConfig>> {
         if let Some(found) = self.names(key, option).await? {
             return Ok(sorted(found));
         }
@@ -186,14 +196,20 @@ impl Client {
             Some(answer) => answer,
             None => {
                 let params = [&old(key)[..], page].concat();
-                self.old_json(Method::GET, "/v1/cs/configs", &params).await?
+                self.request_v1_json(Method::GET, "/v1/cs/configs", &params)
+                    .await?
             }
         };
         Ok(rows(&answer))
     }
 
-    /// All configs of a namespace, unsorted. `None` if the server is not rnacos, or refuses: other requests tell why.
-    async fn names(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Option<Vec<Listed>>> {
+    /// All configs of a namespace, unsorted. `None` if the server is not rnacos or rejects the request; other requests
+    /// then report the reason.
+    async fn names(
+        &mut self,
+        key: Key<'_>,
+        option: Option<&'static str>,
+    ) -> Result<Option<Vec<ListedConfig>>> {
         if self.is_old {
             return Ok(None);
         }
@@ -221,9 +237,9 @@ impl Client {
     }
 }
 
-fn listed(row: &Value) -> Listed {
+fn listed(row: &Value) -> ListedConfig {
     let content = row.get("content").and_then(Value::as_str);
-    Listed {
+    ListedConfig {
         group: text(row, &["groupName", "group"]).into(),
         data_id: text(row, &["dataId"]).into(),
         md5: md5_hex(&text(row, &["md5"])).or_else(|| Some(Md5::of(content?.as_bytes()).hex())),

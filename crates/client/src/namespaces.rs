@@ -4,20 +4,20 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::configs::is_done;
+use super::configs::require_true;
 use super::{Client, Result, text};
 
 /// A namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: String,
     /// Display name of the namespace.
     pub name: String,
     /// Description of the namespace.
     pub description: String,
-    /// Number of configs in it.
+    /// Number of configs in the namespace.
     pub configs: String,
 }
 
@@ -25,7 +25,7 @@ impl Client {
     /// Lists all namespaces.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn namespaces(&mut self) -> Result<Vec<Namespace>> {
         let answer = match self
             .modern(Method::GET, "/v3/admin/core/namespace/list", &[])
@@ -33,7 +33,9 @@ impl Client {
         {
             Some(answer) => answer,
             None => {
-                let answer = self.old_json(Method::GET, "/v1/console/namespaces", &[]).await?;
+                let answer = self
+                    .request_v1_json(Method::GET, "/v1/console/namespaces", &[])
+                    .await?;
                 answer.get("data").cloned().unwrap_or_default()
             }
         };
@@ -52,13 +54,14 @@ impl Client {
             .unwrap_or_default())
     }
 
-    /// The same, with the descriptions that Nacos before 2.2 leaves out of its list. That takes a request for each.
+    /// Lists all namespaces with their descriptions. Nacos before 2.2 omits these from its list, which costs one
+    /// request per namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn described_namespaces(&mut self) -> Result<Vec<Namespace>> {
         let mut all = self.namespaces().await?;
-        if !((1, 0)..(2, 2)).contains(&self.about().await?.release()) {
+        if !((1, 0)..(2, 2)).contains(&self.server_info().await?.release()) {
             return Ok(all);
         }
         for one in all
@@ -67,7 +70,7 @@ impl Client {
         {
             let params = [("show", "all"), ("namespaceId", &one.id)];
             let found = self
-                .old_json(Method::GET, "/v1/console/namespaces", &params)
+                .request_v1_json(Method::GET, "/v1/console/namespaces", &params)
                 .await?;
             one.description = text(&found, &["namespaceDesc"]);
         }
@@ -77,7 +80,7 @@ impl Client {
     /// Changes name and description of a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn rename_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let modern = [
             ("namespaceId", id),
@@ -94,15 +97,18 @@ impl Client {
             .await?
         {
             Some(done) => done,
-            None => self.old_json(Method::PUT, "/v1/console/namespaces", &old).await?,
+            None => {
+                self.request_v1_json(Method::PUT, "/v1/console/namespaces", &old)
+                    .await?
+            }
         };
-        is_done(&done, "failed to update the namespace")
+        require_true(&done, "failed to update the namespace")
     }
 
     /// Creates a namespace.
     ///
     /// # Errors
-    /// It exists already; a refusal, or no answer.
+    /// The namespace already exists, or the server rejects the request or does not respond.
     pub async fn add_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let params = [
             ("customNamespaceId", id),
@@ -116,17 +122,17 @@ impl Client {
         {
             Some(done) => done,
             None => {
-                self.old_json(Method::POST, "/v1/console/namespaces", &params)
+                self.request_v1_json(Method::POST, "/v1/console/namespaces", &params)
                     .await?
             }
         };
-        is_done(&done, "failed to create the namespace; it may already exist")
+        require_true(&done, "failed to create the namespace; it may already exist")
     }
 
     /// Deletes a namespace.
     ///
     /// # Errors
-    /// A refusal, or no answer.
+    /// The server rejects the request or does not respond.
     pub async fn delete_namespace(&mut self, id: &str) -> Result<()> {
         let params = [("namespaceId", id)];
         let done = match self
@@ -135,10 +141,10 @@ impl Client {
         {
             Some(done) => done,
             None => {
-                self.old_json(Method::DELETE, "/v1/console/namespaces", &params)
+                self.request_v1_json(Method::DELETE, "/v1/console/namespaces", &params)
                     .await?
             }
         };
-        is_done(&done, "failed to delete the namespace")
+        require_true(&done, "failed to delete the namespace")
     }
 }

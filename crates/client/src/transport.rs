@@ -9,91 +9,93 @@ use http::{Method, Request, Response, StatusCode, request};
 use percent_encoding::percent_decode;
 use tokio::time::Instant;
 
-use super::{ClientError, Result, refusals};
+use super::{ClientError, Result, error_responses};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
-use engine::clock;
 
-/// After a refusal, a token that is older may have expired. A new login takes the server 50 ms of processor time.
+/// Age from which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU time.
 const TOKEN_AGE: Duration = Duration::from_mins(1);
 
-/// Servers that require no login answer a wrong one with this token.
+/// The token that servers with authentication disabled return for invalid credentials.
 const NO_TOKEN: &str = "AUTH_DISABLED";
 
 /// Credentials for the server.
 #[derive(Clone, Debug)]
-pub enum Login {
+pub enum Credentials {
     /// No credentials.
     None,
-    /// Name and password. Several passwords are tried in turn.
+    /// Username and passwords. The passwords are tried in order.
     Password(String, Vec<String>),
     /// A token.
     Token(String),
-    /// No credentials at first. If a request is refused, the function gets a token through the data folder of a node on
-    /// this machine.
+    /// No credentials at first. If a request is rejected, the function obtains a token through the data directory of a
+    /// node on this machine.
     Machine(PathBuf, fn(&Path) -> Option<String>),
 }
 
-/// How current the data in answers must be. Other products ignore the parameter that asks for it.
+/// Read consistency level. Other products ignore the parameter that requests it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Reads {
-    /// As the server is configured.
+pub enum ReadConsistency {
+    /// The server's configured default.
     #[default]
     Default,
-    /// It includes every acknowledged write, or the request fails. For callers that compare before they write.
+    /// The response reflects every acknowledged write, or the request fails. For callers that compare before they
+    /// write.
     Linearizable,
-    /// The same if possible. Otherwise there is a warning, and the data may be stale from then on.
+    /// Linearizable if possible. Otherwise a warning is reported, and subsequent reads may be stale.
     PreferLinearizable,
-    /// It is what the node has, even if it is lagging.
+    /// The node's local state, even if the node is lagging.
     Local,
 }
 
-impl Reads {
+impl ReadConsistency {
     fn parameter(self) -> Option<(&'static str, &'static str)> {
         match self {
-            Reads::Default => None,
-            Reads::Linearizable | Reads::PreferLinearizable => Some(("consistency", "linearizable")),
-            Reads::Local => Some(("consistency", "local")),
+            ReadConsistency::Default => None,
+            ReadConsistency::Linearizable | ReadConsistency::PreferLinearizable => {
+                Some(("consistency", "linearizable"))
+            }
+            ReadConsistency::Local => Some(("consistency", "local")),
         }
     }
 }
 
 /// A request.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked<'a> {
+pub(super) struct ApiRequest<'a> {
     pub(super) verb: &'a Method,
     pub(super) path: &'a str,
     pub(super) params: &'a [(&'a str, &'a str)],
     pub(super) headers: &'a [(&'static str, &'a str)],
 }
 
-/// A complete answer.
+/// A complete HTTP response.
 #[derive(Clone, Debug)]
-pub struct HttpAnswer {
-    /// Status of the answer.
+pub struct HttpResponse {
+    /// Response status.
     pub status: StatusCode,
-    /// Headers of the answer.
+    /// Response headers.
     pub headers: HeaderMap,
-    /// Body of the answer.
+    /// Response body.
     pub body: Bytes,
 }
 
-impl HttpAnswer {
+impl HttpResponse {
     /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).trim().to_owned()
     }
 }
 
-/// An answer whose body is still being received.
+/// A response whose body is still being received.
 #[derive(Debug)]
-pub struct Streamed {
-    /// Headers of the answer.
+pub struct StreamedResponse {
+    /// Response headers.
     pub headers: HeaderMap,
     body: Body,
 }
 
-impl Streamed {
-    /// The next part of the body; `None` at the end.
+impl StreamedResponse {
+    /// The next chunk of the body; `None` at the end.
     ///
     /// # Errors
     /// The connection was interrupted.
@@ -105,38 +107,38 @@ impl Streamed {
 /// Parses the URL of a Nacos-compatible server. The default port is 8848, or 443 with TLS.
 ///
 /// # Errors
-/// The text is not an HTTP URL.
+/// The string is not an HTTP URL.
 pub fn nacos_url(text: &str) -> crate::http::Result<Url> {
     Url::parse_with_port(text, 8848)
 }
 
-/// Access to a server.
+/// An authenticating HTTP connection to a server.
 #[derive(Clone, Debug)]
 pub struct Transport {
     pub(super) http: HttpClient,
     /// The gRPC port, if it is not the HTTP port + 1000.
     #[cfg(feature = "grpc")]
     pub(super) grpc_port: Option<u16>,
-    pub(super) login: Login,
-    /// The token received by the login.
+    pub(super) login: Credentials,
+    /// The access token from the login.
     pub(super) token: Option<String>,
-    /// Time of the newest login.
+    /// Time of the last login.
     logged_in: Instant,
-    /// Is given the server's warnings.
+    /// Callback for the server's warnings.
     on_warning: fn(&str),
-    reads: Reads,
+    reads: ReadConsistency,
 }
 
 impl Transport {
-    /// Creates the access to `url`: `http://host:port`, optionally followed by the prefix of the server's paths. The
-    /// default prefix is `/nacos`. A name and password in the URL are used unless `login` has some.
+    /// Creates a transport for `url`: `http://host:port`, optionally followed by the server's path prefix. The default
+    /// prefix is `/nacos`. Credentials in the URL are used unless `login` provides some.
     ///
     /// # Errors
-    /// The text is not an HTTP URL, or a file for TLS is unusable.
-    pub fn new(url: &str, login: Login, files: &TlsFiles) -> Result<Transport> {
+    /// The string is not an HTTP URL, or a TLS file is unreadable or invalid.
+    pub fn new(url: &str, login: Credentials, files: &TlsFiles) -> Result<Transport> {
         let url = nacos_url(url)?;
         let tls = url.is_tls.then(|| Tls::new(files)).transpose()?;
-        Transport::by(
+        Transport::with_route(
             Route {
                 tls,
                 ..Route::to(url)
@@ -145,18 +147,18 @@ impl Transport {
         )
     }
 
-    /// As [`Transport::new`], by a route with a proxy, a rule for addresses or other limits.
+    /// Like [`Transport::new`], using a route with a proxy, an address rule or custom limits.
     ///
     /// # Errors
-    /// A file for TLS is unusable.
-    pub fn by(mut route: Route, login: Login) -> Result<Transport> {
+    /// A TLS file is unreadable or invalid.
+    pub fn with_route(mut route: Route, login: Credentials) -> Result<Transport> {
         if route.url.prefix.is_empty() {
             "/nacos".clone_into(&mut route.url.prefix);
         }
         let login = match (login, &route.url.login) {
-            (Login::None | Login::Machine(..), Some(in_url)) => {
+            (Credentials::None | Credentials::Machine(..), Some(in_url)) => {
                 let (name, password) = in_url.name_and_password();
-                Login::Password(name, vec![password])
+                Credentials::Password(name, vec![password])
             }
             (login, _) => login,
         };
@@ -167,58 +169,58 @@ impl Transport {
             http,
             login,
             token: None,
-            logged_in: clock::now(),
+            logged_in: Instant::now(),
             on_warning: |_| {},
-            reads: Reads::Default,
+            reads: ReadConsistency::Default,
         })
     }
 
-    /// Calls `on_warning` with each warning of the server about a change that it has made.
+    /// Calls `on_warning` with each warning that the server returns for an applied change.
     pub fn with_warnings(mut self, on_warning: fn(&str)) -> Transport {
         self.on_warning = on_warning;
         self
     }
 
-    /// Sets how current the data in answers must be.
-    pub fn with_reads(mut self, reads: Reads) -> Transport {
+    /// Sets the read consistency level.
+    pub fn with_reads(mut self, reads: ReadConsistency) -> Transport {
         self.reads = reads;
         self
     }
 
-    /// Takes over a token. Servers limit the number of logins.
-    pub(super) fn log_in_like(&mut self, other: &Transport) {
+    /// Reuses the token of another transport, because servers rate-limit logins.
+    pub(super) fn reuse_token_of(&mut self, other: &Transport) {
         self.token.clone_from(&other.token);
         self.logged_in = other.logged_in;
     }
 
-    /// Sends a request and reads the whole answer.
+    /// Sends a request and reads the complete response.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`]. A refusal is returned as an answer.
-    pub(super) async fn ask(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
+    /// [`ClientError::Unreachable`]. An error status is returned as a normal response.
+    pub(super) async fn ask(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         self.log_in().await?;
-        let answer = self.ask_as_is(asked).await?;
-        if self.may_ask_again(answer.status) {
+        let answer = self.request_without_login(asked).await?;
+        if self.prepare_retry(answer.status) {
             self.log_in().await?;
-            return self.ask_as_is(asked).await;
+            return self.request_without_login(asked).await;
         }
         Ok(answer)
     }
 
-    /// Sends a request with a body of this type and reads the whole answer.
+    /// Sends a request with a body of this content type and reads the complete response.
     ///
     /// # Errors
     /// As `Transport::ask`.
-    pub(super) async fn ask_body(
+    pub(super) async fn request_with_body(
         &mut self,
         path: &str,
         params: &[(&str, &str)],
         content_type: &str,
         body: &Bytes,
-    ) -> Result<HttpAnswer> {
+    ) -> Result<HttpResponse> {
         self.log_in().await?;
         let answer = self.post_body(path, params, content_type, body).await?;
-        if self.may_ask_again(answer.status) {
+        if self.prepare_retry(answer.status) {
             self.log_in().await?;
             return self.post_body(path, params, content_type, body).await;
         }
@@ -231,24 +233,24 @@ impl Transport {
         params: &[(&str, &str)],
         content_type: &str,
         body: &Bytes,
-    ) -> Result<HttpAnswer> {
+    ) -> Result<HttpResponse> {
         let request = self
             .with_token(Request::post(with_query(path, params)))
             .header(CONTENT_TYPE, content_type)
             .body(body.clone());
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
-        whole(self.http.stream(request).await?).await
+        read_response(self.http.stream(request).await?).await
     }
 
-    async fn ask_as_is(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
-        let answer = whole(self.send(asked).await?).await?;
+    async fn request_without_login(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
+        let answer = read_response(self.send(asked).await?).await?;
         if let Some(warning) = answer.headers.get("x-rnacos-warning") {
             (self.on_warning)(&percent_decode(warning.as_bytes()).decode_utf8_lossy());
         }
         Ok(answer)
     }
 
-    /// Sends a request and returns the body as a stream. A refusal is read as a whole.
+    /// Sends a request and returns the body as a stream. An error response is read completely.
     ///
     /// # Errors
     /// As `Transport::ask`.
@@ -256,63 +258,65 @@ impl Transport {
         &mut self,
         path: &str,
         params: &[(&str, &str)],
-    ) -> Result<std::result::Result<Streamed, HttpAnswer>> {
+    ) -> Result<std::result::Result<StreamedResponse, HttpResponse>> {
         self.log_in().await?;
-        let asked = Asked {
+        let asked = ApiRequest {
             verb: &Method::GET,
             path,
             params,
             headers: &[],
         };
         let mut answer = self.send(asked).await?;
-        if self.may_ask_again(answer.status()) {
-            whole(answer).await?;
+        if self.prepare_retry(answer.status()) {
+            read_response(answer).await?;
             self.log_in().await?;
             answer = self.send(asked).await?;
         }
         if answer.status().is_success() {
             let (head, body) = answer.into_parts();
             let headers = head.headers;
-            return Ok(Ok(Streamed { headers, body }));
+            return Ok(Ok(StreamedResponse { headers, body }));
         }
-        whole(answer).await.map(Err)
+        read_response(answer).await.map(Err)
     }
 
-    /// After a refusal, forgets a token that may have expired, or tries to get one through the data folder. Returns whether
-    /// the request can be repeated.
-    fn may_ask_again(&mut self, status: StatusCode) -> bool {
+    /// After a rejection, discards a token that may have expired, or tries to obtain one through the data directory.
+    /// Returns whether the request can be retried.
+    fn prepare_retry(&mut self, status: StatusCode) -> bool {
         let is_unknown = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status);
         match &self.login {
-            Login::None | Login::Token(_) => false,
-            Login::Password(..) => {
+            Credentials::None | Credentials::Token(_) => false,
+            Credentials::Password(..) => {
                 let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_AGE;
                 is_old && self.token.take().is_some()
             }
-            // A node that has just started does not know its users yet, and says that it is not available.
-            Login::Machine(folder, token_of) if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE => {
-                // Also if there is a token: it is not valid after a restart of the node.
+            // A node that has just started has not loaded its users yet, and reports that it is unavailable.
+            Credentials::Machine(folder, token_of)
+                if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE =>
+            {
+                // Replace an existing token too: a node restart invalidates it.
                 let before = self.token.take();
                 self.token = token_of(folder);
                 self.token.is_some() && self.token != before
             }
-            Login::Machine(..) => false,
+            Credentials::Machine(..) => false,
         }
     }
 
-    /// Gets a token with name and password, if there is none yet.
+    /// Obtains a token with username and password, if there is none yet.
     pub(super) async fn log_in(&mut self) -> Result<()> {
         if self.token.is_some() {
             return Ok(());
         }
         let (name, passwords) = match &self.login {
-            Login::None | Login::Machine(..) => return Ok(()),
-            Login::Token(token) => {
+            Credentials::None | Credentials::Machine(..) => return Ok(()),
+            Credentials::Token(token) => {
                 self.token = Some(token.clone());
                 return Ok(());
             }
-            Login::Password(name, passwords) => (name.clone(), passwords.clone()),
+            Credentials::Password(name, passwords) => (name.clone(), passwords.clone()),
         };
-        self.logged_in = clock::now();
+        self.logged_in = Instant::now();
         let mut logged_in = Ok(());
         for password in passwords {
             logged_in = self.log_in_with(&name, &password).await;
@@ -325,16 +329,16 @@ impl Transport {
 
     async fn log_in_with(&mut self, name: &str, password: &str) -> Result<()> {
         let params = [("username", name), ("password", password)];
-        let mut asked = Asked {
+        let mut asked = ApiRequest {
             verb: &Method::POST,
             path: "/v3/auth/user/login",
             params: &params,
             headers: &[],
         };
-        let mut answer = self.ask_as_is(asked).await?;
+        let mut answer = self.request_without_login(asked).await?;
         if answer.status == StatusCode::NOT_FOUND {
             asked.path = "/v1/auth/login";
-            answer = self.ask_as_is(asked).await?;
+            answer = self.request_without_login(asked).await?;
         }
         let body: serde_json::Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let token = [body.get("accessToken"), body.pointer("/data/accessToken")];
@@ -343,37 +347,37 @@ impl Transport {
             None => {
                 return Err(ClientError::NotAllowed(format!(
                     "the login of {name} failed: {}",
-                    refusals::of_login(&answer)
+                    error_responses::of_login(&answer)
                 )));
             }
         }
         Ok(())
     }
 
-    async fn send(&mut self, asked: Asked<'_>) -> Result<Response<Body>> {
+    async fn send(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let answer = self.send_once(asked).await?;
-        let may_be_stale = self.reads == Reads::PreferLinearizable && asked.verb == Method::GET;
+        let may_be_stale = self.reads == ReadConsistency::PreferLinearizable && asked.verb == Method::GET;
         if !may_be_stale || answer.status() != StatusCode::SERVICE_UNAVAILABLE {
             return Ok(answer);
         }
-        let refusal = whole(answer).await?;
-        self.reads = Reads::Local;
+        let refusal = read_response(answer).await?;
+        self.reads = ReadConsistency::Local;
         let answer = self.send_once(asked).await;
         if answer
             .as_ref()
             .is_ok_and(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE)
         {
-            let why = refusals::of_answer(&refusal);
+            let why = error_responses::of_response(&refusal);
             (self.on_warning)(&format!(
                 "warning: the data may be stale, because the node could not confirm it with a leader ({why})"
             ));
         } else {
-            self.reads = Reads::PreferLinearizable;
+            self.reads = ReadConsistency::PreferLinearizable;
         }
         answer
     }
 
-    async fn send_once(&mut self, asked: Asked<'_>) -> Result<Response<Body>> {
+    async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let request = self.request(asked);
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
         Ok(self.http.stream(request).await?)
@@ -389,8 +393,8 @@ impl Transport {
             .header("accessToken", token)
     }
 
-    fn request(&self, asked: Asked<'_>) -> http::Result<Request<Bytes>> {
-        let Asked {
+    fn request(&self, asked: ApiRequest<'_>) -> http::Result<Request<Bytes>> {
+        let ApiRequest {
             verb,
             path,
             params,
@@ -420,10 +424,11 @@ fn encoded(params: &[(&str, &str)]) -> String {
     form.extend_pairs(params).finish()
 }
 
-/// A form. Percent signs triple the size of Chinese text, so a large form escapes only what separates its fields.
+/// Encodes a form body. Percent-encoding triples the size of Chinese text, so a large form escapes only its field
+/// separators.
 fn form_body(params: &[(&str, &str)]) -> String {
     let form = encoded(params);
-    if form.len() <= refusals::FORM_BYTES_OF_NACOS {
+    if form.len() <= error_responses::NACOS_FORM_BYTES_MAX {
         return form;
     }
     let escaped = |value: &str| value.replace('%', "%25").replace('&', "%26").replace('+', "%2B");
@@ -440,11 +445,11 @@ fn with_query(path: &str, params: &[(&str, &str)]) -> String {
     format!("{path}?{}", encoded(params))
 }
 
-async fn whole(answer: Response<Body>) -> Result<HttpAnswer> {
+async fn read_response(answer: Response<Body>) -> Result<HttpResponse> {
     let (head, body) = answer.into_parts();
-    Ok(HttpAnswer {
+    Ok(HttpResponse {
         status: head.status,
         headers: head.headers,
-        body: body.whole().await?,
+        body: body.read_to_end().await?,
     })
 }

@@ -26,32 +26,32 @@ pub struct Namespace {
     pub description: String,
     /// Log index of its creation, which determines the order in lists.
     pub created_index: u64,
-    /// Time of creation, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// Time of the newest change, ms since the epoch.
+    /// Time of the latest change, as Unix time in milliseconds.
     pub modified_ms: i64,
 }
 
 /// Requested data of a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamespaceData {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name.
     pub name: String,
     /// Free text.
     pub description: String,
-    /// Time on the proposer's clock, ms since the epoch.
+    /// Time on the proposer's clock, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
 /// Reason why a namespace was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum NamespaceRefusal {
-    /// A namespace with this id exists already.
+pub enum NamespaceError {
+    /// A namespace with this ID already exists.
     #[error("the namespace already exists")]
     Exists,
-    /// There is no namespace with this id.
+    /// There is no namespace with this ID.
     #[error("the namespace does not exist")]
     Missing,
     /// The default namespace cannot be changed.
@@ -65,7 +65,7 @@ pub enum NamespaceRefusal {
 /// An item in the list of namespaces, as shown by Nacos.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Id of the namespace.
+    /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name; `public` for the default namespace.
     pub name: String,
@@ -84,7 +84,7 @@ pub struct Summary {
 pub struct Namespaces(BTreeMap<NamespaceId, Namespace>);
 
 impl Namespaces {
-    /// The namespace with this id, if a user has created one.
+    /// The namespace with this ID, if a user has created one.
     pub fn get(&self, id: &NamespaceId) -> Option<&Namespace> {
         self.0.get(id)
     }
@@ -126,7 +126,7 @@ impl Namespaces {
         })
     }
 
-    /// Ids in the order of lists: the default namespace first, then by time of creation.
+    /// IDs in list order: the default namespace first, then by creation time.
     pub fn in_order(&self) -> Vec<NamespaceId> {
         let mut made: Vec<_> = self
             .0
@@ -142,16 +142,16 @@ impl Namespaces {
     /// Creates a namespace.
     ///
     /// # Errors
-    /// The request is refused and nothing changes.
-    pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceRefusal> {
+    /// The request is rejected and nothing changes.
+    pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
-            return Err(NamespaceRefusal::BuiltIn);
+            return Err(NamespaceError::BuiltIn);
         }
         if self.0.contains_key(&wanted.id) {
-            return Err(NamespaceRefusal::Exists);
+            return Err(NamespaceError::Exists);
         }
         if self.0.len() >= NAMESPACES_MAX {
-            return Err(NamespaceRefusal::TooMany);
+            return Err(NamespaceError::TooMany);
         }
         let namespace = Namespace {
             name: wanted.name.clone(),
@@ -166,12 +166,12 @@ impl Namespaces {
     /// Changes the name and description of a namespace.
     ///
     /// # Errors
-    /// The request is refused and nothing changes.
-    pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceRefusal> {
+    /// The request is rejected and nothing changes.
+    pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
-            return Err(NamespaceRefusal::BuiltIn);
+            return Err(NamespaceError::BuiltIn);
         }
-        let namespace = self.0.get_mut(&wanted.id).ok_or(NamespaceRefusal::Missing)?;
+        let namespace = self.0.get_mut(&wanted.id).ok_or(NamespaceError::Missing)?;
         namespace.name.clone_from(&wanted.name);
         namespace.description.clone_from(&wanted.description);
         namespace.modified_ms = wanted.now_ms;
@@ -181,12 +181,12 @@ impl Namespaces {
     /// Deletes a namespace; configs and services in it remain.
     ///
     /// # Errors
-    /// The request is refused and nothing changes.
-    pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceRefusal> {
+    /// The request is rejected and nothing changes.
+    pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceError> {
         if id.is_default() {
-            return Err(NamespaceRefusal::BuiltIn);
+            return Err(NamespaceError::BuiltIn);
         }
-        self.0.remove(id).map(drop).ok_or(NamespaceRefusal::Missing)
+        self.0.remove(id).map(drop).ok_or(NamespaceError::Missing)
     }
 
     /// Adds a stored namespace while loading.
@@ -198,11 +198,11 @@ impl Namespaces {
 /// Maximum number of keys that may differ in one namespace.
 pub const KEYS_MAX: usize = 200;
 
-/// A colour by which people tell a namespace from the others.
+/// A colour that distinguishes a namespace in the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Colour {
-    /// Usual for production.
+    /// Typically used for production.
     Red,
     /// `orange`
     Orange,
@@ -214,13 +214,14 @@ pub enum Colour {
     Purple,
 }
 
-/// What people have set for a namespace in the console.
+/// Console settings of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
-    /// Its colour.
+    /// Colour of the namespace.
     pub colour: Option<Colour>,
-    /// Keys in configs that keep their values when the console brings a text from another stage, such as addresses of databases.
+    /// Config keys, such as database addresses, that keep their values when the console copies content from another
+    /// environment.
     pub may_differ: BTreeSet<String>,
 }
 
@@ -238,20 +239,17 @@ mod tests {
     }
 
     #[test]
-    fn the_default_one_is_built_in() {
+    fn default_namespace_is_built_in() {
         let mut namespaces = Namespaces::default();
         for id in ["", "public", "null"] {
             assert_eq!(
                 namespaces.create(&wanted(id, "x"), 1),
-                Err(NamespaceRefusal::BuiltIn)
+                Err(NamespaceError::BuiltIn)
             );
-            assert_eq!(
-                namespaces.update(&wanted(id, "x")),
-                Err(NamespaceRefusal::BuiltIn)
-            );
+            assert_eq!(namespaces.update(&wanted(id, "x")), Err(NamespaceError::BuiltIn));
             assert_eq!(
                 namespaces.delete(&NamespaceId::new(id)),
-                Err(NamespaceRefusal::BuiltIn)
+                Err(NamespaceError::BuiltIn)
             );
         }
         assert!(namespaces.exists(&NamespaceId::default()));
@@ -270,13 +268,13 @@ mod tests {
     }
 
     #[test]
-    fn made_renamed_listed_in_order_and_deleted() {
+    fn create_rename_list_and_delete() {
         let mut namespaces = Namespaces::default();
         namespaces.create(&wanted("z", "first"), 1).expect("makes");
         namespaces.create(&wanted("a", "second"), 2).expect("makes");
         assert_eq!(
             namespaces.create(&wanted("z", "again"), 3),
-            Err(NamespaceRefusal::Exists)
+            Err(NamespaceError::Exists)
         );
         let order: Vec<_> = namespaces.in_order().iter().map(ToString::to_string).collect();
         assert_eq!(order, ["public", "z", "a"]);
@@ -287,19 +285,16 @@ mod tests {
                 .map(|s| (s.name, s.kind)),
             Some(("new".into(), 2))
         );
-        assert_eq!(
-            namespaces.update(&wanted("n", "x")),
-            Err(NamespaceRefusal::Missing)
-        );
+        assert_eq!(namespaces.update(&wanted("n", "x")), Err(NamespaceError::Missing));
         assert_eq!(namespaces.delete(&NamespaceId::new("z")), Ok(()));
         assert_eq!(
             namespaces.delete(&NamespaceId::new("z")),
-            Err(NamespaceRefusal::Missing)
+            Err(NamespaceError::Missing)
         );
     }
 
     #[test]
-    fn their_number_is_bounded() {
+    fn namespace_count_is_limited() {
         let mut namespaces = Namespaces::default();
         for number in 0..NAMESPACES_MAX {
             namespaces
@@ -308,7 +303,7 @@ mod tests {
         }
         assert_eq!(
             namespaces.create(&wanted("more", "x"), 0),
-            Err(NamespaceRefusal::TooMany)
+            Err(NamespaceError::TooMany)
         );
     }
 }

@@ -1,9 +1,9 @@
-//! Requests of the commands `rnacos user`, `role` and `permission` to the running node. They are exchanged through two
-//! files in its data folder. No login is required, because anyone with write access to the folder has access to all
-//! data anyway.
+//! Requests from the commands `rnacos user`, `role` and `permission` to the running node. They are exchanged through
+//! two files in its data directory. No login is required, because a user with write access to the directory has access
+//! to all data anyway.
 
 mod address;
-mod arrivals;
+mod watcher;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write as _};
@@ -12,17 +12,18 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 pub use self::address::{LocalNode, NodeAddress};
-pub use self::arrivals::Arrivals;
+pub use self::watcher::DirectoryWatcher;
 use crate::platform;
 
-/// File with the request, written by the command. The node removes it after it has answered.
-const REQUEST: &str = "errand";
-/// File with the answer, written by the node. The command removes it after it has read it.
-const ANSWER: &str = "errand.answer";
+/// The request file, written by the command. The node removes it after responding.
+const REQUEST_FILE: &str = "errand";
+/// The response file, written by the node. The command removes it after reading it.
+const RESPONSE_FILE: &str = "errand.answer";
 
-/// The beginning of a refusal to remove something that does not exist. Commands recognize it, also from version 0.4.
+/// Prefix of the error for removing an item that does not exist. Commands recognize it, also in responses from version
+/// 0.4.
 pub const NOT_FOUND: &str = "nothing was changed: ";
-/// The beginning of a line in an answer to a change that belongs on standard error.
+/// Prefix of a response line that the command must print to standard error.
 pub const WARNING: &str = "warning: ";
 
 /// A request to the node.
@@ -36,7 +37,7 @@ pub enum LocalCommand {
         /// Hash of the password.
         hash: String,
     },
-    /// As [`LocalCommand::ResetPassword`], but those who are logged in stay so until their tokens expire.
+    /// Like [`LocalCommand::ResetPassword`], but existing logins stay valid until their tokens expire.
     ChangePassword {
         /// Name of the user.
         user: String,
@@ -57,14 +58,14 @@ pub enum LocalCommand {
     },
     /// List users.
     Users,
-    /// Give a role to a user.
+    /// Assign a role to a user.
     Bind {
         /// The role.
         role: String,
         /// The user.
         user: String,
     },
-    /// Take a role from a user, or delete the role.
+    /// Remove a role from a user, or delete the role.
     Unbind {
         /// The role.
         role: String,
@@ -93,17 +94,17 @@ pub enum LocalCommand {
     },
     /// List permissions.
     Permissions,
-    /// As [`LocalCommand::Roles`], with a JSON object in each line.
+    /// Like [`LocalCommand::Roles`], with one JSON object per line.
     RolesAsJson,
-    /// As [`LocalCommand::Permissions`], with a JSON object in each line.
+    /// Like [`LocalCommand::Permissions`], with one JSON object per line.
     PermissionsAsJson,
-    /// Create a temporary token with the rights of an administrator.
+    /// Create a temporary token with administrator permissions.
     Ticket,
 }
 
 impl LocalCommand {
     /// True if the command writes nothing to the log.
-    pub fn only_reads(&self) -> bool {
+    pub fn is_read_only(&self) -> bool {
         matches!(
             self,
             Self::Ticket
@@ -116,22 +117,22 @@ impl LocalCommand {
     }
 }
 
-/// The node's answer.
+/// The node's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum LocalAnswer {
-    /// The request was carried out. Contains the lines of a list, if one was requested.
+pub enum LocalResponse {
+    /// The request was executed. Contains the lines of a list, if one was requested.
     Done(Vec<String>),
-    /// The request was refused, with the reason.
+    /// The request was rejected, with the reason.
     Refused(String),
 }
 
-/// Reserves the two files for one command. Returns `None` while another command uses them.
+/// Locks the two files for one command. Returns `None` while another command is using them.
 ///
 /// # Errors
-/// The folder cannot be opened or locked.
-pub fn reserve(folder: &Path) -> io::Result<Option<File>> {
-    let folder = platform::folder_lock(folder)?;
+/// The directory cannot be opened or locked.
+pub fn try_lock(folder: &Path) -> io::Result<Option<File>> {
+    let folder = platform::open_directory_lock(folder)?;
     match folder.try_lock() {
         Ok(()) => Ok(Some(folder)),
         Err(TryLockError::WouldBlock) => Ok(None),
@@ -143,59 +144,56 @@ impl LocalCommand {
     /// Writes the request for the node, replacing an earlier one.
     ///
     /// # Errors
-    /// The folder is not writable.
-    pub fn leave(&self, folder: &Path) -> io::Result<()> {
-        remove(&folder.join(ANSWER))?;
-        write(folder, REQUEST, &serde_json::to_string(self)?)
+    /// The directory is not writable.
+    pub fn submit(&self, folder: &Path) -> io::Result<()> {
+        remove(&folder.join(RESPONSE_FILE))?;
+        write(folder, REQUEST_FILE, &serde_json::to_string(self)?)
     }
 
-    /// The request waiting for the node, if there is one.
+    /// Reads the pending request, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or is not a valid request.
-    pub fn find(folder: &Path) -> io::Result<Option<LocalCommand>> {
-        let text = read(&folder.join(REQUEST))?;
+    pub fn read_pending(folder: &Path) -> io::Result<Option<LocalCommand>> {
+        let text = read(&folder.join(REQUEST_FILE))?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
     }
 }
 
-impl LocalAnswer {
-    /// Removes the request and writes the answer for the command. Does nothing if another request has replaced it
-    /// meanwhile, because the command that waits now would take the answer for its own.
+impl LocalResponse {
+    /// Removes the request and writes the response for the command. Does nothing if another request has replaced it in
+    /// the meantime, because the command that is now waiting would mistake the response for its own.
     ///
     /// # Errors
-    /// The folder is not writable.
-    pub fn give(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
-        if LocalCommand::find(folder)?.as_ref() != Some(to) {
+    /// The directory is not writable.
+    pub fn respond_to(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
+        if LocalCommand::read_pending(folder)?.as_ref() != Some(to) {
             return Ok(());
         }
-        // The request is removed first: once the answer is there, the next command can write its own request.
-        remove(&folder.join(REQUEST))?;
-        write(folder, ANSWER, &serde_json::to_string(self)?)
+        // The request is removed first: once the response exists, the next command can write its own request.
+        remove(&folder.join(REQUEST_FILE))?;
+        write(folder, RESPONSE_FILE, &serde_json::to_string(self)?)
     }
 
-    /// Reads and removes the node's answer, if there is one.
+    /// Reads and removes the node's response, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or removed.
-    pub fn take(folder: &Path) -> io::Result<Option<LocalAnswer>> {
-        let path = folder.join(ANSWER);
+    pub fn take(folder: &Path) -> io::Result<Option<LocalResponse>> {
+        let path = folder.join(RESPONSE_FILE);
         let Some(text) = read(&path)? else { return Ok(None) };
         remove(&path)?;
         Ok(Some(serde_json::from_str(&text)?))
     }
 }
 
-/// Writes a file that only the owner of the folder can read. The owner is set explicitly, because the command may run
-/// as root and the node as another user.
+/// Writes a file that only the owner of the directory can read. The owner is set explicitly, because the command may
+/// run as root and the node as another user.
 fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
-    let (path, draft) = (folder.join(name), folder.join(format!("{name}.tmp")));
-    remove(&draft)?;
-    let mut options = storage::platform::private_file();
-    let mut file = options.write(true).create_new(true).open(&draft)?;
-    platform::give_to_owner_of(folder, &file)?;
-    file.write_all(text.as_bytes())?;
-    fs::rename(draft, path)
+    crate::atomic_file::replace(&folder.join(name), storage::platform::private_file(), |file| {
+        platform::chown_to_owner_of(folder, file)?;
+        file.write_all(text.as_bytes())
+    })
 }
 
 fn read(path: &Path) -> io::Result<Option<String>> {
@@ -220,42 +218,45 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_errand_and_its_answer_are_read_once() {
+    fn request_and_response_are_read_once() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();
-        assert_eq!(LocalCommand::find(folder).unwrap(), None);
+        assert_eq!(LocalCommand::read_pending(folder).unwrap(), None);
         let request = LocalCommand::ResetPassword {
             user: "nacos\n".to_owned(),
             hash: "hash".to_owned(),
         };
-        request.leave(folder).unwrap();
-        assert_eq!(LocalCommand::find(folder).unwrap().as_ref(), Some(&request));
-        let mode = fs::metadata(folder.join(REQUEST)).unwrap().mode();
+        request.submit(folder).unwrap();
+        assert_eq!(
+            LocalCommand::read_pending(folder).unwrap().as_ref(),
+            Some(&request)
+        );
+        let mode = fs::metadata(folder.join(REQUEST_FILE)).unwrap().mode();
         assert_eq!(mode & 0o777, 0o600);
-        let answer = LocalAnswer::Done(vec!["a".to_owned()]);
+        let answer = LocalResponse::Done(vec!["a".to_owned()]);
         let other = LocalCommand::Users;
-        answer.give(&other, folder).unwrap();
-        assert_eq!(LocalAnswer::take(folder).unwrap(), None);
-        answer.give(&request, folder).unwrap();
-        assert_eq!(LocalCommand::find(folder).unwrap(), None);
-        assert_eq!(LocalAnswer::take(folder).unwrap(), Some(answer));
-        assert_eq!(LocalAnswer::take(folder).unwrap(), None);
+        answer.respond_to(&other, folder).unwrap();
+        assert_eq!(LocalResponse::take(folder).unwrap(), None);
+        answer.respond_to(&request, folder).unwrap();
+        assert_eq!(LocalCommand::read_pending(folder).unwrap(), None);
+        assert_eq!(LocalResponse::take(folder).unwrap(), Some(answer));
+        assert_eq!(LocalResponse::take(folder).unwrap(), None);
     }
 
     #[test]
-    fn one_command_at_a_time_uses_the_files() {
+    fn files_are_locked_for_one_command() {
         let folder = tempfile::tempdir().unwrap();
-        let first = reserve(folder.path()).unwrap();
-        assert!(first.is_some() && reserve(folder.path()).unwrap().is_none());
+        let first = try_lock(folder.path()).unwrap();
+        assert!(first.is_some() && try_lock(folder.path()).unwrap().is_none());
         drop(first);
-        assert!(reserve(folder.path()).unwrap().is_some());
+        assert!(try_lock(folder.path()).unwrap().is_some());
     }
 
     #[test]
-    fn a_file_of_somebody_else_is_no_errand() {
+    fn unrelated_file_is_not_valid_request() {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(REQUEST), "nacos").unwrap();
-        let error = LocalCommand::find(folder.path()).unwrap_err();
+        fs::write(folder.path().join(REQUEST_FILE), "nacos").unwrap();
+        let error = LocalCommand::read_pending(folder.path()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidData);
     }
 }

@@ -1,7 +1,7 @@
-//! Orderly shutdown: a signal that stops all tasks, and a list of tasks to wait for.
+//! Graceful shutdown: a signal that stops all tasks, and a list of tasks to wait for.
 //!
-//! Every task of the server is started with [`Shutdown::spawn`] and obeys the signal. So no task is left when the
-//! process ends, or when a test has started ten servers in one process.
+//! Every task of the server is started with [`Shutdown::spawn`] and observes the signal. No task is therefore leaked
+//! when the process exits, or when a test has started ten servers in one process.
 
 use std::future::Future;
 use std::time::Duration;
@@ -18,12 +18,12 @@ pub struct Shutdown {
 }
 
 impl Shutdown {
-    /// Creates a signal that was not given yet.
+    /// Creates a signal that has not been triggered yet.
     pub fn new() -> Shutdown {
         Shutdown::default()
     }
 
-    /// Starts a task for which [`Shutdown::drained`] waits.
+    /// Spawns a task that [`Shutdown::drained`] waits for.
     pub fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
@@ -32,8 +32,8 @@ impl Shutdown {
         tokio::spawn(self.tasks.track_future(task))
     }
 
-    /// Starts a task that is dropped at its current `await` when the signal is given. For loops that can be interrupted
-    /// at any `await`.
+    /// Spawns a task that is dropped at its current `await` when the signal is triggered. For loops that can be
+    /// interrupted at any `await`.
     pub fn spawn_while_running(&self, task: impl Future<Output = ()> + Send + 'static) {
         let token = self.token.clone();
         drop(self.spawn(async move {
@@ -41,18 +41,18 @@ impl Shutdown {
         }));
     }
 
-    /// Gives the stop signal. Repeated calls have no effect.
+    /// Triggers the stop signal. Repeated calls have no effect.
     pub fn begin(&self) {
         self.token.cancel();
         self.tasks.close();
     }
 
-    /// Returns whether the signal was given.
+    /// Returns whether the signal was triggered.
     pub fn has_begun(&self) -> bool {
         self.token.is_cancelled()
     }
 
-    /// Completes when the signal is given.
+    /// Completes when the signal is triggered.
     ///
     /// # Cancel safety
     /// Cancel safe.
@@ -60,9 +60,9 @@ impl Shutdown {
         self.token.clone().cancelled_owned()
     }
 
-    /// A stop signal for a part of the server. It is given together with this one, or separately. It has its own list
-    /// of tasks.
-    pub fn part(&self) -> Shutdown {
+    /// Creates a child signal for a part of the server. It is triggered together with this one, or separately, and has
+    /// its own list of tasks.
+    pub fn child(&self) -> Shutdown {
         Shutdown {
             token: self.token.child_token(),
             tasks: TaskTracker::new(),
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn drained_waits_for_tasks_and_gives_up_at_the_deadline() {
+    async fn drain_waits_for_tasks_until_deadline() {
         let shutdown = Shutdown::new();
         let polite = shutdown.clone();
         drop(shutdown.spawn(async move { polite.begun().await }));
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_loop_is_dropped_when_the_signal_is_given() {
+    async fn loop_is_dropped_on_shutdown() {
         let shutdown = Shutdown::new();
         shutdown.spawn_while_running(std::future::pending());
         shutdown.begin();
@@ -110,12 +110,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_part_stops_with_the_whole_but_not_the_reverse() {
+    async fn child_stops_with_parent_but_not_vice_versa() {
         let whole = Shutdown::new();
-        let part = whole.part();
+        let part = whole.child();
         part.begin();
         assert!(!whole.has_begun());
-        let other = whole.part();
+        let other = whole.child();
         whole.begin();
         assert!(other.has_begun());
     }

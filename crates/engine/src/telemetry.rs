@@ -1,8 +1,8 @@
 //! Logging: filter, format, and a writer that never blocks the server.
 //!
-//! The destination of the log can block for ever, for example a pipe that nobody reads, or a terminal with scroll lock.
-//! So a separate thread writes the log, and gets the lines through a bounded queue. When the queue is full, lines are
-//! dropped and counted, and the count is included in the next line that can be written.
+//! The log destination can block forever, for example a pipe that no process reads, or a terminal with scroll lock. A
+//! separate thread therefore writes the log, and receives the lines through a bounded queue. When the queue is full,
+//! lines are dropped and counted, and the count is included in the next line that can be written.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -17,17 +17,17 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use crate::settings::LogFormat;
 
-/// Maximum number of lines in the queue. Further lines are dropped and counted.
+/// Maximum number of lines in the queue. Additional lines are dropped and counted.
 const QUEUE_LINES_MAX: usize = 8_192;
 /// Maximum number of modules whose level is changed while the server runs.
 const LEVELS_MAX: usize = 256;
-/// Time for which [`Guard`] waits for the remaining lines at the end of the process.
+/// How long [`Guard`] waits for the remaining lines at process exit.
 const FLUSH_WAIT: Duration = Duration::from_millis(500);
 
 /// Starts logging to standard error. Lines that cannot be written are dropped.
 ///
 /// # Errors
-/// `filter` is not a valid filter of `tracing` (such as `info` or `info,rnacos=debug`), or logging was already started.
+/// `filter` is not a valid `tracing` filter (such as `info` or `info,rnacos=debug`), or logging was already started.
 pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     let text = filter;
     let filter = EnvFilter::try_new(with_defaults(filter))
@@ -53,7 +53,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
         }
     }
     .map_err(|error| error.to_string())?;
-    limit_libraries();
+    limit_library_logs();
     let levels = Levels {
         text: text.to_owned(),
         set: BTreeMap::new(),
@@ -63,8 +63,9 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     Ok(guard)
 }
 
-/// Of libraries that use the crate `log`, only errors are logged. Nothing else tells why a thread of fjall has failed.
-fn limit_libraries() {
+/// Logs only errors from libraries that use the `log` crate. These errors are the only report of why a fjall thread has
+/// failed.
+fn limit_library_logs() {
     log::set_max_level(log::LevelFilter::Error);
 }
 
@@ -82,7 +83,7 @@ struct Levels {
 /// Global for the process, like the subscriber; `None` before [`start`].
 static LEVELS: Mutex<Option<Levels>> = Mutex::new(None);
 
-/// The modules that correspond to the loggers of Nacos, by the prefix of a logger's name.
+/// Maps prefixes of Nacos logger names to the corresponding modules.
 const LOGGERS: &[(&str, &[&str])] = &[
     ("naming", &["rnacos::discovery", "rnacos::service"]),
     ("config", &["rnacos::service"]),
@@ -95,8 +96,7 @@ const LOGGERS: &[(&str, &[&str])] = &[
     ("rnacos", &["rnacos"]),
 ];
 
-/// Changes the level of a logger on this node until it restarts. `name` is a logger of Nacos or a module of this
-/// server.
+/// Changes the level of a logger on this node until it restarts. `name` is a Nacos logger or a module of this server.
 ///
 /// # Errors
 /// The logger or the level does not exist.
@@ -126,7 +126,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     };
     let mut levels = LEVELS.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(levels) = &mut *levels else {
-        // This server runs within another program, which controls the logs.
+        // This server is embedded in another program, which controls logging.
         return Ok(());
     };
     let mut changed = levels.set.clone();
@@ -142,7 +142,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     let text = set.fold(levels.text.clone(), |text, one| format!("{text},{one}"));
     let filter = EnvFilter::try_new(with_defaults(&text)).map_err(|error| error.to_string())?;
     (levels.reload)(filter).map_err(|error| error.to_string())?;
-    limit_libraries();
+    limit_library_logs();
     levels.set = changed;
     tracing::warn!(name, level, "changed log level on this node");
     Ok(())
@@ -151,14 +151,14 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
 /// Adds default levels, which `filter` can override. The HTTP/2 library logs a warning for each connection with too
 /// many resets, without its address, so any client could fill the disk with them.
 fn with_defaults(filter: &str) -> String {
-    let in_this_crate = filter.split(',').filter_map(in_this_crate);
+    let in_this_crate = filter.split(',').filter_map(crate_directive);
     let below = in_this_crate.fold(String::new(), |below, directive| below + "," + &directive);
     format!("h2=error,{filter}{below}")
 }
 
-/// The directive that a directive of a filter means for the modules of this crate. In filters and log lines they belong
-/// to `rnacos`, like all other modules of the server.
-fn in_this_crate(directive: &str) -> Option<String> {
+/// Translates a filter directive to the modules of this crate. In filters and log lines they appear under `rnacos`,
+/// like all other modules of the server.
+fn crate_directive(directive: &str) -> Option<String> {
     let inner = directive.trim().strip_prefix("rnacos")?;
     if let Some(inner) = inner.strip_prefix("::grpc") {
         let inner = inner.strip_prefix("::listener").unwrap_or(inner);
@@ -167,7 +167,7 @@ fn in_this_crate(directive: &str) -> Option<String> {
     Some(format!("engine{inner}"))
 }
 
-/// The name under which log lines show a module of this crate; see [`in_this_crate`].
+/// The name under which log lines show a module of this crate; see [`crate_directive`].
 fn public_target(target: &str) -> Option<String> {
     let inner = target.strip_prefix("engine::")?;
     let place = if inner.starts_with("listener") {
@@ -201,40 +201,40 @@ pub fn writer(sink: impl Write + Send + 'static) -> (Writer, Guard) {
     (Writer { lines }, Guard { done, last, thread })
 }
 
-/// Creates a [`Line`] for each event. Cheap to clone.
+/// Creates a [`LogLineWriter`] for each event. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Writer {
     lines: SyncSender<Vec<u8>>,
 }
 
-/// The writer for one event. `tracing` writes a whole line at once.
+/// The writer for one event. `tracing` writes each line in a single call.
 #[derive(Debug)]
-pub struct Line {
+pub struct LogLineWriter {
     lines: SyncSender<Vec<u8>>,
-    /// For a module of this crate: its name, and the one that the line shows.
+    /// For a module of this crate: its real name, and the one that the line shows.
     renamed: Option<(String, String)>,
 }
 
 impl<'a> MakeWriter<'a> for Writer {
-    type Writer = Line;
+    type Writer = LogLineWriter;
 
-    fn make_writer(&'a self) -> Line {
-        Line {
+    fn make_writer(&'a self) -> LogLineWriter {
+        LogLineWriter {
             lines: self.lines.clone(),
             renamed: None,
         }
     }
 
-    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> Line {
+    fn make_writer_for(&'a self, event: &tracing::Metadata<'_>) -> LogLineWriter {
         let target = event.target();
-        Line {
+        LogLineWriter {
             lines: self.lines.clone(),
             renamed: public_target(target).map(|shown| (target.to_owned(), shown)),
         }
     }
 }
 
-impl Write for Line {
+impl Write for LogLineWriter {
     /// Never blocks and never fails: code that logs must not fail because of the log.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
@@ -253,8 +253,9 @@ impl Write for Line {
     }
 }
 
-/// Escapes the control characters and line separators of an event, except for its final line break. Any field may contain a
-/// client's text, which could otherwise forge a line. The escapes are also valid in the strings of the JSON format.
+/// Escapes the control characters and line separators of an event, except for its final line break. Any field may
+/// contain client input, which could otherwise forge a log line. The escapes are also valid in the strings of the JSON
+/// format.
 fn single_line(event: &str) -> Vec<u8> {
     let body = event.strip_suffix('\n').unwrap_or(event);
     let mut line = String::with_capacity(event.len());
@@ -297,7 +298,8 @@ impl Drop for Guard {
     }
 }
 
-/// Runs on the thread that writes to `sink`. Ends when told to, after the queue is empty, or when all writers are gone.
+/// Runs on the thread that writes to `sink`. Exits when `done` is set and the queue is empty, or when all writers are
+/// dropped.
 fn drain(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
     let mut reported = DROPPED.load(Ordering::Relaxed);
     loop {
@@ -332,9 +334,9 @@ mod tests {
     use super::*;
 
     /// A destination that blocks until the test releases it.
-    struct Blocked(mpsc::Receiver<()>);
+    struct BlockedSink(mpsc::Receiver<()>);
 
-    impl Write for Blocked {
+    impl Write for BlockedSink {
         fn write(&mut self, line: &[u8]) -> io::Result<usize> {
             self.0.recv().map_err(io::Error::other)?;
             Ok(line.len())
@@ -365,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_fill_no_log_by_way_of_a_library_unless_it_is_asked_for() {
+    fn client_triggered_library_warnings_are_off_by_default() {
         for (given, shown) in [
             ("info", "h2=error,info"),
             ("", "h2=error"),
@@ -377,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn modules_of_this_crate_are_logged_as_parts_of_rnacos() {
+    fn rnacos_filter_applies_to_engine_modules() {
         for (given, added) in [
             ("rnacos=debug", "engine=debug"),
             ("warn,rnacos::cluster::door=trace", "engine::cluster::door=trace"),
@@ -398,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_shows_the_module_under_its_name_in_rnacos() {
+    fn log_line_shows_module_under_rnacos() {
         let (sender, lines) = mpsc::channel();
         let (writer, guard) = writer(Sink(sender));
         let subscriber = tracing_subscriber::fmt()
@@ -415,9 +417,9 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_log_sink_makes_nobody_wait() {
+    fn blocked_sink_does_not_block_logging() {
         let (release, gate) = mpsc::channel();
-        let (writer, guard) = writer(Blocked(gate));
+        let (writer, guard) = writer(BlockedSink(gate));
         let before = dropped_lines();
         for _ in 0..QUEUE_LINES_MAX + 100 {
             let mut line = writer.make_writer();
@@ -431,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_arrive_whole_and_in_order() {
+    fn lines_arrive_intact_and_in_order() {
         let (sender, lines) = mpsc::channel();
         let (writer, guard) = writer(Sink(sender));
         for n in 0..3 {

@@ -1,18 +1,18 @@
-//! TLS for the ports: certificate, key, and the authorities of clients.
+//! TLS for the ports: certificate, key, and client CA certificates.
 //!
-//! TLS and plain connections use the same port. The first byte of a connection tells which it is. SDKs use TLS according
-//! to their `tls.enable`, unless the server requires it. In that case, requests without TLS are refused and the
+//! TLS and plaintext connections use the same port, and are distinguished by their first byte. SDKs use TLS according
+//! to their `tls.enable`, unless the server requires it. In that case, plaintext requests are rejected and the
 //! connection is closed.
 //!
-//! Nodes prove the cluster token and use TLS according to their settings ([`peer`]). Rules for the certificates of
-//! clients do not apply to them.
+//! Nodes authenticate with the cluster token and use TLS according to their settings ([`peer`]). Client certificate
+//! rules do not apply to them.
 //!
-//! All files are read by [`Reread`], which keeps the previous value while new files are unusable.
+//! All files are read by [`Reloadable`], which keeps the previous value while new files are invalid.
 
-mod kept;
 mod pair;
 pub mod peer;
-mod reread;
+mod reloadable;
+mod saved_copies;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,13 +29,13 @@ use tokio_rustls::rustls::{self, ServerConfig};
 use tokio_rustls::server::TlsStream;
 use tracing::error;
 
-pub use self::pair::{Authorities, Certificate, Pair, TlsError};
-use self::peer::AnyCertificate;
-pub use self::reread::Reread;
+pub use self::pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
+use self::peer::AnyClientCertificate;
+pub use self::reloadable::Reloadable;
 use crate::clock;
 
 /// First byte of a TLS handshake. HTTP begins with a letter.
-pub const HANDSHAKE: u8 = 0x16;
+pub const TLS_HANDSHAKE_BYTE: u8 = 0x16;
 
 /// Protocol used within TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,13 +53,13 @@ pub struct Files {
     pub certificates: PathBuf,
     /// PEM file with the key: PKCS#8, PKCS#1 or SEC1.
     pub key: PathBuf,
-    /// PEM file with authorities. Each client must have a certificate signed by one of them; `None` if clients need no
-    /// certificate.
+    /// PEM file with CA certificates. Each client must have a certificate signed by one of them; `None` if clients need
+    /// no certificate.
     pub client_authorities: Option<PathBuf>,
 }
 
 impl Protocol {
-    /// The port on which it is spoken.
+    /// Name of the port that uses this protocol.
     pub fn name(self) -> &'static str {
         match self {
             Protocol::Http2 => "grpc",
@@ -68,31 +68,31 @@ impl Protocol {
     }
 }
 
-/// Name of the copy of the clients' authorities.
-const CLIENTS: &str = "clients";
+/// File name of the saved copy of the client CA certificates.
+const CLIENT_CA_COPY_NAME: &str = "clients";
 
-fn copy(folder: &Path, name: &str) -> PathBuf {
+fn copy_path(folder: &Path, name: &str) -> PathBuf {
     folder.join(format!("certificate-{name}"))
 }
 
-/// TLS of one port.
+/// TLS configuration of one port.
 #[derive(Debug)]
 pub struct Tls {
     files: Files,
     protocol: Protocol,
-    pair: Arc<Reread<Pair>>,
-    clients: Option<Arc<Reread<Authorities>>>,
-    /// Made from the present certificates. Made again when these have changed.
+    pair: Arc<Reloadable<CertificateKeyPair>>,
+    clients: Option<Arc<Reloadable<ClientCaBundle>>>,
+    /// Built from the current certificates, and rebuilt when they change.
     configs: ArcSwap<Configs>,
     /// Whether clients must use TLS.
     required: bool,
 }
 
-/// Settings of the TLS library, and the values from which they were made.
+/// The rustls configurations, and the values from which they were built.
 #[derive(Debug)]
 struct Configs {
-    pair: Arc<Pair>,
-    clients: Option<Arc<Authorities>>,
+    pair: Arc<CertificateKeyPair>,
+    clients: Option<Arc<ClientCaBundle>>,
     /// For clients.
     strict: Arc<ServerConfig>,
     /// For connections that may come from a node: it may present any certificate, or none.
@@ -101,14 +101,14 @@ struct Configs {
 
 /// A certificate that a port uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InUse {
+pub struct ActiveCertificate {
     /// `grpc` or `http`.
     pub port: &'static str,
-    /// Whether it is an authority that signs certificates of clients.
+    /// Whether this is a CA certificate for verifying clients.
     pub is_authority: bool,
     /// The file from which it was read.
     pub file: PathBuf,
-    /// Position of the certificate in the file, from 1.
+    /// Position of the certificate in the file, starting at 1.
     pub place: usize,
     /// The certificate.
     pub certificate: Certificate,
@@ -116,56 +116,56 @@ pub struct InUse {
 
 /// A connection on which TLS was established.
 #[derive(Debug)]
-pub struct Accepted {
+pub struct AcceptedTls {
     /// The connection.
     pub stream: TlsStream<TcpStream>,
-    /// Whether clients may use it. Otherwise only nodes may, because it has no certificate for clients.
+    /// Whether clients may use the connection. Otherwise only nodes may, because it has no valid client certificate.
     pub is_for_clients: bool,
 }
 
 impl Tls {
-    /// Reads the files. Blocks on the disk.
+    /// Reads the files. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`], which says what to do.
     pub fn load(files: Files, protocol: Protocol) -> Result<Tls, TlsError> {
-        Tls::load_or_kept(files, protocol, None)
+        Tls::load_or_saved(files, protocol, None)
     }
 
-    /// Like [`Tls::load`]. Instead of unusable files, the copies are used that [`Tls::keep`] has made in `folder`.
+    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_copies`] has saved in `folder`.
     ///
     /// # Errors
-    /// As [`Tls::load`], and there is no copy of these files.
-    pub fn load_or_kept(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
+    /// Same as [`Tls::load`], if there is no copy of these files.
+    pub fn load_or_saved(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
-            let contents = kept::load(&copy(folder?, name), files)?;
+            let contents = saved_copies::load(&copy_path(folder?, name), files)?;
             error!("failed to load the TLS files; using the saved copy of the previous ones: {why}");
             Some(contents)
         };
         let pair = vec![files.certificates.clone(), files.key.clone()];
         let read = files.clone();
-        let pair = Reread::load_or(
+        let pair = Reloadable::load_or(
             pair.clone(),
-            move || Pair::read(&read.certificates, &read.key),
-            |why| Pair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
+            move || CertificateKeyPair::read(&read.certificates, &read.key),
+            |why| CertificateKeyPair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
         )?;
         let clients = files.client_authorities.clone().map(|file| {
             let files = vec![file.clone()];
-            let loaded = Reread::load_or(
+            let loaded = Reloadable::load_or(
                 files.clone(),
-                move || Authorities::read(&file),
-                |why| Authorities::decode(kept(CLIENTS, &files, why)?.pop()?).ok(),
+                move || ClientCaBundle::read(&file),
+                |why| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, why)?.pop()?).ok(),
             );
             loaded.map(Arc::new)
         });
         Tls::of(files, protocol, Arc::new(pair), clients.transpose()?)
     }
 
-    /// TLS for another port with the same files.
+    /// Creates the TLS configuration for another port with the same files.
     ///
     /// # Errors
-    /// The TLS library refuses the settings.
-    pub fn also_for(&self, protocol: Protocol) -> Result<Tls, TlsError> {
+    /// The TLS library rejects the configuration.
+    pub fn clone_for_protocol(&self, protocol: Protocol) -> Result<Tls, TlsError> {
         Tls::of(
             self.files.clone(),
             protocol,
@@ -177,8 +177,8 @@ impl Tls {
     fn of(
         files: Files,
         protocol: Protocol,
-        pair: Arc<Reread<Pair>>,
-        clients: Option<Arc<Reread<Authorities>>>,
+        pair: Arc<Reloadable<CertificateKeyPair>>,
+        clients: Option<Arc<Reloadable<ClientCaBundle>>>,
     ) -> Result<Tls, TlsError> {
         let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
@@ -207,12 +207,12 @@ impl Tls {
         self.protocol.name()
     }
 
-    /// All certificates in use: the chain, then the authorities of clients.
-    pub fn in_use(&self) -> Vec<InUse> {
-        let of = |is_authority, file: &Path, certificates: &[Certificate]| -> Vec<InUse> {
+    /// All certificates in use: the chain, then the client CA certificates.
+    pub fn active_certificates(&self) -> Vec<ActiveCertificate> {
+        let of = |is_authority, file: &Path, certificates: &[Certificate]| -> Vec<ActiveCertificate> {
             let places = (1..).zip(certificates);
             places
-                .map(|(place, certificate)| InUse {
+                .map(|(place, certificate)| ActiveCertificate {
                     port: self.port(),
                     is_authority,
                     file: file.to_owned(),
@@ -228,7 +228,7 @@ impl Tls {
         in_use
     }
 
-    /// Files whose present contents are unusable, and the reason. Earlier contents are in use instead.
+    /// Files whose current content is invalid, with the reason. Their earlier content is in use instead.
     pub fn failures(&self) -> Vec<(String, String)> {
         let pair = (self.pair.files(), self.pair.failure());
         let clients = self
@@ -243,46 +243,49 @@ impl Tls {
         failed.collect()
     }
 
-    /// Certificate and key. Other places that use them take them from here.
-    pub fn pair(&self) -> &Arc<Reread<Pair>> {
+    /// The certificate and key. All other users of them must get them from here.
+    pub fn key_pair(&self) -> &Arc<Reloadable<CertificateKeyPair>> {
         &self.pair
     }
 
-    /// The authorities that sign certificates of clients; `None` if clients need no certificate.
-    pub fn clients(&self) -> Option<&Arc<Reread<Authorities>>> {
+    /// The CA certificates for verifying clients; `None` if clients need no certificate.
+    pub fn client_cas(&self) -> Option<&Arc<Reloadable<ClientCaBundle>>> {
         self.clients.as_ref()
     }
 
-    /// Reads the files again. Open connections keep the previous certificate. Blocks on the disk.
+    /// Reloads the files. Open connections keep the previous certificate. Blocks on disk I/O.
     ///
     /// # Errors
-    /// What was unusable. The previous certificate, or the previous authorities, remain in use.
+    /// Describes the invalid files. The previous certificate, or the previous CA certificates, remain in use.
     pub fn reload(&self) -> Result<(), String> {
         let pair = self.pair.reload();
         let clients = self.clients.as_ref().map_or(Ok(()), |clients| clients.reload());
         pair.and(clients)
     }
 
-    /// Stores copies of what is in use in `folder`, for [`Tls::load_or_kept`]. Blocks on the disk.
-    pub fn keep(&self, folder: &Path) {
-        kept::store(&copy(folder, self.protocol.name()), &self.pair.get().contents);
+    /// Saves copies of the files in use in `folder`, for [`Tls::load_or_saved`]. Blocks on disk I/O.
+    pub fn save_copies(&self, folder: &Path) {
+        saved_copies::store(
+            &copy_path(folder, self.protocol.name()),
+            &self.pair.get().contents,
+        );
         if let Some(clients) = &self.clients {
-            kept::store(
-                &copy(folder, CLIENTS),
+            saved_copies::store(
+                &copy_path(folder, CLIENT_CA_COPY_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
         }
     }
 
-    /// Deletes the copies that [`Tls::keep`] has made for a port. Blocks on the disk.
-    pub fn forget(folder: &Path, protocol: Protocol) {
-        kept::forget(&copy(folder, protocol.name()));
+    /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
+    pub fn delete_copies(folder: &Path, protocol: Protocol) {
+        saved_copies::delete(&copy_path(folder, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
     ///
     /// # Errors
-    /// The handshake fails, also because the client has no certificate although it needs one.
+    /// The handshake fails, for example because a required client certificate is missing.
     pub async fn accept(&self, stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
         let acceptor = tokio_rustls::TlsAcceptor::from(self.configs().strict.clone());
         acceptor.accept(stream).await
@@ -292,22 +295,22 @@ impl Tls {
     ///
     /// # Errors
     /// The handshake fails.
-    pub async fn accept_node_or_client(&self, stream: TcpStream) -> std::io::Result<Accepted> {
+    pub async fn accept_node_or_client(&self, stream: TcpStream) -> std::io::Result<AcceptedTls> {
         let configs = self.configs();
         let Some(clients) = &configs.clients else {
             let stream = self.accept(stream).await?;
-            return Ok(Accepted {
+            return Ok(AcceptedTls {
                 stream,
                 is_for_clients: true,
             });
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        // Clients can use this name too, for example that of a service in Kubernetes. So their certificate is checked
-        // after the handshake.
-        let may_be_node = start.client_hello().server_name() == Some(peer::NAME);
+        // Clients can use this name too, for example as the name of a Kubernetes Service. Their certificate is
+        // therefore verified after the handshake.
+        let may_be_node = start.client_hello().server_name() == Some(peer::PEER_SERVER_NAME);
         if !may_be_node {
             let stream = start.into_stream(configs.strict.clone()).await?;
-            return Ok(Accepted {
+            return Ok(AcceptedTls {
                 stream,
                 is_for_clients: true,
             });
@@ -324,18 +327,18 @@ impl Tls {
             let checked = clients.verifier.verify_client_cert(own, others, now);
             checked.is_ok()
         });
-        Ok(Accepted {
+        Ok(AcceptedTls {
             stream,
             is_for_clients,
         })
     }
 
-    /// The settings for the certificates that are in use now.
+    /// The rustls configurations for the current certificates.
     fn configs(&self) -> Arc<Configs> {
         let configs = self.configs.load_full();
         let pair = self.pair.get();
         let clients = self.clients.as_ref().map(|clients| clients.get());
-        if configs.are_of(&pair, clients.as_ref()) {
+        if configs.are_built_from(&pair, clients.as_ref()) {
             return configs;
         }
         match Configs::of(pair, clients, self.protocol) {
@@ -351,7 +354,7 @@ impl Tls {
 }
 
 impl Configs {
-    fn are_of(&self, pair: &Arc<Pair>, clients: Option<&Arc<Authorities>>) -> bool {
+    fn are_built_from(&self, pair: &Arc<CertificateKeyPair>, clients: Option<&Arc<ClientCaBundle>>) -> bool {
         let same_clients = match (&self.clients, clients) {
             (Some(before), Some(now)) => Arc::ptr_eq(before, now),
             (before, now) => before.is_none() && now.is_none(),
@@ -360,8 +363,8 @@ impl Configs {
     }
 
     fn of(
-        pair: Arc<Pair>,
-        clients: Option<Arc<Authorities>>,
+        pair: Arc<CertificateKeyPair>,
+        clients: Option<Arc<ClientCaBundle>>,
         protocol: Protocol,
     ) -> Result<Configs, TlsError> {
         let config = |verifier: Arc<dyn ClientCertVerifier>| -> Result<Arc<ServerConfig>, rustls::Error> {
@@ -381,7 +384,7 @@ impl Configs {
                 (any.clone(), any)
             }
             Some(authorities) => {
-                let any = AnyCertificate::of_clients(authorities.verifier.clone());
+                let any = AnyClientCertificate::wrapping(authorities.verifier.clone());
                 (config(authorities.verifier.clone())?, config(Arc::new(any))?)
             }
         };

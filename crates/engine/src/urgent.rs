@@ -1,9 +1,9 @@
-//! Keeps the cluster alive while clients fill the queues of the workers.
+//! Keeps the cluster alive while clients saturate the worker queues.
 //!
-//! A heartbeat passes several tasks: the node loop, a lane, and the connection of the peer. Under a flood, each of them waits
-//! behind thousands of client tasks, and the followers begin an election. A runtime of their own would prevent that, but
-//! every write would then change threads several times. So they run on the workers like any task, and a spare thread
-//! polls them only when they have waited there for too long.
+//! A heartbeat passes through several tasks: the node loop, a lane, and the peer's connection. Under overload, each of
+//! them waits behind thousands of client tasks, and the followers start an election. A dedicated runtime would prevent
+//! that, but every write would then switch threads several times. These tasks therefore run on the workers like any
+//! other, and a spare thread polls them only when they have waited there for too long.
 
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,38 +15,39 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Interval at which the spare thread looks. It helps if a task is ready at two looks, and no worker has polled it in between.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// It then polls all ready tasks so many times, with this pause.
-const HELP_ROUNDS: usize = 500;
-const HELP_EVERY: Duration = Duration::from_millis(2);
+/// Interval at which the spare thread checks the tasks. It takes over if a task is ready at two consecutive checks, and
+/// no worker has polled it in between.
+const STARVATION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// Number of rounds in which the spare thread then polls all ready tasks, and the pause between rounds.
+const SPARE_POLL_ROUNDS: usize = 500;
+const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The urgent tasks of this process: a few for each node and peer.
-static TASKS: Mutex<Vec<Weak<Task>>> = Mutex::new(Vec::new());
+static TASKS: Mutex<Vec<Weak<UrgentTask>>> = Mutex::new(Vec::new());
 static SPARE_THREAD: Once = Once::new();
 
-struct Task {
-    /// `None` once it has ended.
+struct UrgentTask {
+    /// `None` once the work has completed.
     work: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
     runtime: Handle,
-    /// Wakes the task of the runtime that awaits the work.
+    /// Wakes the runtime task that awaits the work.
     worker: Mutex<Waker>,
-    /// Whether it was woken since its last poll, and whether the spare thread has seen that.
+    /// Whether the task was woken since its last poll, and whether the spare thread has seen that.
     is_ready: AtomicBool,
     was_seen: AtomicBool,
 }
 
-/// Runs `work`, on the spare thread whenever the workers leave it waiting. If it panics there, it ends.
+/// Runs `work`, which the spare thread polls whenever the workers starve it. If it panics on that thread, it ends.
 ///
 /// # Cancel safety
 /// Dropping the future drops `work`.
 pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     let (work, runtime) = (Box::pin(work), Handle::current());
-    // A runtime with one thread may run in virtual time, and its owner expects no second thread.
+    // A single-threaded runtime may run in virtual time, and its owner does not expect a second thread.
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;
     }
-    let owner = Owner(Arc::new(Task {
+    let owner = UrgentTaskGuard(Arc::new(UrgentTask {
         work: Mutex::new(Some(work)),
         runtime,
         worker: Mutex::new(Waker::noop().clone()),
@@ -57,7 +58,7 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     SPARE_THREAD.call_once(|| {
         if let Err(error) = std::thread::Builder::new()
             .name("urgent".to_owned())
-            .spawn(stand_by)
+            .spawn(run_spare_thread)
         {
             tracing::warn!(%error, "failed to start a standby thread: a flood of requests may cause a leader election");
         }
@@ -69,21 +70,21 @@ pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
     .await;
 }
 
-/// Ends the work when it is dropped. The work holds wakers of its own task, so nothing else would.
-struct Owner(Arc<Task>);
+/// Guard that drops the work. The work owns wakers of its own task, so nothing else would drop it.
+struct UrgentTaskGuard(Arc<UrgentTask>);
 
-impl Drop for Owner {
+impl Drop for UrgentTaskGuard {
     fn drop(&mut self) {
         *lock(&self.0.work) = None;
     }
 }
 
-impl Task {
+impl UrgentTask {
     fn poll(self: &Arc<Self>) -> Poll<()> {
         let mut work = lock(&self.work);
         self.was_seen.store(false, SeqCst);
         self.is_ready.store(false, SeqCst);
-        // Taken out meanwhile, so that it is not polled again after a panic.
+        // Taken out while it is polled, so that it is not polled again after a panic.
         let Some(mut polled) = work.take() else {
             return Poll::Ready(());
         };
@@ -94,7 +95,7 @@ impl Task {
     }
 }
 
-impl Wake for Task {
+impl Wake for UrgentTask {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -105,30 +106,30 @@ impl Wake for Task {
     }
 }
 
-/// The spare thread. It ends with the process.
-fn stand_by() {
+/// Main loop of the spare thread. It runs until the process exits.
+fn run_spare_thread() {
     loop {
-        std::thread::sleep(LOOK_EVERY);
-        let overdue = ready()
+        std::thread::sleep(STARVATION_CHECK_INTERVAL);
+        let overdue = ready_tasks()
             .into_iter()
             .filter(|task| task.was_seen.swap(true, SeqCst));
         if overdue.count() == 0 {
             continue;
         }
-        for _ in 0..HELP_ROUNDS {
-            for task in ready() {
+        for _ in 0..SPARE_POLL_ROUNDS {
+            for task in ready_tasks() {
                 let _within = task.runtime.enter();
                 // The panic hook has logged the message.
                 if !matches!(catch_unwind(AssertUnwindSafe(|| task.poll())), Ok(Poll::Pending)) {
                     lock(&task.worker).wake_by_ref();
                 }
             }
-            std::thread::sleep(HELP_EVERY);
+            std::thread::sleep(SPARE_POLL_INTERVAL);
         }
     }
 }
 
-fn ready() -> Vec<Arc<Task>> {
+fn ready_tasks() -> Vec<Arc<UrgentTask>> {
     let mut tasks = lock(&TASKS);
     tasks.retain(|task| task.strong_count() > 0);
     let living = tasks.iter().filter_map(Weak::upgrade);

@@ -1,20 +1,21 @@
 //! Logins at an identity provider with OpenID Connect, such as Keycloak or Entra ID, or with plain OAuth 2.
 //!
-//! | part | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `flow` | what the browser keeps while somebody is at the provider |
+//! | `flow` | the state that the browser keeps while the user is at the provider |
 //! | `provider` | requests to the provider |
-//! | `transport` | sends them, directly or through a proxy |
-//! | `published` | its description and its keys, which this node keeps for a while |
+//! | `transport` | sends the requests, directly or through a proxy |
+//! | `cache` | cache for the provider's metadata and keys |
 //! | `token`, `keys` | signed tokens |
-//! | `subject` | whether an access token is that of a client or of a person |
+//! | `subject` | whether an access token belongs to a client or to a user |
 //!
-//! People come with the code flow and PKCE. Programs bring an access token that the provider has issued for this server.
+//! Users log in with the authorization code flow and PKCE. Applications present an access token that the provider has
+//! issued for this server.
 
+mod cache;
 mod flow;
 mod keys;
 mod provider;
-mod published;
 mod subject;
 mod token;
 mod transport;
@@ -27,74 +28,74 @@ use sha2::{Digest as _, Sha256};
 
 use self::flow::Flow;
 pub use self::flow::{COOKIE_S, FlowKey, flow_key};
-use self::provider::{Outcome, Provider, plain};
-use self::token::{Claims, Unchecked, claim, texts};
+use self::provider::{Outcome, Provider, sanitize_for_log};
+use self::token::{Claims, UnverifiedToken, claim, string_values};
 use crate::SetUpError;
-use domain::access::{Account, CompanyLogin, CompanyUser};
+use domain::access::{Account, ExternalLogin, ExternalUser};
 use engine::clock;
 use engine::settings::{self, Oidc, Proxy};
 
-/// Maximum number of remembered tokens of programs. Beyond it all are forgotten.
-const PROGRAMS_MAX: usize = 10_000;
+/// Maximum number of cached application tokens. Beyond it the cache is cleared.
+const CACHED_TOKENS_MAX: usize = 10_000;
 
-/// Time after which such a token is checked again, seconds. The provider may have withdrawn its key.
-const PROGRAM_S_MAX: u64 = 3_600;
+/// Time after which a cached token is verified again, in seconds. The provider may have revoked its key.
+const TOKEN_CACHE_TTL_S: u64 = 3_600;
 
-/// Maximum length of an id or name of an account, bytes.
+/// Maximum length of an account ID or name, in bytes.
 const TEXT_BYTES_MAX: usize = 255;
 
-/// Logins at the provider.
+/// Authenticates users and applications with the identity provider.
 #[derive(Debug)]
-pub struct OidcLogins {
+pub struct OidcAuthenticator {
     settings: Oidc,
     provider: Provider,
-    /// Tokens of programs that were verified, by their hash.
-    programs: Mutex<HashMap<[u8; 32], Known>>,
-    /// Why the provider does not answer; `None` while it does.
+    /// Verified application tokens, by hash.
+    programs: Mutex<HashMap<[u8; 32], CachedToken>>,
+    /// Why the provider is unresponsive; `None` while it responds.
     failure: Mutex<Option<String>>,
 }
 
 #[derive(Clone, Debug)]
-struct Known {
-    program: Program,
+struct CachedToken {
+    program: OidcApplication,
     until_s: u64,
 }
 
-/// A program that the provider knows.
+/// An application authenticated by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
-    /// Client id of the program.
+pub struct OidcApplication {
+    /// Client ID of the application.
     pub name: Arc<str>,
-    /// The person for whom it acts; `None` if the token is the client's own.
-    pub person: Option<Person>,
-    /// Roles that the settings give to the groups in the token. The client's own token also has those of `client:NAME`.
+    /// The user on whose behalf the application acts; `None` if the token is the client's own.
+    pub person: Option<OidcUser>,
+    /// Roles mapped from the groups in the token. The client's own token also has those of `client:NAME`.
     pub roles: Arc<[Arc<str>]>,
-    /// When its token ends, seconds since 1970.
+    /// Expiry of the token, as Unix time in seconds.
     pub ends_s: u64,
 }
 
-/// A person who has logged in to a program.
+/// A user who has logged in to an application.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Person {
-    /// Lasting id of the account (`sub`); empty if the token has none.
+pub struct OidcUser {
+    /// Stable ID of the account (`sub`); empty if the token has none.
     pub id: Arc<str>,
-    /// Name of the account, or else its id.
+    /// Name of the account, or its ID as a fallback.
     pub name: Arc<str>,
 }
 
-/// Where a login begins.
+/// The redirect that starts a login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Departure {
-    /// Address of the provider's login page.
+pub struct LoginRedirect {
+    /// URL of the provider's login page.
     pub url: String,
-    /// What the browser must keep, for [`COOKIE_S`].
+    /// The cookie that the browser must keep, for [`COOKIE_S`].
     pub cookie: String,
 }
 
-/// What the provider has sent back with the browser.
+/// Parameters of the provider's callback request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Return<'a> {
-    /// What the browser has kept.
+pub struct CallbackParams<'a> {
+    /// The flow cookie sent by the browser.
     pub cookie: Option<&'a str>,
     /// Parameter `state`.
     pub state: Option<&'a str>,
@@ -106,39 +107,39 @@ pub struct Return<'a> {
     pub issuer: Option<&'a str>,
 }
 
-/// A finished login.
+/// A completed login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arrival {
+pub struct CompletedLogin {
     /// The account.
-    pub login: CompanyLogin,
+    pub login: ExternalLogin,
     /// Page of the console to return to.
     pub page: String,
 }
 
-/// Reason why somebody did not come back with a login.
+/// Reason why an OIDC login failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OidcError {
-    /// The provider does not answer.
+    /// The provider is unresponsive.
     #[error("the identity provider is unavailable")]
     Silent,
-    /// The login took too long, or was begun in another browser.
+    /// The login took too long, or was started in another browser.
     #[error("the login timed out")]
     Late,
-    /// The provider has refused it.
+    /// The provider rejected the login.
     #[error("the identity provider rejected the login")]
     Refused,
-    /// What the provider has sent cannot be used. The log says why.
+    /// The provider's response is invalid. The reason is logged.
     #[error("the identity provider sent an invalid response")]
     Invalid,
 }
 
-impl OidcLogins {
-    /// Logins at this provider. Reads the files that the settings name; blocks meanwhile.
+impl OidcAuthenticator {
+    /// Creates an authenticator for this provider. Blocks while it reads the files named in the settings.
     ///
     /// # Errors
-    /// A file cannot be used.
-    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcLogins, SetUpError> {
-        Ok(OidcLogins {
+    /// A file is unreadable or invalid.
+    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcAuthenticator, SetUpError> {
+        Ok(OidcAuthenticator {
             provider: Provider::new(settings, proxy).map_err(SetUpError)?,
             settings: settings.clone(),
             programs: Mutex::default(),
@@ -146,12 +147,12 @@ impl OidcLogins {
         })
     }
 
-    /// Begins a login, after which the browser returns to a page of the console.
+    /// Starts a login, after which the browser returns to a page of the console.
     ///
     /// # Errors
-    /// The provider does not answer.
-    pub async fn begin(&self, key: &FlowKey, page: &str) -> Result<Departure, OidcError> {
-        let description = self.noted(self.provider.present_description().await)?;
+    /// The provider is unresponsive.
+    pub async fn begin(&self, key: &FlowKey, page: &str) -> Result<LoginRedirect, OidcError> {
+        let description = self.track_availability(self.provider.fresh_metadata().await)?;
         let flow = Flow::begin(page, now_s());
         let query: [(&str, &str); 8] = [
             ("response_type", "code"),
@@ -163,23 +164,31 @@ impl OidcLogins {
             ("code_challenge", &flow.challenge(key)),
             ("code_challenge_method", "S256"),
         ];
-        Ok(Departure {
+        Ok(LoginRedirect {
             url: with_query(&description.authorization_endpoint, &query),
             cookie: flow.cookie().to_owned(),
         })
     }
 
-    /// Finishes a login: finds out which account the browser comes back with.
+    /// Completes a login: determines the account from the provider's callback.
     ///
     /// # Errors
-    /// There is none. Nothing was changed.
-    pub async fn finish(&self, key: &FlowKey, back: &Return<'_>) -> Result<Arrival, OidcError> {
+    /// The login failed. Nothing was changed.
+    pub async fn finish(
+        &self,
+        key: &FlowKey,
+        back: &CallbackParams<'_>,
+    ) -> Result<CompletedLogin, OidcError> {
         let flow = back
             .cookie
             .and_then(|cookie| Flow::resume(cookie, now_s()))
             .ok_or(OidcError::Late)?;
-        // The cookie is known to this browser only, so nobody can be made to finish the login of somebody else.
-        if !back.state.is_some_and(|state| is_equal(state, &flow.state(key))) {
+        // CSRF protection: only this browser has the cookie, so a user cannot be tricked into completing another user's
+        // login.
+        if !back
+            .state
+            .is_some_and(|state| constant_time_eq(state, &flow.state(key)))
+        {
             return Err(OidcError::Late);
         }
         if let settings::Provider::Issuer(issuer) = &self.settings.provider
@@ -188,41 +197,45 @@ impl OidcLogins {
             return Err(invalid("the callback came from a different issuer"));
         }
         if let Some(error) = back.error {
-            tracing::info!("identity provider rejected a login: {}", plain(error));
+            tracing::info!("identity provider rejected a login: {}", sanitize_for_log(error));
             return Err(OidcError::Refused);
         }
         let code = back.code.ok_or(OidcError::Refused)?;
         let (verifier, url) = (flow.verifier(key), &self.settings.redirect_url);
         let tokens = self.provider.exchange(code, &verifier, url).await;
-        let tokens = self.noted(tokens)?.ok_or(OidcError::Refused)?;
+        let tokens = self.track_availability(tokens)?.ok_or(OidcError::Refused)?;
         let login = match &self.settings.provider {
             settings::Provider::Issuer(issuer) => {
                 self.with_id_token(issuer, &tokens, &flow.nonce(key)).await?
             }
             settings::Provider::Plain { .. } => self.with_access_token(&tokens).await?,
         };
-        Ok(Arrival {
+        Ok(CompletedLogin {
             login,
             page: flow.page().to_owned(),
         })
     }
 
-    /// Checks the signature, the issuer and the time of a token. The error says that the provider does not answer.
-    async fn checked(
+    /// Verifies the signature, issuer and validity period of a token. The outer error means that the provider is
+    /// unresponsive.
+    async fn verify_token(
         &self,
-        token: &Unchecked<'_>,
+        token: &UnverifiedToken<'_>,
         issuer: &str,
-    ) -> Result<Result<Claims, token::Invalid>, OidcError> {
+    ) -> Result<Result<Claims, token::InvalidProviderToken>, OidcError> {
         if let Err(why) = token.check_algorithm() {
             return Ok(Err(why));
         }
-        let keys = self.noted(self.provider.keys_with(token.key_id()).await)?;
+        let keys = self.track_availability(self.provider.keys_with(token.key_id()).await)?;
         let checked = token.check(&keys, issuer, now_s());
-        if !matches!(checked, Err(token::Invalid::Signature | token::Invalid::NoKey)) {
+        if !matches!(
+            checked,
+            Err(token::InvalidProviderToken::Signature | token::InvalidProviderToken::NoKey)
+        ) {
             return Ok(checked);
         }
-        // The provider may have replaced a key and kept its id.
-        let keys = self.noted(self.provider.newer_keys().await)?;
+        // The provider may have replaced a key and kept its ID.
+        let keys = self.track_availability(self.provider.refresh_keys().await)?;
         Ok(token.check(&keys, issuer, now_s()))
     }
 
@@ -231,23 +244,23 @@ impl OidcLogins {
         issuer: &str,
         tokens: &Value,
         nonce: &str,
-    ) -> Result<CompanyLogin, OidcError> {
+    ) -> Result<ExternalLogin, OidcError> {
         let text = tokens["id_token"]
             .as_str()
             .ok_or_else(|| invalid("the response contains no ID token"))?;
-        let token = Unchecked::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
-        let checked = self.checked(&token, issuer).await?;
-        let checked = checked.and_then(|claims| claims.of_login(&self.settings.client_id, nonce));
+        let token = UnverifiedToken::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
+        let checked = self.verify_token(&token, issuer).await?;
+        let checked = checked.and_then(|claims| claims.validate_id_token(&self.settings.client_id, nonce));
         let Claims(claims) = checked.map_err(|why| invalid(&format!("invalid ID token: {why}")))?;
         let has = |name: &String| claim(&claims, name).is_some();
         let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
         let access_token = tokens["access_token"].as_str().filter(|_| !is_whole);
         let info = match access_token {
-            Some(token) => self.noted(self.provider.user_info(token).await)?,
+            Some(token) => self.track_availability(self.provider.user_info(token).await)?,
             None => None,
         };
-        // Otherwise it could be about somebody else (OpenID Connect Core 1.0, section 5.3.2).
+        // Otherwise the user info could describe another user (OpenID Connect Core 1.0, section 5.3.2).
         let info = info
             .filter(|info| info["sub"] == claims["sub"])
             .unwrap_or_default();
@@ -257,12 +270,12 @@ impl OidcLogins {
         self.login(id, &[&claims, &info])
     }
 
-    /// Plain OAuth 2 has no ID token. The provider tells who the owner of the token is.
-    async fn with_access_token(&self, tokens: &Value) -> Result<CompanyLogin, OidcError> {
+    /// Plain OAuth 2 has no ID token, so the provider is queried for the owner of the access token.
+    async fn with_access_token(&self, tokens: &Value) -> Result<ExternalLogin, OidcError> {
         let token = tokens["access_token"]
             .as_str()
             .ok_or_else(|| invalid("the response contains no access token"))?;
-        let info = self.noted(self.provider.user_info(token).await)?;
+        let info = self.track_availability(self.provider.user_info(token).await)?;
         let info = info.ok_or_else(|| {
             invalid("the UserInfo request was rejected, or its response is not a JSON object")
         })?;
@@ -271,12 +284,12 @@ impl OidcLogins {
             Value::Number(number) => Some(number.to_string()),
             _ => None,
         });
-        // A name can be given to somebody else later.
+        // An ID is required, because a name can later be reassigned to another user.
         let id = id.ok_or_else(|| invalid("the UserInfo response has neither `id` nor `sub`"))?;
         self.login(&id, &[&info])
     }
 
-    fn login(&self, id: &str, claims: &[&Value]) -> Result<CompanyLogin, OidcError> {
+    fn login(&self, id: &str, claims: &[&Value]) -> Result<ExternalLogin, OidcError> {
         let find = |name: &str| claims.iter().find_map(|claims| claim(claims, name));
         let text = |name: &str| {
             find(name)
@@ -295,17 +308,17 @@ impl OidcLogins {
             tracing::warn!(
                 "identity provider sent no {} claim for {}; no roles are granted from groups (docs/logins.md)",
                 self.settings.groups_claim,
-                plain(user)
+                sanitize_for_log(user)
             );
         }
         let shown = text(&self.settings.display_name_claim).unwrap_or(user);
-        Ok(CompanyLogin {
+        Ok(ExternalLogin {
             user: user.trim().to_lowercase().into(),
-            company: CompanyUser {
+            company: ExternalUser {
                 account: Account {
                     source: self.settings.provider.source().into(),
                     id: id.into(),
-                    name: plain(shown).into(),
+                    name: sanitize_for_log(shown).into(),
                 },
                 roles: self.roles(&groups_of(groups)),
                 lacks_groups: is_missing,
@@ -315,61 +328,72 @@ impl OidcLogins {
         })
     }
 
-    /// True if a group gives a role.
+    /// True if any group is mapped to a role.
     fn needs_groups(&self) -> bool {
         let mut groups = self.settings.roles.groups();
-        groups.any(|(_, group)| !group.starts_with(CLIENT))
+        groups.any(|(_, group)| !group.starts_with(CLIENT_PREFIX))
     }
 
     fn roles(&self, groups: &[String]) -> Arc<[Arc<str>]> {
         let roles = self
             .settings
             .roles
-            .of_member(|group| groups.iter().any(|one| one == group));
+            .roles_for_member(|group| groups.iter().any(|one| one == group));
         roles.into_iter().map(Arc::from).collect()
     }
 
-    /// The program that an access token of the provider belongs to. `None` if the token is not one of this provider, or if
-    /// programs may not use them.
-    pub async fn program(&self, token: &str) -> Option<Result<Program, ProgramError>> {
+    /// Authenticates an application by its access token. `None` if the token is not from this provider, or if access
+    /// tokens are disabled for applications.
+    pub async fn authenticate_application(
+        &self,
+        token: &str,
+    ) -> Option<Result<OidcApplication, AccessTokenError>> {
         let audience = self.settings.audience.as_deref()?;
         let hash: [u8; 32] = Sha256::digest(token).into();
         let now_s = now_s();
-        if let Some(known) = self.programs().get(&hash).filter(|known| now_s < known.until_s) {
+        if let Some(known) = self
+            .token_cache()
+            .get(&hash)
+            .filter(|known| now_s < known.until_s)
+        {
             return Some(Ok(known.program.clone()));
         }
         let issuer = self.settings.provider.source();
-        let unchecked = Unchecked::parse(token).filter(|token| token.claims_issuer(issuer))?;
-        let Ok(checked) = self.checked(&unchecked, issuer).await else {
-            return Some(Err(ProgramError::Silent));
+        let unchecked = UnverifiedToken::parse(token).filter(|token| token.claims_issuer(issuer))?;
+        let Ok(checked) = self.verify_token(&unchecked, issuer).await else {
+            return Some(Err(AccessTokenError::Silent));
         };
         Some(
-            match checked.and_then(|claims| self.program_of(&claims, audience)) {
+            match checked.and_then(|claims| self.application_from_claims(&claims, audience)) {
                 Ok(program) => {
-                    let mut programs = self.programs();
-                    if programs.len() >= PROGRAMS_MAX {
+                    let mut programs = self.token_cache();
+                    if programs.len() >= CACHED_TOKENS_MAX {
                         programs.clear();
                     }
-                    let known = Known {
+                    let known = CachedToken {
                         program: program.clone(),
-                        until_s: program.ends_s.min(now_s + PROGRAM_S_MAX),
+                        until_s: program.ends_s.min(now_s + TOKEN_CACHE_TTL_S),
                     };
                     programs.insert(hash, known);
                     Ok(program)
                 }
-                Err(token::Invalid::Expired) => Err(ProgramError::Expired),
+                Err(token::InvalidProviderToken::Expired) => Err(AccessTokenError::Expired),
                 Err(why) => {
                     tracing::warn!(target: "rnacos::audit", "rejected a token from the identity provider: {why}");
-                    Err(ProgramError::Refused)
+                    Err(AccessTokenError::Refused)
                 }
             },
         )
     }
 
-    fn program_of(&self, claims: &Claims, audience: &str) -> Result<Program, token::Invalid> {
-        let name = claims.of_program(audience)?;
+    fn application_from_claims(
+        &self,
+        claims: &Claims,
+        audience: &str,
+    ) -> Result<OidcApplication, token::InvalidProviderToken> {
+        let name = claims.validate_access_token(audience)?;
         let mut groups = groups_of(claim(&claims.0, &self.settings.groups_claim));
-        // Tokens of programs have these two claims as well.
+        // Application tokens also have these two claims.
         let mut user_claims = self
             .settings
             .user_claims
@@ -377,36 +401,37 @@ impl OidcLogins {
             .map(|name| &**name)
             .filter(|name| !matches!(*name, "sub" | "oid"));
         let names_user = user_claims.any(|name| claim(&claims.0, name).is_some_and(|value| !value.is_null()));
-        let person =
-            (!subject::is_client_itself(&claims.0, name, names_user)).then(|| self.person_of(claims));
+        let person = (!subject::is_client_credentials_token(&claims.0, name, names_user))
+            .then(|| self.user_from_claims(claims));
         if person.is_none() {
-            groups.push(format!("{CLIENT}{name}"));
+            groups.push(format!("{CLIENT_PREFIX}{name}"));
         }
-        Ok(Program {
-            name: plain(name).into(),
+        Ok(OidcApplication {
+            name: sanitize_for_log(name).into(),
             person,
             roles: self.roles(&groups),
-            ends_s: claims.ends_s(),
+            ends_s: claims.expires_s(),
         })
     }
 
-    fn person_of(&self, Claims(claims): &Claims) -> Person {
+    fn user_from_claims(&self, Claims(claims): &Claims) -> OidcUser {
         let text = |name: &str| {
             claim(claims, name)?
                 .as_str()
                 .filter(|text| !text.trim().is_empty())
         };
-        // Access tokens often have other claims than ID tokens. The id is the last choice, since it tells readers little.
+        // Access tokens often have different claims from ID tokens. The ID is the last resort, because it is not
+        // human-readable.
         let names = self.settings.user_claims.iter().map(|name| &**name);
         let names = names.filter(|name| *name != "sub");
         let mut names = names.chain(["preferred_username", "upn", "username", "email", "sub"]);
-        Person {
+        OidcUser {
             id: text("sub").unwrap_or_default().into(),
-            name: plain(names.find_map(text).unwrap_or("without a name")).into(),
+            name: sanitize_for_log(names.find_map(text).unwrap_or("without a name")).into(),
         }
     }
 
-    /// The name by which accounts of this provider are stored.
+    /// The source name under which accounts of this provider are stored.
     pub fn source(&self) -> &str {
         self.settings.provider.source()
     }
@@ -416,22 +441,22 @@ impl OidcLogins {
         self.settings.button.as_deref()
     }
 
-    /// The address of this server at which logins must begin.
+    /// The URL of this server at which logins must start.
     pub fn redirect_url(&self) -> &str {
         &self.settings.redirect_url
     }
 
-    /// The claim with the groups.
+    /// Name of the claim that contains the groups.
     pub fn groups_claim(&self) -> &str {
         &self.settings.groups_claim
     }
 
-    /// The page of the provider that ends the login there; `None` if it has none.
+    /// The provider's logout URL; `None` if it has none.
     ///
     /// # Errors
-    /// The provider does not answer.
+    /// The provider is unresponsive.
     pub async fn logout_url(&self) -> Result<Option<String>, OidcError> {
-        let description = self.noted(self.provider.description().await)?;
+        let description = self.track_availability(self.provider.description().await)?;
         let client = [("client_id", &*self.settings.client_id)];
         Ok(description
             .end_session_endpoint
@@ -439,21 +464,21 @@ impl OidcLogins {
             .map(|url| with_query(url, &client)))
     }
 
-    /// Notes whether the provider has answered.
-    fn noted<T>(&self, answer: Outcome<T>) -> Result<T, OidcError> {
+    /// Records whether the provider responded.
+    fn track_availability<T>(&self, answer: Outcome<T>) -> Result<T, OidcError> {
         match answer {
             Ok(answer) => {
-                self.note_failure(None);
+                self.record_failure(None);
                 Ok(answer)
             }
             Err(why) => {
-                self.note_failure(Some(why));
+                self.record_failure(Some(why));
                 Err(OidcError::Silent)
             }
         }
     }
 
-    fn note_failure(&self, failure: Option<String>) {
+    fn record_failure(&self, failure: Option<String>) {
         let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
         match &failure {
             Some(why) if *known != failure => {
@@ -465,33 +490,33 @@ impl OidcLogins {
         *known = failure;
     }
 
-    fn programs(&self) -> MutexGuard<'_, HashMap<[u8; 32], Known>> {
+    fn token_cache(&self) -> MutexGuard<'_, HashMap<[u8; 32], CachedToken>> {
         self.programs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Begin of the names by which the settings give roles to programs.
-const CLIENT: &str = "client:";
+/// Prefix of the names by which the settings map roles to applications.
+const CLIENT_PREFIX: &str = "client:";
 
-/// Reason why the token of a program is refused.
+/// Reason why the token of an application is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProgramError {
-    /// The provider does not answer, so the token cannot be checked.
+pub enum AccessTokenError {
+    /// The provider is unresponsive, so the token cannot be verified.
     Silent,
-    /// It has expired.
+    /// The token has expired.
     Expired,
-    /// It cannot be used here. The log says why.
+    /// The token is not valid for this server. The reason is logged.
     Refused,
 }
 
-/// The groups in a claim. None of them may pass for a program.
+/// The groups in a claim. A group must not be able to impersonate an application.
 fn groups_of(claim: Option<&Value>) -> Vec<String> {
-    let mut groups = claim.map(texts).unwrap_or_default();
-    groups.retain(|group| !group.starts_with(CLIENT));
+    let mut groups = claim.map(string_values).unwrap_or_default();
+    groups.retain(|group| !group.starts_with(CLIENT_PREFIX));
     groups
 }
 
-/// Adds parameters to an address, which may have some.
+/// Appends query parameters to a URL, which may already have some.
 fn with_query(url: &str, parameters: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     let query = query.extend_pairs(parameters).finish();
@@ -504,8 +529,8 @@ fn invalid(why: &str) -> OidcError {
     OidcError::Invalid
 }
 
-/// Compares two texts. The time that it takes does not reveal where they differ.
-fn is_equal(one: &str, other: &str) -> bool {
+/// Compares two strings in constant time.
+fn constant_time_eq(one: &str, other: &str) -> bool {
     let key = rand::random::<[u8; 32]>();
     let hash = |text: &str| Sha256::new().chain_update(key).chain_update(text).finalize();
     hash(one) == hash(other)

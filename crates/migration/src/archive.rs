@@ -4,48 +4,48 @@ use std::fs::File;
 use std::path::Path;
 
 use domain::ai::mcp::moved;
-use domain::archive::{About, Archive, Unreadable, kind_of};
+use domain::archive::{Archive, ArchiveError, ConfigDescriptor, kind_of};
 use domain::model::NamespaceId;
 
-use crate::item::{Config, Found, Item, Left, Name};
+use crate::item::{Config, Item, Name, SkippedItem, SourceEvent};
 use crate::notice::Topic;
-use crate::source::{Each, Result, SourceError};
+use crate::source::{ItemCallback, Result, SourceError};
 use client::{Attributes, is_cipher};
 
-/// Maximum size of a config. The server has a lower limit, and says so.
+/// Maximum size of a config. The server enforces and reports a lower limit.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
-/// End of the message about a list without configs.
+/// Suffix of the error message for a metadata list without configs.
 const NOTHING_LISTED: &str = "it lists no configs";
 
-/// Reads a zip file whose configs belong to `namespace`. Nacos writes encrypted configs without their key, and in plain
-/// text if it has the plugin. They are left out, unless `decrypts` is true.
+/// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
+/// plaintext if it has the plugin. They are skipped unless `decrypts` is true.
 ///
 /// # Errors
-/// The file is of another kind, or is damaged.
-pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>) -> Result<()> {
+/// The file has another format or is corrupt.
+pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let no_config = |name: &str| {
-        Left::because(
+        SkippedItem::because(
             format!("file {name}"),
             "not listed as a config in the archive's metadata",
         )
     };
     let mut archive = match Archive::open(Box::new(file)) {
         Ok(archive) => archive,
-        // An export without a hit, which is not a mistake.
-        Err(Unreadable::Empty { unrecognized }) => {
-            // A file that has only something else is one.
+        // An export that matched no configs is not an error.
+        Err(ArchiveError::Empty { unrecognized }) => {
+            // An archive that contains only unrecognized files is an error.
             let why = "not in a group directory, or not listed in the archive's metadata";
-            let failed = |name| each(Left::failed(format!("file {name}"), why));
+            let failed = |name| each(SkippedItem::failed(format!("file {name}"), why));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(Unreadable::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
+        Err(ArchiveError::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
-        let name = |about: &About| Name::new(namespace, &about.group, &about.data_id);
+        let name = |about: &ConfigDescriptor| Name::new(namespace, &about.group, &about.data_id);
         let read = archive.config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| match is_utf16(&content) {
             true => Err("the content is UTF-16; save it as UTF-8".to_owned()),
@@ -60,16 +60,16 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
             } else {
                 Topic::LeftEncrypted
             };
-            each(Found::Notice(topic, Some(name(about).to_string())))?;
+            each(SourceEvent::Notice(topic, Some(name(about).to_string())))?;
             if !decrypts {
                 let why = "the archive has no encryption key for this config, so its content is either plain text or \
                      cannot be decrypted";
-                each(Left::failed(format!("config {}", name(about)), why))?;
+                each(SkippedItem::failed(format!("config {}", name(about)), why))?;
                 continue;
             }
         }
         let found = match read {
-            Ok((about, content)) => Found::Item(Item::Config(Box::new(Config {
+            Ok((about, content)) => SourceEvent::Item(Item::Config(Box::new(Config {
                 name: name(&about),
                 content: moved(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: attributes(&about),
@@ -78,7 +78,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
             Err(why) => {
                 let configs = archive.configs();
                 let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                Left::failed(format!("config {}", what.unwrap_or_default()), why)
+                SkippedItem::failed(format!("config {}", what.unwrap_or_default()), why)
             }
         };
         each(found)?;
@@ -86,7 +86,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     let (unlisted, missing) = archive.unlisted_and_missing();
     unlisted.iter().try_for_each(|name| each(no_config(name)))?;
     let lost = |name| {
-        Left::failed(
+        SkippedItem::failed(
             format!("file {name}"),
             "listed in the metadata but missing from the archive",
         )
@@ -94,13 +94,13 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     missing.iter().try_for_each(|name| each(lost(name)))
 }
 
-/// Whether a text that is valid as UTF-8 is really UTF-16 without a byte order mark. Every second byte of that is 0.
+/// Whether a string that is valid UTF-8 is actually UTF-16 without a byte order mark, in which every second byte is 0.
 pub fn is_utf16(text: &str) -> bool {
     text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
-/// The attributes that the archive has. A type that follows from the data id may be guessed.
-fn attributes(about: &About) -> Attributes {
+/// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
+fn attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == kind_of(&about.data_id) {
         attributes.kind.clear();

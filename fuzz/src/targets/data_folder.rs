@@ -1,14 +1,14 @@
-//! `migration::r_nacos`: data folders, whose last entries may be damaged after a crash.
+//! `migration::r_nacos`: data directories, whose last entries may be damaged after a crash.
 //!
-//! Any bytes behind the head of a log give an error or items, and no panic.
+//! Any bytes after the header of a log give an error or items, and never a panic.
 
 use std::fs;
 
-use migration::r_nacos::read_folder;
+use migration::r_nacos::read_data_dir;
 
 use super::temp_dir;
 
-/// The file `index` of a node with the log 1 and no snapshot: eight bytes of head, then the message.
+/// The `index` file of a node with log 1 and no snapshot: an eight-byte header, then the message.
 const INDEX: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 4, 0x0a, 2, 8, 1];
 
 /// Checks the guarantees of this module.
@@ -19,7 +19,7 @@ pub fn check(data: &[u8]) {
         fs::write(folder.path().join(name), content).expect("a file");
     }
     // An error is one of the two allowed results.
-    drop(read_folder(folder.path(), &mut |_| Ok(())));
+    drop(read_data_dir(folder.path(), &mut |_| Ok(())));
 }
 
 /// Entries of each kind.

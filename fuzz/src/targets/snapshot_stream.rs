@@ -3,8 +3,7 @@
 //! * For any bytes the rows have strictly ascending keys, nothing is returned after an error, and the memory stays
 //!   within a small multiple of the input.
 //! * An intact file returns its applied point, its membership and its rows. A damaged one (flipped bits, zeroed
-//!   sectors, an early end, additional bytes at its end) returns a prefix of its rows and then an error, never a
-//!   regular end.
+//!   sectors, truncation, trailing bytes) returns a prefix of its rows and then an error, never a regular end.
 
 use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member, NodeId, Term};
 use storage::snapshot::SnapshotStream;
@@ -13,7 +12,7 @@ use crate::alloc::bounded;
 use crate::damage::Damage;
 use crate::input::Input;
 
-/// Memory allowed besides the input: the membership and the current block are copied once.
+/// Memory allowed in addition to the input: the membership and the current block are copied once.
 const OVERHEAD_BYTES: usize = 16 << 10;
 
 pub(super) type Row = (Vec<u8>, Vec<u8>);
@@ -29,7 +28,7 @@ struct Read {
 pub fn check(data: &[u8]) {
     let found = bounded("a snapshot", 8 * data.len() + OVERHEAD_BYTES, || read(data));
     assert!(found.rows.is_sorted_by(|a, b| a.0 < b.0), "rows out of order");
-    a_file(data);
+    check_generated_file(data);
 }
 
 fn read(data: &[u8]) -> Read {
@@ -55,7 +54,7 @@ fn read(data: &[u8]) -> Read {
     found
 }
 
-fn a_file(data: &[u8]) {
+fn check_generated_file(data: &[u8]) {
     let mut input = Input::new(data);
     let point = LogBase {
         id: EntryId {
@@ -118,7 +117,7 @@ pub(super) fn membership(voters: u64) -> Configuration {
     }
 }
 
-/// Writes the format in docs/storage-format.md in the simplest way.
+/// A minimal writer for the format in docs/storage-format.md.
 pub(super) fn write(
     point: LogBase,
     configuration: &Configuration,
@@ -201,11 +200,11 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    /// The simple writer above uses the real format: a file written by `storage` gives the same result.
+    /// The minimal writer above uses the real format: a file written by `storage` gives the same result.
     #[test]
-    fn the_plain_writer_writes_what_storage_writes() {
+    fn reference_writer_matches_storage() {
         let dir = tempfile::tempdir().expect("a folder");
-        let mut folder = storage::Folder::open(dir.path()).expect("a folder");
+        let mut folder = storage::DataDir::open(dir.path()).expect("a folder");
         let configuration = membership(1);
         let (cluster, incarnation) = (storage::ClusterId(1), Incarnation(71));
         folder
@@ -229,7 +228,7 @@ mod tests {
         batch.commit(point).expect("written");
         let meta = opened
             .snapshots
-            .make(&opened.tables.view(), &configuration)
+            .create_from_view(&opened.tables.view(), &configuration)
             .expect("a snapshot");
         let all = opened
             .snapshots

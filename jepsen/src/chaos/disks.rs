@@ -1,4 +1,4 @@
-//! The disks of a chaos run: an image file per node, whose power can be cut and whose free space can be taken away.
+//! The disks of a chaos run: one image file per node, used to simulate power failures and full disks.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,9 +8,9 @@ use crate::cluster::Cluster;
 use crate::disk::Disk;
 use crate::node::Spec;
 
-/// Time that servers keep running after their disk has failed, before they are killed. It is long enough for a server
-/// that ignores failed syncs to acknowledge a write.
-const ON_A_DEAD_DISK: Duration = Duration::from_millis(200);
+/// How long servers keep running after their disk has failed, before they are killed. This is long enough for a server
+/// that ignores fsync errors to acknowledge a write.
+const FAILED_DISK_KILL_DELAY: Duration = Duration::from_millis(200);
 
 /// One disk per node, if disks can be mounted.
 #[derive(Debug, Default)]
@@ -21,7 +21,8 @@ pub struct Disks {
 }
 
 impl Disks {
-    /// Mounts a disk per node below `directory`, and places the data folders there. This needs root and loop devices.
+    /// Mounts one disk per node under `directory`, and puts the data directories on them. Requires root and loop
+    /// devices.
     pub fn mount(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Self> {
         let mut disks = Vec::new();
         for place in 1..=specs.len() {
@@ -42,8 +43,8 @@ impl Disks {
         !self.off.contains(&place)
     }
 
-    /// Cuts the power of these nodes: their processes end, and data that was not synced is lost. Either the processes
-    /// are killed first, or the disks fail while the processes run.
+    /// Cuts the power to these nodes: their processes exit, and unsynced data is lost. Either the processes are killed
+    /// first, or the disks fail while the processes are running.
     pub async fn cut(
         &mut self,
         cluster: &mut Cluster,
@@ -56,12 +57,12 @@ impl Disks {
         for place in places {
             if self.off.insert(*place) {
                 cluster.nodes[*place]
-                    .hold_for(|| self.disks[*place].cut())
+                    .while_paused(|| self.disks[*place].cut())
                     .await?;
             }
         }
         if !processes_first {
-            tokio::time::sleep(ON_A_DEAD_DISK).await;
+            tokio::time::sleep(FAILED_DISK_KILL_DELAY).await;
             cluster.kill(places)?;
         }
         Ok(())
@@ -73,13 +74,13 @@ impl Disks {
             if self.off.remove(place) {
                 self.disks[*place].power_on()?;
                 // The disk may have been filled when its power was cut.
-                self.disks[*place].make_room()?;
+                self.disks[*place].free_space()?;
             }
         }
         Ok(())
     }
 
-    /// Fills the disks of those of these nodes that have power, until only this many bytes are free.
+    /// Fills the disks of these nodes until only `remaining_bytes` are free. Skips disks that have no power.
     pub fn fill(&self, places: &[usize], left_bytes: u64) -> anyhow::Result<()> {
         places
             .iter()
@@ -88,9 +89,9 @@ impl Disks {
     }
 
     /// Frees the space again.
-    pub fn make_room(&self, places: &[usize]) -> anyhow::Result<()> {
+    pub fn free_space(&self, places: &[usize]) -> anyhow::Result<()> {
         for place in places.iter().filter(|place| self.is_on(**place)) {
-            self.disks[*place].make_room()?;
+            self.disks[*place].free_space()?;
         }
         Ok(())
     }

@@ -1,24 +1,24 @@
-//! The faults, and the order in which they occur for a seed.
+//! Fault types, and their seeded order.
 
 use std::collections::BTreeSet;
 
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use serde::Serialize;
 
 /// Groups of faults that can be requested for a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Group {
-    /// kill -9 of the leader, of one, of all; SIGTERM.
+    /// SIGKILL the leader, one node or all nodes; SIGTERM a node.
     Kill,
-    /// SIGSTOP and SIGCONT of the leader or of one.
+    /// SIGSTOP and SIGCONT the leader or one node.
     Pause,
-    /// Cut links: all links of a node, those in one direction, or a single one. With five nodes also a minority and a
-    /// majority, and a ring in which each node reaches a different majority.
+    /// Cut all links of a node, its links in one direction, or a single link. With five nodes, also split into a
+    /// minority and a majority, and form a ring in which each node reaches a different majority.
     Partition,
-    /// Power cuts of the leader, of one, of all: what was not synced is gone (root and loop devices).
+    /// Cut the power to the leader, one node or all nodes, losing unsynced data (requires root and loop devices).
     Power,
-    /// Disks nearly full, of the leader, of all (root and loop devices).
+    /// Nearly fill the disk of the leader or of all nodes (requires root and loop devices).
     Disk,
 }
 
@@ -42,15 +42,16 @@ pub(super) enum Fault {
     Terminate,
     PauseLeader,
     PauseOne,
-    /// The leader is cut off from all others.
+    /// The leader is isolated from all other nodes.
     IsolateLeader,
     IsolateOne,
-    /// Messages of the leader are lost, but it receives those of the others.
+    /// Outgoing messages of the leader are dropped; incoming messages arrive.
     MuteLeader,
     MuteOne,
-    /// The leader receives nothing, but the others receive its messages.
+    /// Incoming messages of the leader are dropped; outgoing messages arrive.
     DeafLeader,
-    /// A follower receives nothing. Writes that it forwards are carried out, but it does not learn the outcome.
+    /// Incoming messages of a follower are dropped. Writes that it forwards are applied, but it does not receive the
+    /// result.
     DeafOne,
     /// The link between the leader and a follower is cut in both directions. A third node still reaches both.
     OneLink,
@@ -71,10 +72,10 @@ pub(super) enum Fault {
 const MANY_NODES: usize = 5;
 
 /// Fault, its group, its name, and the minimum number of nodes.
-pub(super) type Row = (Fault, Group, &'static str, usize);
+pub(super) type FaultSpec = (Fault, Group, &'static str, usize);
 
 /// All faults. The first fault of each group comes before the second one of any group.
-const FAULTS: [Row; 20] = [
+const FAULTS: [FaultSpec; 20] = [
     (Fault::KillLeader, Group::Kill, "kill leader", 1),
     (Fault::IsolateLeader, Group::Partition, "isolate leader", 1),
     (Fault::PauseLeader, Group::Pause, "pause leader", 1),
@@ -107,16 +108,16 @@ const FAULTS: [Row; 20] = [
     (Fault::FillLeader, Group::Disk, "fill the leader's disk", 1),
 ];
 
-/// The faults that are still to come. Each pass has every fault once, in random order.
+/// The remaining faults. Each pass contains every fault once, in random order.
 #[derive(Debug)]
-pub(super) struct Passes {
+pub(super) struct FaultSchedule {
     groups: BTreeSet<Group>,
     nodes: usize,
-    pass: Vec<Row>,
+    pass: Vec<FaultSpec>,
     is_first: bool,
 }
 
-impl Passes {
+impl FaultSchedule {
     pub(super) fn new(groups: &BTreeSet<Group>, nodes: usize) -> Self {
         Self {
             groups: groups.clone(),
@@ -128,7 +129,7 @@ impl Passes {
 
     /// Returns the next fault. The first pass begins with one fault of each group, so that a short run has all
     /// groups.
-    pub(super) fn draw(&mut self, dice: &mut Dice) -> Option<Row> {
+    pub(super) fn draw(&mut self, dice: &mut SeededRng) -> Option<FaultSpec> {
         if self.pass.is_empty() {
             let mut all: Vec<_> = FAULTS
                 .into_iter()
@@ -154,12 +155,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_group_comes_first_and_every_kind_in_each_pass() {
+    fn schedule_starts_with_each_group_and_covers_all_faults() {
         let all: BTreeSet<Group> = Group::ALL.into();
         let without_disks: BTreeSet<Group> = [Group::Kill, Group::Pause, Group::Partition].into();
         for seed in 0..50 {
             for (groups, nodes, kinds) in [(&all, 5, 20), (&all, 3, 18), (&without_disks, 3, 13)] {
-                let (mut passes, mut dice) = (Passes::new(groups, nodes), Dice::new(seed));
+                let (mut passes, mut dice) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
                 let pass: Vec<_> = (0..kinds).filter_map(|_| passes.draw(&mut dice)).collect();
                 let first: BTreeSet<_> = pass.iter().take(groups.len()).map(|row| row.1).collect();
                 assert_eq!(first, *groups, "seed {seed}: {pass:?}");
@@ -170,10 +171,10 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_asked_for_is_drawn() {
-        let mut dice = Dice::new(3);
-        let mut passes = Passes::new(&[Group::Pause].into(), 3);
+    fn only_requested_faults_are_scheduled() {
+        let mut dice = SeededRng::new(3);
+        let mut passes = FaultSchedule::new(&[Group::Pause].into(), 3);
         assert!((0..20).all(|_| passes.draw(&mut dice).is_some_and(|row| row.1 == Group::Pause)));
-        assert!(Passes::new(&BTreeSet::new(), 3).draw(&mut dice).is_none());
+        assert!(FaultSchedule::new(&BTreeSet::new(), 3).draw(&mut dice).is_none());
     }
 }

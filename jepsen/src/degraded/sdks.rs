@@ -1,4 +1,5 @@
-//! Applications with released SDKs. Each SDK has clients that know only one node, and one that knows all.
+//! Applications that use released SDKs. Each SDK has clients configured with a single node, and one configured with all
+//! nodes.
 
 use std::net::SocketAddr;
 
@@ -15,11 +16,11 @@ use super::{Plan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, Sdk};
 
-/// The service in which each client that knows one node has an instance.
+/// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
-/// The client that knows all nodes.
+/// The client that is configured with all nodes.
 const ROAMING: &str = "roaming";
-/// The client of the user who is revoked. It knows only the affected node.
+/// The client of the revoked user. It connects only to the affected node.
 const REVOKED: &str = "revoked";
 
 #[derive(Debug)]
@@ -50,7 +51,7 @@ impl Applications {
                 sdk,
                 REVOKED,
                 &addresses[bed.affected..=bed.affected],
-                login(revocation::USER),
+                credentials(revocation::USER),
             )
             .await?;
             retry(AVAILABLE_WITHIN, || write(sdk, REVOKED, "permitted", Some(NEW))).await?;
@@ -60,7 +61,7 @@ impl Applications {
                     .write(admin, &key(sdk, "delete", node), Some(OLD))
                     .await?;
                 listen(sdk, &config_client(node), &addresses[node..=node]).await?;
-                provide(sdk, node, addresses[node]).await?;
+                register_and_subscribe(sdk, node, addresses[node]).await?;
             }
             anyhow::Ok(())
         };
@@ -72,7 +73,11 @@ impl Applications {
     pub(super) async fn write_as_revoked_user(&self, trial: &Trial) {
         let attempt = async |sdk: &Sdk| {
             let key = format!("revoked-{}", sdk.name);
-            revocation::forbid(trial, &key, write(sdk, REVOKED, &key, Some(NEW)).await.is_ok());
+            revocation::check_forbidden_write(
+                trial,
+                &key,
+                write(sdk, REVOKED, &key, Some(NEW)).await.is_ok(),
+            );
         };
         join_all(self.sdks.iter().map(attempt)).await;
     }
@@ -81,24 +86,24 @@ impl Applications {
         join_all(self.sdks.iter().map(|sdk| operate(trial, target, sdk))).await;
     }
 
-    /// A client that knows all nodes leaves a lagging one, and is notified by the next.
-    pub(super) async fn check_moved(&self, trial: &Trial, targets: &[Target]) {
+    /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
+    pub(super) async fn check_failover(&self, trial: &Trial, targets: &[Target]) {
         if targets.iter().any(|target| target.state == State::Lagging) {
             for sdk in &self.sdks {
                 trial
                     .attempt("moving away from a lagging node", true, async || {
-                        is_notified(trial, sdk, ROAMING)
+                        check_notified(trial, sdk, ROAMING)
                     })
                     .await;
             }
         }
     }
 
-    /// Checks that all clients are correct again.
+    /// Checks that all clients have recovered.
     pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
         for sdk in &self.sdks {
             for client in (0..self.nodes).map(config_client).chain([ROAMING.to_owned()]) {
-                is_notified(trial, sdk, &client)?;
+                check_notified(trial, sdk, &client)?;
                 let key = format!("recovered-{}-{client}", sdk.name);
                 let outcome = outcome_of(write(sdk, &client, &key, Some(NEW)).await);
                 trial.ledger.record(Item::Config(key), Some(NEW), outcome)?;
@@ -151,7 +156,7 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
         let values = trial.ledger.values(&Item::config(key));
         let is_current = is_served && target.state == State::Current;
         if let Some(found) = trial.attempt("read with an SDK", is_current, get).await {
-            // After an error, SDKs answer from their own cache.
+            // After an error, SDKs return the value from their local cache.
             let verdict =
                 match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
                     true => Ok(()),
@@ -198,8 +203,9 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
     );
 }
 
-/// Checks that the last notification of a listener has the current content. SDKs differ in whether they notify of the first one.
-fn is_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
+/// Checks that the last notification of a listener has the current content. SDKs differ in whether they send an initial
+/// notification.
+fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
     let content = last.map_or_else(|| Some(OLD.to_owned()), |event| event.content);
     anyhow::ensure!(
@@ -211,16 +217,16 @@ fn is_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
 }
 
 async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
-    sdk.connect(client, servers, login(ADMIN)).await?;
+    sdk.connect(client, servers, credentials(ADMIN)).await?;
     let get = json!({"op": "get", "dataId": CHANGED, "group": GROUP});
     retry(AVAILABLE_WITHIN, || sdk.call(client, get.clone())).await?;
     let listen = json!({"op": "listen", "dataId": CHANGED, "group": GROUP, "listener": client});
     sdk.call(client, listen).await.map(drop)
 }
 
-/// Registers an instance through one node, and subscribes to the service there.
-async fn provide(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
-    let (client, mut options) = (naming_client(node), login(ADMIN));
+/// Registers an instance through one node, and subscribes to the service on that node.
+async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
+    let (client, mut options) = (naming_client(node), credentials(ADMIN));
     options["domain"] = "naming".into();
     sdk.connect(&client, &[server], options).await?;
     retry(AVAILABLE_WITHIN, || register(sdk, node, SERVICE)).await?;
@@ -234,7 +240,7 @@ async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
         "cluster": "DEFAULT", "metadata": {},
     });
     let register = json!({"op": "register", "service": service, "group": "DEFAULT_GROUP", "clusters": [], "instance": instance});
-    confirmed(sdk.call(&naming_client(node), register).await?)
+    expect_success(sdk.call(&naming_client(node), register).await?)
 }
 
 /// Publishes a config, or deletes it for `None`.
@@ -243,15 +249,15 @@ async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> any
         Some(content) => json!({"op": "publish", "dataId": key, "group": GROUP, "content": content}),
         None => json!({"op": "remove", "dataId": key, "group": GROUP}),
     };
-    confirmed(sdk.call(client, command).await?)
+    expect_success(sdk.call(client, command).await?)
 }
 
-fn confirmed(answer: Value) -> anyhow::Result<()> {
+fn expect_success(answer: Value) -> anyhow::Result<()> {
     anyhow::ensure!(answer == true, "the SDK returned {answer}");
     Ok(())
 }
 
-fn login(user: &str) -> Value {
+fn credentials(user: &str) -> Value {
     json!({"username": user, "password": PASSWORD})
 }
 

@@ -1,4 +1,4 @@
-//! A cluster whose disks, links and clocks can be broken.
+//! A cluster with fault injection for disks, links and clocks.
 
 use std::fs;
 use std::io::Write as _;
@@ -7,20 +7,20 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::sleep;
 
 use super::session::{ADMIN, Output, PASSWORD, Session, execute, retry};
 use super::{Condition, Plan, repair};
 use crate::chaos::network::{Kind, Network};
-use crate::cluster::{Cluster, START_PATIENCE};
-use crate::disk::{Disk, SmallVolume, call};
+use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::image::copy_directory;
 use crate::node::{Node, Spec};
 
 pub(super) const DNS_PORT: u16 = 5353;
 const VOLUME_BYTES: u64 = 200 << 20;
-/// Free space of a volume that is low. The reserve is a tenth of the volume.
+/// Free space on a volume in the low-space condition. The reserve is a tenth of the volume.
 const LOW_BYTES: u64 = 16 << 20;
 const FILLER: &str = "filler";
 
@@ -28,9 +28,10 @@ const FILLER: &str = "filler";
 #[derive(Debug)]
 pub(super) struct Template {
     server: PathBuf,
-    /// The backup from which node 1 is restored. The log then does not begin at entry 1, as in any cluster of some age.
+    /// The backup from which node 1 is restored. The log then does not begin at entry 1, as in any long-running
+    /// cluster.
     backup: PathBuf,
-    /// Scheduled backups of another cluster that had the same node id.
+    /// Scheduled backups of another cluster that had the same node ID.
     pub(super) foreign_backups: PathBuf,
 }
 
@@ -41,13 +42,13 @@ impl Template {
         configure(&mut spec, &foreign_backups);
         let mut node = Node::new(spec);
         node.start()?;
-        let admin = retry(START_PATIENCE, || Session::login(&node.spec, ADMIN)).await?;
+        let admin = retry(START_TIMEOUT, || Session::login(&node.spec, ADMIN)).await?;
         repair::publish_marker(&admin).await?;
         admin
             .run(&["backup", &backup.to_string_lossy()])
             .await?
             .success()?;
-        retry(START_PATIENCE, async || {
+        retry(START_TIMEOUT, async || {
             anyhow::ensure!(
                 !super::schedules::backups(&foreign_backups)?.is_empty(),
                 "no scheduled backup was created"
@@ -55,7 +56,7 @@ impl Template {
             Ok(())
         })
         .await?;
-        node.terminate(START_PATIENCE).await?;
+        node.terminate(START_TIMEOUT).await?;
         Ok(Template {
             server: server.to_owned(),
             backup,
@@ -64,19 +65,19 @@ impl Template {
     }
 }
 
-/// The cluster of one trial. Nodes are named by their position.
+/// The cluster of one trial. Nodes are identified by index.
 #[derive(Debug)]
 pub(super) struct Testbed {
     pub(super) cluster: Cluster,
     pub(super) directory: PathBuf,
     /// The node that the condition affects.
     pub(super) affected: usize,
-    /// The leader at the beginning.
+    /// The initial leader.
     pub(super) leader: usize,
     network: Network,
     cuts: Vec<(usize, usize)>,
     volumes: Vec<SmallVolume>,
-    /// The disk of the affected node, if it is to stall.
+    /// The disk of the affected node, if the condition stalls it.
     disk: Option<Disk>,
     is_frozen: bool,
 }
@@ -87,7 +88,7 @@ impl Testbed {
         directory: &Path,
         plan: &Plan,
         condition: Condition,
-        dice: &mut Dice,
+        dice: &mut SeededRng,
     ) -> anyhow::Result<Testbed> {
         let count = condition.nodes();
         let affected = dice.below(count);
@@ -98,7 +99,7 @@ impl Testbed {
             (affected + 1 + dice.below(2)) % count
         };
         let mut specs = Cluster::specs(&template.server, count, directory)?;
-        let network = Network::make(Kind::Namespaces, &mut specs, directory).await?;
+        let network = Network::create(Kind::Namespaces, &mut specs, directory).await?;
         copy_directory(&template.foreign_backups, &directory.join("backups"))?;
         let mut volumes = Vec::new();
         for spec in &mut specs {
@@ -108,7 +109,7 @@ impl Testbed {
             configure(spec, &directory.join("backups"));
             spec.extra
                 .extend(plan.bug.clone().map(|bug| ("SEEDED_BUG".to_owned(), bug)));
-            // A single node has only the default interval to protect it.
+            // A single node keeps the default retention interval, which is its only protection against a wrong clock.
             if count > 1 {
                 set(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
             }
@@ -137,7 +138,7 @@ impl Testbed {
             disk,
             is_frozen: false,
         };
-        bed.administer(0, &["restore", &template.backup.to_string_lossy()])
+        bed.run_admin_command(0, &["restore", &template.backup.to_string_lossy()])
             .await?
             .success()?;
         // With this file, a restored node waits 15 s for clients of the old cluster.
@@ -146,8 +147,8 @@ impl Testbed {
         bed.wait_until_healthy().await?;
         if count > 1 {
             let transfer = ["cluster", "transfer", &(leader + 1).to_string()];
-            retry(START_PATIENCE, async || {
-                bed.administer(leader, &transfer).await?.success()
+            retry(START_TIMEOUT, async || {
+                bed.run_admin_command(leader, &transfer).await?.success()
             })
             .await?;
         }
@@ -166,8 +167,8 @@ impl Testbed {
         0..self.cluster.nodes.len()
     }
 
-    /// Runs a command on the machine of a node, with its settings.
-    pub(super) async fn administer(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
+    /// Runs a local admin command with the settings of a node.
+    pub(super) async fn run_admin_command(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
         let mut environment = self.spec(node).environment();
         environment.retain(|(name, _)| name.starts_with("RNACOS_"));
         execute(self.spec(node), environment, arguments).await
@@ -175,7 +176,7 @@ impl Testbed {
 
     /// Waits until all nodes are healthy voters.
     pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
-        retry(START_PATIENCE, async || self.check_healthy().await).await
+        retry(START_TIMEOUT, async || self.check_healthy().await).await
     }
 
     pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
@@ -184,13 +185,16 @@ impl Testbed {
                 .expect("GET", "/health", &[])
                 .await?;
         }
-        let status = self.administer(0, &["cluster", "status"]).await?.success()?;
+        let status = self
+            .run_admin_command(0, &["cluster", "status"])
+            .await?
+            .success()?;
         anyhow::ensure!(!status.contains("learner"), "{status}");
         Ok(())
     }
 
     pub(super) async fn stop(&mut self, node: usize) -> anyhow::Result<()> {
-        let status = self.cluster.nodes[node].terminate(START_PATIENCE).await?;
+        let status = self.cluster.nodes[node].terminate(START_TIMEOUT).await?;
         status.map(drop).context("a node did not stop in time")
     }
 
@@ -203,7 +207,7 @@ impl Testbed {
         Ok(())
     }
 
-    /// Brings volumes below their reserve, and waits until the nodes have noticed.
+    /// Fills volumes until their free space is below the reserve, and waits until the nodes detect this.
     pub(super) async fn fill_volumes(&self, nodes: &[usize]) -> anyhow::Result<()> {
         for volume in nodes.iter().map(|node| &self.volumes[*node]) {
             let filler = fs::File::create(volume.path().join(FILLER))?;
@@ -215,7 +219,7 @@ impl Testbed {
             )?;
         }
         for node in nodes {
-            retry(START_PATIENCE, async || {
+            retry(START_TIMEOUT, async || {
                 let space = self.cluster.nodes[*node]
                     .client(Duration::from_secs(3))
                     .metric("rnacos_disk_space")
@@ -225,14 +229,14 @@ impl Testbed {
             })
             .await?;
         }
-        // The leader learns of it with the next heartbeat.
+        // The leader is informed with the next heartbeat.
         sleep(Duration::from_secs(1)).await;
         Ok(())
     }
 
     pub(super) fn freeze_disk(&mut self, is_frozen: bool) -> anyhow::Result<()> {
         if let Some(disk) = self.disk.as_ref().filter(|_| self.is_frozen != is_frozen) {
-            call(
+            run_to_completion(
                 Command::new("fsfreeze")
                     .arg(if is_frozen { "-f" } else { "-u" })
                     .arg(disk.path()),
@@ -280,7 +284,7 @@ impl Drop for Testbed {
     fn drop(&mut self) {
         // A process cannot be killed while it waits for a frozen file system.
         if let Err(error) = self.freeze_disk(false) {
-            crate::verdict::tell(format!("the disk is still frozen: {error:#}"));
+            crate::verdict::log_progress(format!("the disk is still frozen: {error:#}"));
         }
     }
 }
@@ -292,7 +296,7 @@ fn configure(spec: &mut Spec, backups: &Path) {
         &[
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-            // Revoked users log in on purpose, from the same address as all others.
+            // Revoked users deliberately attempt to log in, from the same address as all other users.
             ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "10000"),
             ("RNACOS_DNS_HOST", &host),
             ("RNACOS_DNS_PORT", &DNS_PORT.to_string()),

@@ -1,4 +1,4 @@
-//! One condition on one cluster: the order of the steps, and the findings.
+//! Runs one condition on one cluster, and collects the results.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use loadtest::content::Dice;
+use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
 use super::condition::State;
@@ -18,14 +18,14 @@ use super::session::{ADMIN, Session, retry};
 use super::testbed::{Template, Testbed};
 use super::{Condition, Plan, commands, dns, http, probes};
 
-/// Time within which an operation must succeed on a node that offers it.
+/// Time within which an operation must succeed on a node where it should be available.
 pub(super) const AVAILABLE_WITHIN: Duration = Duration::from_secs(30);
-/// Time after the end of the condition within which everything must be correct.
+/// Time within which all nodes and clients must recover after the condition ends.
 const RECOVERED_WITHIN: Duration = Duration::from_secs(90);
 
 /// The result of a trial.
 #[derive(Debug)]
-pub(super) struct Findings {
+pub(super) struct TrialResult {
     pub(super) checks: usize,
     pub(super) violations: Vec<String>,
     pub(super) recovery: Duration,
@@ -60,7 +60,8 @@ impl Trial {
             .ok()
     }
 
-    /// An operation that must succeed soon if it `is_required`. Otherwise it is tried once, and may fail.
+    /// Runs an operation. If `is_required`, it must succeed within the timeout; otherwise it is tried once and may
+    /// fail.
     pub(super) async fn attempt<T, F: Future<Output = anyhow::Result<T>>>(
         &self,
         what: &str,
@@ -79,8 +80,8 @@ pub(super) async fn run(
     directory: &Path,
     plan: &Plan,
     condition: Condition,
-    mut dice: Dice,
-) -> anyhow::Result<Findings> {
+    mut dice: SeededRng,
+) -> anyhow::Result<TrialResult> {
     let mut bed = Testbed::start(template, directory, plan, condition, &mut dice).await?;
     let trial = Trial {
         condition,
@@ -107,10 +108,10 @@ pub(super) async fn run(
     );
     let is_revoked = revocation.revoke(&trial, &admin).await;
     condition.complete(&mut bed).await?;
-    // At once: no node can know yet that it is stale.
+    // Write immediately, before any node can detect that it is stale.
     if is_revoked {
         tokio::join!(
-            revocation.write_everywhere(&trial, &bed),
+            revocation.write_through_all_nodes(&trial, &bed),
             applications.write_as_revoked_user(&trial)
         );
     }
@@ -123,7 +124,7 @@ pub(super) async fn run(
     .await;
     tokio::join!(
         probes::check_status(&trial, &bed),
-        applications.check_moved(&trial, &targets)
+        applications.check_failover(&trial, &targets)
     );
 
     let repaired = condition.end(&mut bed).await;
@@ -135,7 +136,7 @@ pub(super) async fn run(
         .await;
         trial.check("90 s after the end", recovered);
     }
-    Ok(Findings {
+    Ok(TrialResult {
         checks: trial.checks.into_inner(),
         violations: trial
             .violations
@@ -145,7 +146,7 @@ pub(super) async fn run(
     })
 }
 
-/// Waits for the state of a node, and logs in there.
+/// Waits until a node reaches its expected state, and logs in to it.
 async fn target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> Target {
     let (spec, state) = (bed.spec(node), trial.condition.state(node == bed.affected));
     trial

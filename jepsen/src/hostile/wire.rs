@@ -1,6 +1,6 @@
-//! Writes HTTP/2, gRPC and protobuf byte by byte, so that errors can be included on purpose.
+//! Encodes HTTP/2, gRPC and protobuf byte by byte, so that messages can be deliberately malformed.
 //!
-//! Nothing here evaluates answers. They are read and discarded, or deliberately not read.
+//! This module does not parse responses. They are read and discarded, or deliberately left unread.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,8 +12,8 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-/// Time without progress after which the server counts as no longer reading the connection.
-const WRITE_PATIENCE: Duration = Duration::from_secs(2);
+/// Time without progress after which the server is assumed to have stopped reading the connection.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum size of an HTTP/2 frame unless the server allows more.
 const FRAME_BYTES: usize = 16_384;
 
@@ -33,9 +33,9 @@ pub(super) const UNARY: &str = "/Request/request";
 /// Path of the stream on which a client registers.
 pub(super) const STREAM: &str = "/BiRequestStream/requestBiStream";
 
-/// A connection on which any bytes can be sent. It is closed when this is dropped.
+/// A connection for sending arbitrary bytes. It is closed on drop.
 #[derive(Debug)]
-pub(super) struct Raw {
+pub(super) struct RawConnection {
     out: OwnedWriteHalf,
     /// Task that discards the received data; `None` if nothing is read.
     drain: Option<AbortHandle>,
@@ -43,7 +43,7 @@ pub(super) struct Raw {
     next_stream: u32,
 }
 
-impl Drop for Raw {
+impl Drop for RawConnection {
     fn drop(&mut self) {
         if let Some(drain) = &self.drain {
             drain.abort();
@@ -51,15 +51,15 @@ impl Drop for Raw {
     }
 }
 
-impl Raw {
-    /// Connects from an address of its own on loopback, without sending anything.
-    pub(super) async fn open(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
+impl RawConnection {
+    /// Connects from a dedicated loopback address, without sending anything.
+    pub(super) async fn open(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
         let socket = TcpSocket::new_v4()?;
         if !reads {
             socket.set_recv_buffer_size(4096)?;
         }
         socket.bind(SocketAddr::new(from.into(), 0))?;
-        let connected = timeout(WRITE_PATIENCE, socket.connect(to)).await;
+        let connected = timeout(WRITE_TIMEOUT, socket.connect(to)).await;
         let (mut back, out) = connected.map_err(|_| io::ErrorKind::TimedOut)??.into_split();
         let (drain, not_read) = match reads {
             false => (None, Some(back)),
@@ -71,7 +71,7 @@ impl Raw {
                 (Some(drain.abort_handle()), None)
             }
         };
-        Ok(Raw {
+        Ok(RawConnection {
             out,
             drain,
             _not_read: not_read,
@@ -79,9 +79,9 @@ impl Raw {
         })
     }
 
-    /// Connects and begins HTTP/2 correctly.
-    pub(super) async fn http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
-        let mut raw = Raw::open(from, to, reads).await?;
+    /// Connects and sends a valid HTTP/2 preface.
+    pub(super) async fn http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
+        let mut raw = RawConnection::open(from, to, reads).await?;
         let mut hello = PREFACE.to_vec();
         hello.extend(frame(SETTINGS, 0, 0, &[]));
         if reads {
@@ -95,10 +95,10 @@ impl Raw {
     }
 
     /// Connects and registers like an SDK, on stream 1.
-    pub(super) async fn registered(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<Raw> {
-        let mut raw = Raw::http2(from, to, reads).await?;
+    pub(super) async fn registered(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
+        let mut raw = RawConnection::http2(from, to, reads).await?;
         let stream = raw.stream();
-        let mut bytes = head(stream, STREAM, &[], false);
+        let mut bytes = encode_headers(stream, STREAM, &[], false);
         let setup = br#"{"clientVersion":"hostile","tenant":"","labels":{"source":"sdk"},"abilityTable":{}}"#;
         bytes.extend(data(
             stream,
@@ -113,22 +113,22 @@ impl Raw {
     /// Sends these bytes unchanged.
     ///
     /// # Errors
-    /// The server has closed the connection, or does not read.
+    /// Fails if the server has closed the connection or stopped reading.
     pub(super) async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
-        timeout(WRITE_PATIENCE, self.out.write_all(bytes))
+        timeout(WRITE_TIMEOUT, self.out.write_all(bytes))
             .await
             .map_err(|_| io::ErrorKind::TimedOut)?
     }
 
     /// Sends the complete body of a unary request.
-    pub(super) async fn ask(&mut self, body: &[u8], headers: &[(&str, &str)]) -> io::Result<()> {
+    pub(super) async fn send_request(&mut self, body: &[u8], headers: &[(&str, &str)]) -> io::Result<()> {
         let stream = self.stream();
-        let mut bytes = head(stream, UNARY, headers, false);
+        let mut bytes = encode_headers(stream, UNARY, headers, false);
         bytes.extend(data(stream, body, true));
         self.send(&bytes).await
     }
 
-    /// Number of the next stream.
+    /// Returns the next stream ID.
     pub(super) fn stream(&mut self) -> u32 {
         self.next_stream += 2;
         self.next_stream - 2
@@ -144,18 +144,18 @@ pub(super) fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8>
     bytes
 }
 
-/// Encodes the headers of a request. Names and values are shorter than 128 bytes, except one that is too long on
-/// purpose.
-pub(super) fn head(stream: u32, path: &str, headers: &[(&str, &str)], end: bool) -> Vec<u8> {
-    // Literal fields without indexing. The names of path, authority and content type are given by their numbers in
-    // the static table.
+/// Encodes the headers of a request. Names and values are shorter than 128 bytes, except for one that is deliberately
+/// too long.
+pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], end: bool) -> Vec<u8> {
+    // Literal fields without indexing. The names `:path`, `:authority` and `content-type` are referenced by their
+    // static table indexes.
     let mut block = vec![0x83, 0x86];
     literal(&mut block, &[0x04], path);
     literal(&mut block, &[0x01], "server");
     literal(&mut block, &[0x0f, 0x10], "application/grpc");
     for (name, value) in headers {
         let mut named = vec![0x00];
-        text(&mut named, name);
+        hpack_string(&mut named, name);
         literal(&mut block, &named, value);
     }
     let mut bytes = Vec::new();
@@ -171,12 +171,12 @@ pub(super) fn head(stream: u32, path: &str, headers: &[(&str, &str)], end: bool)
     bytes
 }
 
-/// Frame that resets a stream.
+/// Encodes an `RST_STREAM` frame.
 pub(super) fn reset(stream: u32) -> Vec<u8> {
     frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes())
 }
 
-/// Frame with data of a stream.
+/// Encodes stream data as HTTP/2 `DATA`.
 pub(super) fn data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(content.len() + 64);
     let mut pieces = content.chunks(FRAME_BYTES).peekable();
@@ -213,7 +213,7 @@ pub(super) fn message(type_name: &str, json: &[u8], compressed: bool) -> Vec<u8>
 }
 
 /// Zeros compressed with gzip at about 159 to 1: one literal byte, then copies of 258 bytes.
-pub(super) fn zeros_in_gzip(count: usize) -> Vec<u8> {
+pub(super) fn gzip_bomb(count: usize) -> Vec<u8> {
     let mut bits = Bits::default();
     // The last block, with fixed Huffman codes: the literal 0, then "copy 258 bytes from distance 1" (length code
     // 285: 11000101, distance code 0).
@@ -228,7 +228,7 @@ pub(super) fn zeros_in_gzip(count: usize) -> Vec<u8> {
     let mut bytes = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
     bytes.extend(bits.bytes);
     bytes.push(u8::try_from(bits.pending & 0xff).unwrap_or_default());
-    // Checksum and length are wrong. A server that notices this has already decompressed everything.
+    // The checksum and length are wrong. By the time a server detects this, it has already decompressed everything.
     bytes.extend([0; 8]);
     bytes
 }
@@ -241,7 +241,7 @@ struct Bits {
 }
 
 impl Bits {
-    /// Writes bits beginning with the lowest.
+    /// Writes bits, least significant first.
     fn push(&mut self, bits: u32, count: u32) {
         self.pending |= bits << self.count;
         self.count += count;
@@ -253,7 +253,7 @@ impl Bits {
         }
     }
 
-    /// Writes a Huffman code, beginning with its highest bit.
+    /// Writes a Huffman code, most significant bit first.
     fn push_code(&mut self, code: u32, count: u32) {
         (0..count).rev().for_each(|bit| self.push((code >> bit) & 1, 1));
     }
@@ -272,11 +272,11 @@ fn field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
 
 fn literal(block: &mut Vec<u8>, name: &[u8], value: &str) {
     block.extend(name);
-    text(block, value);
+    hpack_string(block, value);
 }
 
 /// Encodes a HPACK string without compression. Its length has a prefix of seven bits.
-fn text(block: &mut Vec<u8>, text: &str) {
+fn hpack_string(block: &mut Vec<u8>, text: &str) {
     let mut length = text.len();
     if length < 127 {
         block.push(u8::try_from(length).unwrap_or_default());

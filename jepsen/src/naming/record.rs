@@ -1,7 +1,7 @@
-//! Record of a naming run: what the clients did and saw, with times, and which faults were active.
+//! The record of a naming run: timestamped client requests and observations, and the active faults.
 //!
-//! Times are µs since the beginning of the run, all from the clock of the harness. A time taken before a request is
-//! sent and one taken after its answer was read enclose what the server did.
+//! Times are microseconds since the start of the run, all from the clock of the harness. A timestamp taken before a
+//! request is sent and one taken after its response is read bound the time at which the server executed it.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,9 +9,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::chaos::history::{Broken, FaultSpan};
+use crate::chaos::history::{FaultSpan, Outage};
 
-/// µs since the beginning of the run.
+/// Microseconds since the start of the run.
 pub type Micros = u64;
 
 /// One second.
@@ -20,8 +20,8 @@ pub const SECOND: Micros = 1_000_000;
 /// Protocol of a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Way {
-    /// HTTP; the client sends beats without the instance's data.
+pub enum ClientProtocol {
+    /// HTTP; the client sends lightweight heartbeats without the instance data.
     Http,
     /// gRPC; the instance exists as long as the connection.
     Grpc,
@@ -30,35 +30,35 @@ pub enum Way {
 /// Why a registration has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Ending {
+pub enum EndReason {
     /// Deregistered by the client.
     Deregistered,
-    /// The client died: it sends no further beats, or its connection is closed.
+    /// The client died: it sends no more heartbeats, or its connection is closed.
     Died,
     /// The client has registered over another connection, and closed this one.
     Moved,
-    /// The connection broke, against the client's intention. The client registers again.
+    /// The connection broke unexpectedly. The client re-registers.
     Broken,
-    /// A beat was answered with 20404. The client registers again.
+    /// A heartbeat returned 20404. The client re-registers.
     Forgotten,
 }
 
 /// End of a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct End {
+pub struct RegistrationEnd {
     /// Reason.
-    pub how: Ending,
+    pub how: EndReason,
     /// When the end was requested. It cannot have taken effect before.
     pub asked: Micros,
     /// When a deregistration was acknowledged. For all other reasons it is the same as `asked`.
     pub acknowledged: Option<Micros>,
-    /// Position of the node that received the request.
+    /// Index of the node that received the request.
     pub node: usize,
 }
 
-/// A registration of an instance and the beats that kept it alive.
+/// A registration of an instance and the heartbeats that kept it alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Life {
+pub struct Registration {
     /// Unique number of the registration. It is part of the metadata, so lists show which registration they contain.
     pub keeper: u32,
     /// Number of the instance.
@@ -66,63 +66,63 @@ pub struct Life {
     /// Number of the service.
     pub service: u32,
     /// Protocol.
-    pub way: Way,
-    /// Position of the node that acknowledged the registration, or was asked last.
+    pub way: ClientProtocol,
+    /// Index of the node that acknowledged the registration, or that was tried last.
     pub node: usize,
     /// When the registration was first requested.
     pub asked: Micros,
     /// When the registration was acknowledged.
     pub acknowledged: Option<Micros>,
-    /// When each acknowledged beat was sent, in ascending order.
+    /// When each acknowledged heartbeat was sent, in ascending order.
     pub kept: Vec<Micros>,
-    /// When the newest of these beats was answered.
+    /// When the latest of these heartbeats was acknowledged.
     pub answered: Option<Micros>,
-    /// Timeout without beats after which the instance may be removed, in µs.
+    /// Heartbeat timeout after which the instance may be removed, in microseconds.
     pub expires: Micros,
     /// End of the registration, if it has ended.
-    pub end: Option<End>,
+    pub end: Option<RegistrationEnd>,
 }
 
 /// How a list was received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Via {
+pub enum ListSource {
     /// Requested over HTTP.
     List,
-    /// Pushed over the connection with this number, or the answer to a subscription over it.
+    /// Pushed over the connection with this number, or returned in a subscription response on it.
     Push(u32),
 }
 
 /// An instance in a list: its number, the number of its registration (0 if the list does not contain it), and its
 /// health.
-pub type Shown = (u32, u32, bool);
+pub type ListedInstance = (u32, u32, bool);
 
-/// A list that was answered with 200 or pushed.
+/// An instance list that was returned with status 200 or pushed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Seen {
-    /// Position of the node.
+pub struct ObservedList {
+    /// Index of the node.
     pub node: usize,
     /// Number of the service.
     pub service: u32,
     /// How the list was received.
-    pub via: Via,
+    pub via: ListSource,
     /// When the list was requested; for a push, when it arrived.
     pub asked: Micros,
-    /// When the answer was read.
+    /// When the response was read.
     pub answered: Micros,
     /// Stamp of the list.
     pub stamp: i64,
     /// Instances in ascending order.
-    pub hosts: Vec<Shown>,
+    pub hosts: Vec<ListedInstance>,
 }
 
 /// Type of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum What {
+pub enum RequestKind {
     /// Register.
     Register,
-    /// Beat, or health check over gRPC.
+    /// Heartbeat, or health check over gRPC.
     Beat,
     /// Deregister.
     Deregister,
@@ -130,29 +130,29 @@ pub enum What {
     List,
 }
 
-/// A request, and whether its answer was correct.
+/// A request, and whether its response was correct.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Asked {
-    /// Position of the node.
+pub struct RecordedRequest {
+    /// Index of the node.
     pub node: usize,
     /// Type of the request.
-    pub what: What,
+    pub what: RequestKind,
     /// Protocol.
-    pub way: Way,
+    pub way: ClientProtocol,
     /// When it was sent.
     pub asked: Micros,
-    /// When the request was answered or timed out.
+    /// When the response arrived or the request timed out.
     pub answered: Micros,
-    /// What was wrong; `None` if the answer was correct.
+    /// Description of the error; `None` if the response was correct.
     pub wrong: Option<String>,
 }
 
-/// A request for an instance that may be carried out at a later time, or never.
+/// A request for an instance that may be applied later, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Doubt {
+pub struct IndeterminateRequest {
     /// The instance.
     pub instance: u32,
-    /// When the client stopped waiting for the answer.
+    /// When the client stopped waiting for the response.
     pub at: Micros,
 }
 
@@ -160,18 +160,18 @@ pub struct Doubt {
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Record {
     /// Registrations by their number.
-    pub lives: BTreeMap<u32, Life>,
+    pub lives: BTreeMap<u32, Registration>,
     /// Lists and pushes.
-    pub seen: Vec<Seen>,
+    pub seen: Vec<ObservedList>,
     /// Requests.
-    pub asked: Vec<Asked>,
+    pub asked: Vec<RecordedRequest>,
     /// Requests with an unknown outcome.
-    pub doubts: Vec<Doubt>,
+    pub doubts: Vec<IndeterminateRequest>,
     /// Faults.
     pub faults: Vec<FaultSpan>,
 }
 
-/// A record to which many tasks write.
+/// A record shared by many tasks.
 #[derive(Debug)]
 pub struct Log {
     begun: Instant,
@@ -179,7 +179,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// Creates an empty record that begins at the present time of the history of faults.
+    /// Creates an empty record with the same start time as the fault history.
     #[must_use]
     pub fn begin(begun: Instant) -> Self {
         Self {
@@ -188,7 +188,7 @@ impl Log {
         }
     }
 
-    /// Present time.
+    /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Micros {
         u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
@@ -199,11 +199,18 @@ impl Log {
     }
 
     /// Records that a registration is about to be requested. Returns its number.
-    pub fn begin_life(&self, instance: u32, service: u32, way: Way, node: usize, expires: Micros) -> u32 {
+    pub fn begin_registration(
+        &self,
+        instance: u32,
+        service: u32,
+        way: ClientProtocol,
+        node: usize,
+        expires: Micros,
+    ) -> u32 {
         let asked = self.now();
         let mut record = self.write();
         let keeper = record.lives.len() as u32 + 1;
-        let life = Life {
+        let life = Registration {
             keeper,
             instance,
             service,
@@ -221,31 +228,31 @@ impl Log {
     }
 
     /// Changes the entry of a registration.
-    pub fn change(&self, keeper: u32, change: impl FnOnce(&mut Life)) {
+    pub fn update_registration(&self, keeper: u32, change: impl FnOnce(&mut Registration)) {
         if let Some(life) = self.write().lives.get_mut(&keeper) {
             change(life);
         }
     }
 
     /// Records a list.
-    pub fn saw(&self, mut seen: Seen) {
+    pub fn record_list(&self, mut seen: ObservedList) {
         seen.hosts.sort_unstable();
         self.write().seen.push(seen);
     }
 
     /// Records a request.
-    pub fn asked(&self, asked: Asked) {
+    pub fn record_request(&self, asked: RecordedRequest) {
         self.write().asked.push(asked);
     }
 
     /// Records a request with an unknown outcome.
-    pub fn doubt(&self, instance: u32) {
+    pub fn record_unknown_outcome(&self, instance: u32) {
         let at = self.now();
-        self.write().doubts.push(Doubt { instance, at });
+        self.write().doubts.push(IndeterminateRequest { instance, at });
     }
 
     /// Deletes all requests and lists so far.
-    pub fn forget_requests(&self) {
+    pub fn clear_requests(&self) {
         let mut record = self.write();
         record.asked.clear();
         record.seen.clear();
@@ -260,51 +267,51 @@ impl Log {
         }
     }
 
-    /// Counters that are read during the run.
+    /// Calls `with` on the record, to read counters during the run.
     pub fn read<T>(&self, with: impl FnOnce(&Record) -> T) -> T {
         with(&self.write())
     }
 }
 
-/// If a started process has not answered a list after this time, it no longer counts as starting.
-pub const STARTING: Micros = 15 * SECOND;
+/// Maximum time for which a started process that has not yet served a list counts as starting.
+pub const STARTUP_MAX: Micros = 15 * SECOND;
 
-/// A period in which something was broken.
+/// The periods during which faults were active.
 #[derive(Debug, Clone, Default)]
-pub struct Troubles(Vec<Trouble>);
+pub struct FaultPeriods(Vec<FaultPeriod>);
 
 #[derive(Debug, Clone, Copy)]
-struct Trouble {
-    what: Broken,
+struct FaultPeriod {
+    what: Outage,
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
-    /// When a started process first answered a list. For other faults it is the same as `to`.
+    /// When a started process first served a list. For other faults it is the same as `to`.
     ready: Micros,
 }
 
-impl Troubles {
-    /// Combines the faults of a run with the first answers of nodes after their starts.
+impl FaultPeriods {
+    /// Combines the faults of a run with each node's first response after a start.
     #[must_use]
-    pub fn new(faults: &[FaultSpan], seen: &[Seen]) -> Self {
+    pub fn new(faults: &[FaultSpan], seen: &[ObservedList]) -> Self {
         let ready = |node: usize, to: Micros| {
             let answers = seen
                 .iter()
-                .filter(|seen| seen.node == node && seen.via == Via::List && seen.asked >= to);
+                .filter(|seen| seen.node == node && seen.via == ListSource::List && seen.asked >= to);
             answers
                 .map(|seen| seen.answered)
                 .min()
                 .unwrap_or(Micros::MAX)
-                .min(to + STARTING)
+                .min(to + STARTUP_MAX)
         };
         let each = faults.iter().flat_map(|fault| {
-            fault.broken.iter().map(|what| Trouble {
+            fault.broken.iter().map(|what| FaultPeriod {
                 what: *what,
                 from: fault.from,
                 to: fault.to,
                 ready: match what {
-                    Broken::Dead(node) => ready(*node, fault.to),
-                    Broken::Paused(_) | Broken::Cut(..) => fault.to,
+                    Outage::Dead(node) => ready(*node, fault.to),
+                    Outage::Paused(_) | Outage::Cut(..) => fault.to,
                 },
             })
         });
@@ -316,35 +323,36 @@ impl Troubles {
     pub fn dead(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0
             .iter()
-            .any(|one| one.what == Broken::Dead(node) && one.from <= to && one.to >= from)
+            .any(|one| one.what == Outage::Dead(node) && one.from <= to && one.to >= from)
     }
 
     /// True if any node was dead at any time from `from` to `to`.
     #[must_use]
     pub fn any_dead(&self, from: Micros, to: Micros) -> bool {
-        let dead = |one: &&Trouble| matches!(one.what, Broken::Dead(_));
+        let dead = |one: &&FaultPeriod| matches!(one.what, Outage::Dead(_));
         self.0
             .iter()
             .filter(dead)
             .any(|one| one.from <= to && one.ready >= from)
     }
 
-    /// When the node died and when it was started again, for each death.
+    /// Returns the crash time and the restart time for each crash of the node.
     pub fn starts(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
-        let of_it = self.0.iter().filter(move |one| one.what == Broken::Dead(node));
+        let of_it = self.0.iter().filter(move |one| one.what == Outage::Dead(node));
         of_it.map(|one| (one.from, one.to))
     }
 
     /// True if the node was dead, starting or paused at any time from `from` to `to`.
     #[must_use]
-    pub fn out(&self, node: usize, from: Micros, to: Micros) -> bool {
+    pub fn was_unavailable(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0.iter().any(|one| {
-            let it = one.what == Broken::Dead(node) || one.what == Broken::Paused(node);
+            let it = one.what == Outage::Dead(node) || one.what == Outage::Paused(node);
             it && one.from <= to && one.ready >= from
         })
     }
 
-    /// The first time from `from` on after which nothing is broken, and no node is starting, for this duration.
+    /// Returns the first time at or after `from` that begins a period of `length` in which no fault is active and no
+    /// node is starting.
     #[must_use]
     pub fn quiet_from(&self, from: Micros, length: Micros) -> Micros {
         let mut at = from;
@@ -360,17 +368,17 @@ impl Troubles {
         }
     }
 
-    /// True if the node was cut off from all others in both directions during the whole period from `from` to `to`.
+    /// True if the node was isolated from all others in both directions for the entire period from `from` to `to`.
     #[must_use]
-    pub fn alone(&self, node: usize, nodes: usize, from: Micros, to: Micros) -> bool {
-        let all_the_time = |wanted: Broken| {
+    pub fn was_isolated(&self, node: usize, nodes: usize, from: Micros, to: Micros) -> bool {
+        let all_the_time = |wanted: Outage| {
             self.0
                 .iter()
                 .any(|one| one.what == wanted && one.from <= from && one.to >= to)
         };
         (0..nodes)
             .filter(|other| *other != node)
-            .all(|other| all_the_time(Broken::Cut(node, other)) && all_the_time(Broken::Cut(other, node)))
+            .all(|other| all_the_time(Outage::Cut(node, other)) && all_the_time(Outage::Cut(other, node)))
     }
 }
 
@@ -379,38 +387,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quiet_begins_after_the_last_trouble_and_a_start() {
-        let fault = |broken: Vec<Broken>, from, to| FaultSpan {
+    fn quiet_period_begins_after_last_fault_and_startup() {
+        let fault = |broken: Vec<Outage>, from, to| FaultSpan {
             name: String::new(),
             broken,
             from: from * SECOND,
             to: to * SECOND,
         };
-        let answer = Seen {
+        let answer = ObservedList {
             node: 1,
             service: 0,
-            via: Via::List,
+            via: ListSource::List,
             asked: 23 * SECOND,
             answered: 24 * SECOND,
             stamp: 1,
             hosts: Vec::new(),
         };
         let faults = [
-            fault(vec![Broken::Cut(0, 1), Broken::Cut(1, 0)], 2, 4),
-            fault(vec![Broken::Cut(0, 2), Broken::Cut(2, 0)], 3, 5),
-            fault(vec![Broken::Dead(1)], 20, 21),
+            fault(vec![Outage::Cut(0, 1), Outage::Cut(1, 0)], 2, 4),
+            fault(vec![Outage::Cut(0, 2), Outage::Cut(2, 0)], 3, 5),
+            fault(vec![Outage::Dead(1)], 20, 21),
         ];
-        let troubles = Troubles::new(&faults, &[answer]);
+        let troubles = FaultPeriods::new(&faults, &[answer]);
         assert_eq!(troubles.quiet_from(0, SECOND), 0);
         assert_eq!(troubles.quiet_from(SECOND, 5 * SECOND), 5 * SECOND + 1);
         assert_eq!(troubles.quiet_from(16 * SECOND, 5 * SECOND), 24 * SECOND + 1);
-        assert!(troubles.alone(0, 3, 3 * SECOND, 4 * SECOND));
-        assert!(!troubles.alone(0, 3, 3 * SECOND, 5 * SECOND));
-        assert!(!troubles.alone(1, 3, 3 * SECOND, 4 * SECOND));
-        assert!(troubles.out(1, 22 * SECOND, 23 * SECOND));
+        assert!(troubles.was_isolated(0, 3, 3 * SECOND, 4 * SECOND));
+        assert!(!troubles.was_isolated(0, 3, 3 * SECOND, 5 * SECOND));
+        assert!(!troubles.was_isolated(1, 3, 3 * SECOND, 4 * SECOND));
+        assert!(troubles.was_unavailable(1, 22 * SECOND, 23 * SECOND));
         assert!(!troubles.dead(1, 22 * SECOND, 23 * SECOND));
-        assert!(!troubles.out(1, 25 * SECOND, 26 * SECOND));
-        let silent = Troubles::new(&faults, &[]);
-        assert!(silent.out(1, 35 * SECOND, 36 * SECOND) && !silent.out(1, 37 * SECOND, 38 * SECOND));
+        assert!(!troubles.was_unavailable(1, 25 * SECOND, 26 * SECOND));
+        let silent = FaultPeriods::new(&faults, &[]);
+        assert!(
+            silent.was_unavailable(1, 35 * SECOND, 36 * SECOND)
+                && !silent.was_unavailable(1, 37 * SECOND, 38 * SECOND)
+        );
     }
 }

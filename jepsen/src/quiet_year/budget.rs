@@ -1,18 +1,19 @@
-//! How much disk and memory a node may use for what it was given.
+//! Disk and memory budgets of a node, derived from the data written to it.
 
 use std::collections::{BTreeMap, VecDeque};
 
 /// One MiB.
 pub const MIB: u64 = 1 << 20;
 
-/// Days for which a change counts as history: the 30 of the manual, the rest of its day, and a day to free its space.
+/// Days for which a change counts as history: the documented 30 days, the rest of the day of the change, and one day to
+/// reclaim its space.
 const HISTORY_DAYS: u32 = 32;
 
-/// Changes that the server keeps of one config.
+/// Number of history entries that the server keeps per config.
 const HISTORY_MAX: usize = 100;
 
-/// The sizes of all configs and of their history. They follow from the writes, so a server that keeps too much gets no
-/// larger budget for it.
+/// The sizes of all configs and of their history. They are derived from the writes, so a server that retains too much
+/// does not get a larger budget.
 #[derive(Debug, Default)]
 pub struct Budget {
     configs: BTreeMap<String, Sizes>,
@@ -21,15 +22,15 @@ pub struct Budget {
 #[derive(Debug, Default)]
 struct Sizes {
     live: u64,
-    /// Day and size of the text of each change, the oldest first.
+    /// Day and content size of each change, oldest first.
     history: VecDeque<(u32, u64)>,
 }
 
 impl Budget {
-    /// Notes a publish of so many bytes. 0 is a removal.
-    pub fn change(&mut self, day: u32, key: &str, bytes: usize) {
+    /// Records a publish of `bytes` bytes. 0 means a deletion.
+    pub fn record_change(&mut self, day: u32, key: &str, bytes: usize) {
         let sizes = self.configs.entry(key.to_owned()).or_default();
-        // The history has the previous text. For a new config it has the first one.
+        // The history stores the previous content, or the initial content for a new config.
         let kept = if sizes.live == 0 { bytes as u64 } else { sizes.live };
         sizes.live = bytes as u64;
         sizes.history.push_back((day, kept));
@@ -38,13 +39,13 @@ impl Budget {
         }
     }
 
-    /// Bytes of the present texts.
+    /// Total size of the current contents, in bytes.
     #[must_use]
     pub fn live(&self) -> u64 {
         self.configs.values().map(|sizes| sizes.live).sum()
     }
 
-    /// Bytes of the texts in the history on this day.
+    /// Total size of the contents in the history on this day, in bytes.
     #[must_use]
     pub fn history(&self, today: u32) -> u64 {
         let changes = self.configs.values().flat_map(|sizes| &sizes.history);
@@ -61,13 +62,13 @@ impl Budget {
         changes.filter(|(day, _)| *day >= first_day).count() as u64
     }
 
-    /// The most that the folder may take: twice the live data and history, plus 150 MiB.
+    /// Maximum size of the data directory: twice the live data and history, plus 150 MiB.
     #[must_use]
-    pub fn folder_max(&self, today: u32) -> u64 {
+    pub fn data_dir_max(&self, today: u32) -> u64 {
         2 * (self.live() + self.history(today)) + 150 * MIB
     }
 
-    /// The most memory that a start may take: the live data plus 100 MiB.
+    /// Maximum memory usage at startup: the live data plus 100 MiB.
     #[must_use]
     pub fn memory_max(&self) -> u64 {
         self.live() + 100 * MIB
@@ -95,15 +96,15 @@ impl Gauge {
             .is_some_and(|(_, bytes, limit)| bytes > limit)
     }
 
-    /// Describes the measurement that is the largest share of its limit.
+    /// Describes the measurement that is highest relative to its limit.
     #[must_use]
     pub fn worst(&self) -> String {
         worst_of(&self.readings)
     }
 
-    /// Describes each series of measurements above their limits.
+    /// Describes each series of consecutive measurements above their limits.
     #[must_use]
-    pub fn excesses(&self) -> Vec<String> {
+    pub fn violations(&self) -> Vec<String> {
         let series = self.readings.split(|(_, bytes, limit)| bytes <= limit);
         series
             .filter_map(|series| {
@@ -135,33 +136,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn removed_and_replaced_texts_count_until_they_leave_the_history() {
+    fn old_versions_count_until_history_expires() {
         let mut budget = Budget::default();
-        budget.change(1, "a", 1_000);
-        budget.change(2, "a", 30);
+        budget.record_change(1, "a", 1_000);
+        budget.record_change(2, "a", 30);
         assert_eq!((budget.live(), budget.history(3)), (30, 2_000));
-        assert_eq!(budget.folder_max(3), 4_060 + 150 * MIB);
+        assert_eq!(budget.data_dir_max(3), 4_060 + 150 * MIB);
         assert_eq!(budget.memory_max(), 30 + 100 * MIB);
-        budget.change(10, "a", 0);
+        budget.record_change(10, "a", 0);
         assert_eq!(
             (budget.live(), budget.history(33), budget.history(34)),
             (0, 1_030, 30)
         );
-        assert_eq!(budget.folder_max(42), 150 * MIB);
+        assert_eq!(budget.data_dir_max(42), 150 * MIB);
     }
 
     #[test]
-    fn a_config_has_at_most_a_hundred_changes() {
+    fn history_is_limited_to_100_changes() {
         let mut budget = Budget::default();
-        (0..150).for_each(|_| budget.change(1, "a", 10));
+        (0..150).for_each(|_| budget.record_change(1, "a", 10));
         assert_eq!(budget.history(1), 1_000);
     }
 
     #[test]
-    fn each_series_above_the_limit_is_one_finding() {
+    fn consecutive_excesses_are_one_violation() {
         let mut gauge = Gauge::default();
         gauge.add(1, 150 * MIB, 150 * MIB);
-        assert!(gauge.excesses().is_empty() && !gauge.is_exceeded());
+        assert!(gauge.violations().is_empty() && !gauge.is_exceeded());
         for (day, mib) in [(2, 151), (3, 300), (4, 100), (5, 200)] {
             gauge.add(day, mib * MIB, 150 * MIB);
         }
@@ -170,6 +171,6 @@ mod tests {
             "from day 2 to day 3, most of all 300 MiB on day 3, with a limit of 150 MiB",
             "from day 5 to day 5, most of all 200 MiB on day 5, with a limit of 150 MiB",
         ];
-        assert_eq!(gauge.excesses(), wanted);
+        assert_eq!(gauge.violations(), wanted);
     }
 }

@@ -1,4 +1,4 @@
-//! The memory of one listener, subscription or instance among very many.
+//! Measures the memory per listener, subscription or instance at large scale.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -8,22 +8,26 @@ use anyhow::Context as _;
 use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
-use super::{CapacityPlan, Case, Figures, PATIENCE, ask, bytes_each, listen, register, with_each};
-use crate::grpc::{Sdk, understood};
+use super::{
+    CapacityPlan, Case, Figures, REQUEST_TIMEOUT, bytes_per_item, for_each_client, listen, register,
+    send_request,
+};
+use crate::grpc::{Sdk, parse_success};
 use crate::metrics::metric;
 use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
 
 /// Time for the pushes that follow the last request.
 const SETTLE: Duration = Duration::from_secs(2);
-/// Time for which a node with all instances is watched. Each of its regular tasks runs in it.
-const REST: Duration = Duration::from_secs(70);
-/// Pause of the client that measures how long lists take.
-const READ_EVERY: Duration = Duration::from_millis(5);
-/// Instances that one connection registers at most.
+/// How long a node with all instances is observed. Each of its periodic tasks runs during this time.
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(70);
+/// Delay between the queries of the client that measures list latency.
+const READ_INTERVAL: Duration = Duration::from_millis(5);
+/// Maximum number of instances that one connection registers.
 const CONNECTION_INSTANCES: usize = 50_000;
 
-/// Listeners or subscriptions. The first of each client counts as a part of the client, because it starts its task.
+/// Measures listeners or subscriptions. The first of each client counts towards the client's own cost, because it
+/// starts the client's task.
 pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<Figures> {
     let are_listeners = case == Case::Listeners;
     let count = plan.scaled(18_000);
@@ -41,10 +45,10 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     };
     let empty = plan.usage()?;
     let mut clients = plan.open_many(count).await?;
-    with_each(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
+    for_each_client(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
     sleep(SETTLE).await;
     let connected = plan.usage()?;
-    with_each(&mut clients, async |client, sdk| {
+    for_each_client(&mut clients, async |client, sdk| {
         watch(client, sdk, 1..each).await
     })
     .await?;
@@ -54,23 +58,26 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),
-        ("KiB a client", bytes_each(empty, connected, count) / 1_024.0),
-        ("bytes a watch", bytes_each(connected, full, count * (each - 1))),
+        ("KiB a client", bytes_per_item(empty, connected, count) / 1_024.0),
+        (
+            "bytes a watch",
+            bytes_per_item(connected, full, count * (each - 1)),
+        ),
     ])
 }
 
-/// Instances, which a few connections register.
+/// Measures instances, which are registered over a few connections.
 pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let each = plan.each.unwrap_or(10).clamp(1, 10_000);
     let services = plan.scaled(10_000_000).div_ceil(each);
     let connections = (services * each)
         .div_ceil(CONNECTION_INSTANCES)
-        .max(super::AT_ONCE);
+        .max(super::CONCURRENCY);
     let mut clients = plan.open_many(connections).await?;
     let (empty, described) = (plan.usage()?, "m".repeat(plan.metadata_bytes));
     let (mut reader, count) = (plan.open().await?, services * each);
     let filling = async {
-        with_each(&mut clients, async |client, sdk| {
+        for_each_client(&mut clients, async |client, sdk| {
             for service in (client..services).step_by(connections) {
                 let numbers = service * each..(service + 1) * each;
                 register(sdk, &format!("service-{service}"), numbers, &described).await?;
@@ -81,24 +88,24 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     };
     let while_filling = longest_read(&mut reader, filling).await?;
     let resting = async {
-        sleep(REST.mul_f64(plan.scale).max(SETTLE)).await;
+        sleep(OBSERVATION_PERIOD.mul_f64(plan.scale).max(SETTLE)).await;
         Ok(())
     };
     let at_rest = longest_read(&mut reader, resting).await?;
     let (full, listed) = (plan.usage()?, listed_count(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
-    // The node stores an answer for each service, and drops it again.
-    let reading = with_each(&mut clients, async |client, sdk| {
+    // The node caches a response for each service, and later evicts it.
+    let reading = for_each_client(&mut clients, async |client, sdk| {
         for service in (client..services).step_by(connections) {
             query(sdk, service).await?;
         }
         Ok(())
     });
     let while_read = longest_read(&mut reader, reading).await?;
-    // One connection takes its instances with it.
+    // Closing one connection removes its instances.
     clients.pop();
     let leaving = async {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
         while listed_count(plan).await? == listed {
             anyhow::ensure!(
                 Instant::now() < deadline,
@@ -111,7 +118,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let while_leaving = longest_read(&mut reader, leaving).await?;
     Ok(vec![
         ("instances", count as f64),
-        ("bytes each", bytes_each(empty, full, count)),
+        ("bytes each", bytes_per_item(empty, full, count)),
         ("ms for a list at most while they arrive", while_filling),
         ("at rest", at_rest),
         ("while all are read", while_read),
@@ -130,12 +137,12 @@ async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
         group_name: GROUP.into(),
         ..Default::default()
     };
-    understood::<QueryServiceResponse<'_>>(&ask(sdk, &query).await?)?;
+    parse_success::<QueryServiceResponse<'_>>(&send_request(sdk, &query).await?)?;
     Ok(())
 }
 
-/// Asks for a list again and again during some work. Returns the longest time for an answer in ms. No lock of the
-/// registry was held for much longer.
+/// Repeatedly queries a list while some work runs. Returns the highest latency in milliseconds, which roughly bounds
+/// how long any registry lock was held.
 async fn longest_read(
     reader: &mut Sdk,
     work: impl Future<Output = anyhow::Result<()>>,
@@ -147,7 +154,7 @@ async fn longest_read(
             let begun = Instant::now();
             query(reader, service).await?;
             longest = longest.max(begun.elapsed());
-            sleep(READ_EVERY).await;
+            sleep(READ_INTERVAL).await;
         }
         anyhow::Ok(longest.as_secs_f64() * 1e3)
     };

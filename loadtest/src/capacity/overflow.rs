@@ -1,21 +1,22 @@
-//! Fills each share of a node until it refuses, and keeps all of it. The node must say why, and must go on serving.
+//! Exhausts each memory budget of a node, and keeps all of them full. The node must give the reason for each rejection,
+//! and must continue to serve.
 //!
-//! Names and metadata are long, so that a share is full after fewer requests.
+//! Names and metadata are long, so that a budget is exhausted after fewer requests.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
-use super::{AT_ONCE, CapacityPlan, Figures, ask, listen, mib, register, with_each};
-use crate::grpc::{Sdk, understood};
+use super::{CONCURRENCY, CapacityPlan, Figures, for_each_client, listen, mib, register, send_request};
+use crate::grpc::{Sdk, parse_success};
 use crate::metrics::metric;
 use crate::naming::fanout::subscribe;
 
-/// Listeners or instances in one request.
+/// Number of listeners or instances per request.
 const BATCH: usize = 100;
-/// The run fails if the node refuses nothing during this number of rounds, each with new clients.
+/// The run fails if the node rejects nothing within this many rounds, each with new clients.
 const ROUNDS_MAX: usize = 2_000;
-/// The same for connections.
+/// The run fails if the node rejects none of this many connections.
 const CONNECTIONS_MAX: usize = 2_000_000;
 
 pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
@@ -54,19 +55,19 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
 
     let failure = loop {
         anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was rejected");
-        match plan.open_many(AT_ONCE).await {
+        match plan.open_many(CONCURRENCY).await {
             Ok(more) => held.extend(more),
             Err(error) => break error,
         }
     };
     figures.push(("connections", held.len() as f64));
-    let answer = ask(&mut held[0], &HealthCheckRequest::default()).await?;
-    understood::<HealthCheckResponse<'_>>(&answer)?;
+    let answer = send_request(&mut held[0], &HealthCheckRequest::default()).await?;
+    parse_success::<HealthCheckResponse<'_>>(&answer)?;
     anyhow::ensure!(
         held.iter().all(Sdk::usable),
         "the node closed a connection that it had accepted"
     );
-    // The request for the metrics needs a file.
+    // The metrics request needs a free file descriptor.
     held.pop();
     let refused = metric(plan.address, "rnacos_grpc_connections_refused_total").await;
     anyhow::ensure!(
@@ -76,8 +77,8 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     Ok(figures)
 }
 
-/// Opens clients, each of which sends `each` requests, until one is refused with the text `refusal`. `send` gets a number that no
-/// other request has. Returns the number of accepted requests.
+/// Opens clients, each of which sends `each` requests, until one is rejected with the message `refusal`. `send` gets a
+/// unique number for each request. Returns the number of accepted requests.
 async fn fill(
     plan: &CapacityPlan,
     held: &mut Vec<Sdk>,
@@ -87,9 +88,9 @@ async fn fill(
 ) -> anyhow::Result<usize> {
     let (next, accepted) = (AtomicUsize::new(0), AtomicUsize::new(0));
     for _ in 0..ROUNDS_MAX {
-        let (mut clients, is_refused) = (plan.open_many(AT_ONCE).await?, AtomicBool::new(false));
+        let (mut clients, is_refused) = (plan.open_many(CONCURRENCY).await?, AtomicBool::new(false));
         let before = accepted.load(Relaxed);
-        with_each(&mut clients, async |_, sdk| {
+        for_each_client(&mut clients, async |_, sdk| {
             for _ in 0..each {
                 match send(sdk, next.fetch_add(1, Relaxed)).await {
                     Ok(()) => accepted.fetch_add(1, Relaxed),
@@ -104,8 +105,9 @@ async fn fill(
         })
         .await?;
         held.extend(clients);
-        // A client is also refused for its own part of what is left. The share is full when new ones get hardly anything.
-        if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= AT_ONCE {
+        // A client is also rejected when it exceeds its own quota of the remaining budget. The budget is exhausted when
+        // new clients get almost nothing.
+        if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= CONCURRENCY {
             return Ok(accepted.into_inner());
         }
     }

@@ -1,5 +1,5 @@
-//! An application: it connects, registers, subscribes and listens, and does all that again at another node when its
-//! connection ends.
+//! A simulated application. It connects, registers, subscribes and listens, and repeats all of that on another node
+//! when its connection closes.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,53 +18,54 @@ use proto::nacos::{Message, Payload};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::lists::{Known, SERVICE_SIZE};
-use crate::content::Dice;
+use super::lists::{SERVICE_SIZE, ServiceView};
+use crate::content::SeededRng;
 use crate::figures::{histogram, record};
-use crate::grpc::{Manner, OnPush, Sdk, beside, understood};
+use crate::grpc::{ClientOptions, OnPush, Sdk, grpc_address, parse_success};
 use crate::locked;
 use crate::naming::fanout::{CHANGE, register};
 use crate::naming::{GROUP, instance_of};
 
-/// Services that an application subscribes to, if there are as many.
+/// Number of services that an application subscribes to, if that many exist.
 const SUBSCRIPTIONS: usize = 30;
-/// Configs that it listens to: two of the whole company, the others of its service. None of them exists.
+/// Number of configs that an application listens to: two are global, the others belong to its service. None of them
+/// exists.
 const LISTENERS: usize = 10;
-/// Applications that start or reconnect at the same time.
+/// Maximum number of applications that start or reconnect concurrently.
 const STARTING_MAX: usize = 64;
 /// Pause between two health checks of an idle application, as in SDKs.
-const CHECK_EVERY: Duration = Duration::from_secs(5);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout of a request.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// Pause after a refusal.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// Delay before retrying after a rejection.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// All applications, and what has happened to them.
+/// All applications, and their statistics.
 pub(super) struct Company {
     /// gRPC addresses.
     nodes: Vec<SocketAddr>,
-    /// Position of the node that was killed; beyond the nodes if there is none.
+    /// Index of the killed node; out of range if there is none.
     lost: AtomicUsize,
     applications: Vec<Application>,
-    /// Beginning of the names of services and configs. An earlier run on the same server has other names.
+    /// Prefix of service and config names, so that they differ from those of an earlier run on the same server.
     prefix: String,
     starting: Semaphore,
-    tally: Mutex<Tally>,
+    tally: Mutex<PhaseStats>,
 }
 
 struct Application {
-    /// Version of its instance, from 1, and when it got that.
+    /// Version of the application's instance, starting at 1, and when that version was set.
     version: Mutex<(u32, Instant)>,
-    /// Tells its task to register the new version.
+    /// Notifies the application's task to register the new version.
     changed: Notify,
-    /// Position of the node at which it has registered, subscribed and listened.
+    /// Index of the node on which the application has registered, subscribed and started listening.
     settled_at: Mutex<Option<usize>>,
-    /// Its subscriptions, by the number of the service.
-    known: Mutex<BTreeMap<usize, Known>>,
+    /// The application's subscriptions, by service number.
+    known: Mutex<BTreeMap<usize, ServiceView>>,
 }
 
-/// What has happened during a phase.
-pub(super) struct Tally {
+/// Statistics of a phase.
+pub(super) struct PhaseStats {
     pub(super) lists: u64,
     pub(super) short_lists: u64,
     pub(super) delays: Histogram<u64>,
@@ -72,7 +73,7 @@ pub(super) struct Tally {
     pub(super) first_refusal: Option<String>,
 }
 
-impl Default for Tally {
+impl Default for PhaseStats {
     fn default() -> Self {
         Self {
             lists: 0,
@@ -87,11 +88,11 @@ impl Default for Tally {
 impl Company {
     /// `http` are the HTTP addresses of the nodes.
     pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
-        let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), Dice::new(2));
+        let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
         let application = |_| {
             let mut known = BTreeMap::new();
             while known.len() < SUBSCRIPTIONS.min(services) {
-                known.insert(dice.below(services), Known::default());
+                known.insert(dice.below(services), ServiceView::default());
             }
             Application {
                 version: Mutex::new((1, Instant::now())),
@@ -101,7 +102,7 @@ impl Company {
             }
         };
         Self {
-            nodes: http.iter().copied().map(beside).collect(),
+            nodes: http.iter().copied().map(grpc_address).collect(),
             lost: AtomicUsize::new(usize::MAX),
             applications: (0..applications).map(application).collect(),
             prefix: format!("company-{}-{applications}-", std::process::id()),
@@ -110,7 +111,7 @@ impl Company {
         }
     }
 
-    /// Lets an application change its instance.
+    /// Triggers a change of an application's instance.
     pub(super) fn change(&self, number: usize) {
         let application = &self.applications[number];
         let mut version = locked(&application.version);
@@ -118,13 +119,14 @@ impl Company {
         application.changed.notify_one();
     }
 
-    /// From now on, failures at this node are no refusals, and applications that are connected to it are not right.
-    pub(super) fn lose(&self, node: usize) {
+    /// Marks a node as lost. Its failures no longer count as rejections, and applications connected to it count as not
+    /// converged.
+    pub(super) fn mark_node_lost(&self, node: usize) {
         self.lost.store(node, SeqCst);
     }
 
-    /// The first application from this one on that is not connected, or has a wrong list.
-    pub(super) fn first_wrong(&self, from: usize) -> Option<usize> {
+    /// Returns the first application at or after `from` that is not connected, or has a wrong list.
+    pub(super) fn first_unconverged(&self, from: usize) -> Option<usize> {
         let version_of = |number: usize| {
             self.applications
                 .get(number)
@@ -138,12 +140,12 @@ impl Company {
             !is_settled
                 || !known
                     .iter()
-                    .all(|(service, known)| known.is_right(*service, version_of))
+                    .all(|(service, known)| known.is_up_to_date(*service, version_of))
         })
     }
 
-    /// What has happened since the last call.
-    pub(super) fn take_tally(&self) -> Tally {
+    /// Returns the statistics since the last call.
+    pub(super) fn take_stats(&self) -> PhaseStats {
         std::mem::take(&mut locked(&self.tally))
     }
 
@@ -151,9 +153,9 @@ impl Company {
         format!("{}{service}", self.prefix)
     }
 
-    /// An application has got a list.
-    fn note_list(&self, number: usize, list: &ServiceInfo<'_>) {
-        // Some servers put the group before the name.
+    /// Records a list that an application received.
+    fn record_list(&self, number: usize, list: &ServiceInfo<'_>) {
+        // Some servers prefix the name with the group.
         let service = list
             .name
             .rsplit_once(&*self.prefix)
@@ -164,14 +166,14 @@ impl Company {
         });
         let news = service.and_then(|service: usize| {
             let mut known = locked(&self.applications[number].known);
-            Some(known.get_mut(&service)?.take(service, list.last_ref_time, hosts))
+            Some(known.get_mut(&service)?.apply(service, list.last_ref_time, hosts))
         });
         let Some(news) = news else { return };
         let mut tally = locked(&self.tally);
         tally.lists += 1;
         tally.short_lists += u64::from(news.is_short);
         for (changed, seen) in news.changed {
-            // Of an instance that has changed again, only the later time is known.
+            // If an instance has changed again, only the time of the later change is known.
             if let Some((version, since)) = self.applications.get(changed).map(|one| *locked(&one.version))
                 && version == seen
             {
@@ -182,11 +184,11 @@ impl Company {
 }
 
 /// Runs an application; never returns.
-pub(super) async fn live(company: Arc<Company>, number: usize) {
+pub(super) async fn run_application(company: Arc<Company>, number: usize) {
     let count = company.nodes.len();
     let mut node = number % count;
     loop {
-        let Err(error) = stay_at(&company, number, node).await;
+        let Err(error) = run_on_node(&company, number, node).await;
         *locked(&company.applications[number].settled_at) = None;
         if node != company.lost.load(SeqCst) {
             {
@@ -196,13 +198,13 @@ pub(super) async fn live(company: Arc<Company>, number: usize) {
             }
             sleep(RETRY_AFTER).await;
         }
-        // The applications of a node spread over all others.
+        // The applications of a node are spread over all other nodes.
         node = (node + 1 + number / count % (count - 1).max(1)) % count;
     }
 }
 
 /// Connects to a node and stays there until something fails.
-async fn stay_at(
+async fn run_on_node(
     company: &Arc<Company>,
     number: usize,
     node: usize,
@@ -216,9 +218,9 @@ async fn stay_at(
     loop {
         tokio::select! {
             () = sdk.ended() => anyhow::bail!("the node closed the connection"),
-            () = application.changed.notified() => announce(company, number, &mut sdk).await?,
-            () = sleep(CHECK_EVERY) => {
-                understood::<HealthCheckResponse<'_>>(&ask(&mut sdk, &HealthCheckRequest::default()).await?)?;
+            () = application.changed.notified() => register_instance(company, number, &mut sdk).await?,
+            () = sleep(HEALTH_CHECK_INTERVAL) => {
+                parse_success::<HealthCheckResponse<'_>>(&send_request(&mut sdk, &HealthCheckRequest::default()).await?)?;
             }
         }
     }
@@ -230,12 +232,15 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
         if push.type_name() == NotifySubscriberRequest::TYPE
             && let Ok(push) = push.read::<NotifySubscriberRequest<'_>>()
         {
-            told.note_list(number, &push.service_info);
+            told.record_list(number, &push.service_info);
         }
     });
-    let opened = timeout(PATIENCE, Sdk::open_as(Manner::JAVA, company.nodes[node], on_push));
+    let opened = timeout(
+        REQUEST_TIMEOUT,
+        Sdk::open_as(ClientOptions::JAVA, company.nodes[node], on_push),
+    );
     let mut sdk = opened.await.context("connect")??;
-    announce(company, number, &mut sdk).await?;
+    register_instance(company, number, &mut sdk).await?;
     let services: Vec<usize> = locked(&company.applications[number].known)
         .keys()
         .copied()
@@ -248,9 +253,9 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
             subscribe: true,
             ..Default::default()
         };
-        let answer = ask(&mut sdk, &request).await?;
-        let list = understood::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
-        company.note_list(number, &list.context("the response contains no service")?);
+        let answer = send_request(&mut sdk, &request).await?;
+        let list = parse_success::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
+        company.record_list(number, &list.context("the response contains no service")?);
     }
     let own = company.service_name(number / SERVICE_SIZE);
     let context = |config| ListenContext {
@@ -262,19 +267,19 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
         config_listen_contexts: (0..LISTENERS).map(context).collect(),
         ..Default::default()
     };
-    understood::<ConfigChangeBatchListenResponse<'_>>(&ask(&mut sdk, &listen).await?)?;
+    parse_success::<ConfigChangeBatchListenResponse<'_>>(&send_request(&mut sdk, &listen).await?)?;
     Ok(sdk)
 }
 
-/// Registers the instance of an application in its present version.
-async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
+/// Registers the current version of an application's instance.
+async fn register_instance(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
     let version = locked(&company.applications[number].version).0.to_string();
     let service = company.service_name(number / SERVICE_SIZE);
     register(sdk, &service, number as u32, &[(CHANGE, &version)]).await
 }
 
-async fn ask(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
-    Ok(timeout(PATIENCE, sdk.ask(request))
+async fn send_request(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+    Ok(timeout(REQUEST_TIMEOUT, sdk.send_request(request))
         .await
         .context("request timed out")??)
 }

@@ -1,4 +1,4 @@
-//! Which applications are alive, and which lists of services lack them.
+//! Tracks which applications are alive, and which instance lists are missing them.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -6,33 +6,33 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
-/// Time after its registration from which an instance must be in every list. A successor of a killed node begins to copy
-/// within this time.
+/// Time after its registration from which an instance must be in every list. The successor of a killed node starts to
+/// sync within this time.
 const SETTLED: Duration = Duration::from_secs(15);
 
 /// One of the two registries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Side {
-    /// Our cluster.
+pub(super) enum RegistrySide {
+    /// The local rnacos cluster.
     Here,
-    /// The registry that it follows.
+    /// The remote registry that the cluster syncs with.
     There,
 }
 
-/// What readers of a registry have found.
+/// Statistics of the lists that readers of a registry received.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Found {
+pub struct ListStats {
     /// Number of lists.
     pub lists: u64,
-    /// Lists that lacked an instance that was alive.
+    /// Number of lists that were missing a live instance.
     pub incomplete: u64,
-    /// Lists that had none of the instances that were alive.
+    /// Number of lists that contained none of the live instances.
     pub empty: u64,
     /// The first incomplete list.
     pub first: Option<String>,
 }
 
-/// The applications by the numbers of their instances.
+/// The state of the applications, by instance number.
 #[derive(Debug)]
 pub(super) struct Ledger {
     /// Number of instances of a service.
@@ -42,11 +42,11 @@ pub(super) struct Ledger {
 
 #[derive(Debug)]
 struct State {
-    /// Since when each application runs and is registered; `None` while it does not run.
+    /// Time since which each application has been running and registered; `None` while it is not running.
     alive: Vec<Option<Instant>>,
-    here: Found,
-    there: Found,
-    /// Lists of the followed registry do not count while it restarts.
+    here: ListStats,
+    there: ListStats,
+    /// Lists from the remote registry are ignored while it restarts.
     is_there_down: bool,
 }
 
@@ -56,8 +56,8 @@ impl Ledger {
             per_service,
             state: Mutex::new(State {
                 alive: vec![None; (services * per_service) as usize],
-                here: Found::default(),
-                there: Found::default(),
+                here: ListStats::default(),
+                there: ListStats::default(),
                 is_there_down: false,
             }),
         }
@@ -67,17 +67,17 @@ impl Ledger {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An application has registered. It may only have connected again.
+    /// Records that an application has registered, possibly just after a reconnect.
     pub(super) fn registered(&self, instance: u32) {
         self.state().alive[instance as usize].get_or_insert_with(Instant::now);
     }
 
-    /// An application is about to stop.
+    /// Records that an application is about to stop.
     pub(super) fn stopped(&self, instance: u32) {
         self.state().alive[instance as usize] = None;
     }
 
-    pub(super) fn set_there_down(&self, is_down: bool) {
+    pub(super) fn set_remote_down(&self, is_down: bool) {
         self.state().is_there_down = is_down;
     }
 
@@ -92,10 +92,10 @@ impl Ledger {
         all.filter(is_settled).collect()
     }
 
-    /// Judges a list. `settled` is what [`Ledger::settled`] returned before the list was made.
-    pub(super) fn judge(&self, side: Side, service: u32, settled: &[u32], listed: &[u32]) {
+    /// Checks a list. `settled` is the result of [`Ledger::settled`] from before the list was produced.
+    pub(super) fn check_list(&self, side: RegistrySide, service: u32, settled: &[u32], listed: &[u32]) {
         let mut state = self.state();
-        if side == Side::There && state.is_there_down {
+        if side == RegistrySide::There && state.is_there_down {
             return;
         }
         let alive = settled.iter().filter(|one| state.alive[**one as usize].is_some());
@@ -106,8 +106,8 @@ impl Ledger {
             .copied()
             .collect();
         let found = match side {
-            Side::Here => &mut state.here,
-            Side::There => &mut state.there,
+            RegistrySide::Here => &mut state.here,
+            RegistrySide::There => &mut state.there,
         };
         found.lists += 1;
         if missing.is_empty() {
@@ -120,8 +120,8 @@ impl Ledger {
             .get_or_insert_with(|| format!("service {service} is missing {missing:?}: {listed:?}"));
     }
 
-    /// What readers of both sides have found: here, and there.
-    pub(super) fn found(&self) -> (Found, Found) {
+    /// Returns the statistics of the local and the remote registry, in that order.
+    pub(super) fn stats(&self) -> (ListStats, ListStats) {
         let state = self.state();
         (state.here.clone(), state.there.clone())
     }
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_what_was_alive_all_the_time_can_be_missing() {
+    async fn only_continuously_alive_instances_count_as_missing() {
         let ledger = Ledger::new(2, 2);
         ledger.registered(2);
         assert!(ledger.settled(1).is_empty(), "it is new");
@@ -140,12 +140,12 @@ mod tests {
         ledger.registered(3);
         let settled = ledger.settled(1);
         assert_eq!(settled, [2]);
-        ledger.judge(Side::Here, 1, &settled, &[2]);
-        ledger.judge(Side::Here, 1, &settled, &[3]);
+        ledger.check_list(RegistrySide::Here, 1, &settled, &[2]);
+        ledger.check_list(RegistrySide::Here, 1, &settled, &[3]);
         ledger.stopped(2);
-        ledger.judge(Side::Here, 1, &settled, &[]);
-        let (here, there) = ledger.found();
+        ledger.check_list(RegistrySide::Here, 1, &settled, &[]);
+        let (here, there) = ledger.stats();
         assert_eq!((here.lists, here.incomplete, here.empty), (3, 1, 1));
-        assert_eq!(there, Found::default());
+        assert_eq!(there, ListStats::default());
     }
 }

@@ -1,4 +1,4 @@
-//! The two servers of a measurement: ours, and the one that it follows.
+//! The two servers of a sync measurement: the local rnacos and the remote registry.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,19 +10,19 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::http::{Connection, encode, write_form, write_request};
-use crate::naming::{Listed, list_request};
-use crate::peers::{Node, Peer, Running};
+use crate::naming::{InstanceList, list_request};
+use crate::peers::{Node, Peer, RunningServer};
 use crate::run::{CONFIGS, Check};
 
-/// The route for everything about following.
+/// The API route for sync operations.
 pub(super) const FOLLOW: &str = "/nacos/v3/console/rnacos/follow";
-/// Time limit of a request. The first lists of a loaded server take long.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Request timeout. The first list queries on a loaded server are slow.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Group of all configs.
 pub(super) const GROUP: &str = crate::naming::GROUP;
 
-/// A server binary: ours, or that of r-nacos.
+/// A server binary: rnacos or r-nacos.
 #[derive(Debug, Clone)]
 pub struct Server {
     /// Path of the program.
@@ -32,7 +32,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// The server as a description that can be started.
+    /// Returns a peer description from which the server can be started.
     pub(super) fn peer(&self, nodes: usize) -> Peer {
         let nodes = (1..=nodes).map(|number| self.node(number, nodes)).collect();
         Peer {
@@ -75,24 +75,24 @@ impl Server {
         }
     }
 
-    /// Starts it in a folder of its own.
-    pub(super) async fn start(&self, nodes: usize, folder: &Path) -> anyhow::Result<Running> {
+    /// Starts the server in its own directory.
+    pub(super) async fn start(&self, nodes: usize, folder: &Path) -> anyhow::Result<RunningServer> {
         let folder = folder.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
-        Running::start(&self.peer(nodes), &folder).await
+        RunningServer::start(&self.peer(nodes), &folder).await
     }
 }
 
-/// Sends requests to a node, one after the other.
+/// Sends requests to a node sequentially.
 #[derive(Debug)]
-pub(super) struct Asker {
+pub(super) struct RegistryClient {
     pub(super) address: SocketAddr,
     connection: Option<Connection>,
     request: Vec<u8>,
 }
 
-impl Asker {
-    pub(super) fn of(address: SocketAddr) -> Asker {
-        Asker {
+impl RegistryClient {
+    pub(super) fn of(address: SocketAddr) -> RegistryClient {
+        RegistryClient {
             address,
             connection: None,
             request: Vec::new(),
@@ -124,9 +124,9 @@ impl Asker {
     async fn send(&mut self) -> anyhow::Result<(u16, Vec<u8>)> {
         let mut connection = match self.connection.take().filter(Connection::usable) {
             Some(connection) => connection,
-            None => timeout(PATIENCE, Connection::open(self.address)).await??,
+            None => timeout(REQUEST_TIMEOUT, Connection::open(self.address)).await??,
         };
-        let answer = timeout(PATIENCE, connection.exchange(&self.request)).await;
+        let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request)).await;
         let answer = answer.with_context(|| format!("{} is not responding", self.address))??;
         let answer = (answer.status, answer.body.to_vec());
         self.connection = Some(connection);
@@ -151,17 +151,17 @@ impl Asker {
         Ok((status == 200).then(|| String::from_utf8_lossy(&body).into_owned()))
     }
 
-    /// Numbers of the instances that a reader sees; `None` if the server does not answer the query now.
+    /// Returns the numbers of the listed instances, or `None` if the server currently cannot serve the query.
     pub(super) async fn instances(&mut self, service: &str) -> anyhow::Result<Option<Vec<u32>>> {
         list_request(&mut self.request, &self.address.to_string(), service);
         let (status, body) = self.send().await?;
         if status != 200 {
             return Ok(None);
         }
-        Ok(Some(Listed::read(&body)?.instances()))
+        Ok(Some(InstanceList::read(&body)?.instances()))
     }
 
-    /// Begins to follow the other server.
+    /// Starts syncing with the other server.
     pub(super) async fn follow(&mut self, other: SocketAddr) -> anyhow::Result<()> {
         let url = format!("http://{other}");
         let begun = tokio::time::Instant::now();
@@ -171,13 +171,13 @@ impl Asker {
                 return Ok(());
             }
             // A new cluster reaches the feature level a moment after its start.
-            let is_late = begun.elapsed() > PATIENCE;
+            let is_late = begun.elapsed() > REQUEST_TIMEOUT;
             anyhow::ensure!(!is_late, "follow: {status} {}", String::from_utf8_lossy(&body));
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }
 
-    /// How far it is.
+    /// Returns the sync status.
     pub(super) async fn status(&mut self) -> anyhow::Result<Value> {
         let (_, body) = self.get(FOLLOW).await?;
         let mut answer: Value = serde_json::from_slice(&body)?;

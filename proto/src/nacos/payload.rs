@@ -1,6 +1,6 @@
 //! The envelope of Nacos messages. Reading one copies nothing; writing one takes a single allocation.
 //!
-//! The code is written by hand because every call uses it. The generated [`wire`](super::wire) types copy each text,
+//! The code is written by hand because every call uses it. The generated [`wire`](super::wire) types copy each string,
 //! build a map of the headers, and can only be written after the JSON is complete. Tests and a fuzz target check that
 //! both give the same results.
 
@@ -19,13 +19,13 @@ pub const HEADERS_MAX: usize = 256;
 /// A received message: its type, headers and JSON. It keeps the received bytes and refers to them.
 #[derive(Debug, Clone)]
 pub struct Payload {
-    /// The whole protobuf message. The ranges below refer to it.
+    /// The entire protobuf message. The ranges below refer to it.
     bytes: Bytes,
     /// Checked to be UTF-8.
     type_name: Range<usize>,
     /// Checked to be UTF-8.
     client_ip: Range<usize>,
-    /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one counts.
+    /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one wins.
     headers: Vec<(Range<usize>, Range<usize>)>,
     /// The JSON, not checked yet.
     json: Range<usize>,
@@ -77,10 +77,10 @@ impl Payload {
             json: 0..0,
             bytes: Bytes::new(),
         };
-        each_field(&bytes, 0..bytes.len(), |number, range| match number {
+        for_each_field(&bytes, 0..bytes.len(), |number, range| match number {
             2 => payload.metadata(&bytes, range),
             // Field 1 of an `Any`, the URL of its type, is ignored.
-            3 => each_field(&bytes, range, |number, value| {
+            3 => for_each_field(&bytes, range, |number, value| {
                 if number == 2 {
                     payload.json = value;
                 }
@@ -93,12 +93,12 @@ impl Payload {
     }
 
     fn metadata(&mut self, bytes: &[u8], range: Range<usize>) -> Result<(), PayloadError> {
-        each_field(bytes, range, |number, value| {
+        for_each_field(bytes, range, |number, value| {
             match number {
                 3 => self.type_name = text(bytes, value)?,
                 7 => {
                     let (mut key, mut header) = (0..0, 0..0);
-                    each_field(bytes, value, |number, part| {
+                    for_each_field(bytes, value, |number, part| {
                         match number {
                             1 => key = text(bytes, part)?,
                             2 => header = text(bytes, part)?,
@@ -130,7 +130,7 @@ impl Payload {
         self.str(&self.client_ip)
     }
 
-    /// Value of a header, whose name is compared without regard to case. If there are several, the last one counts.
+    /// Value of a header, matched case-insensitively. If there are several, the last one wins.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut backwards = self.headers.iter().rev();
@@ -151,7 +151,7 @@ impl Payload {
         self.bytes.get(self.json.clone()).unwrap_or_default()
     }
 
-    /// Size of the whole message.
+    /// Size of the entire message, in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         self.bytes.len()
@@ -166,7 +166,7 @@ impl Payload {
         }
     }
 
-    /// Parses the body as `M`. Texts are borrowed from this payload. The type name is not compared.
+    /// Parses the body as `M`. Strings are borrowed from this payload. The type name is not compared.
     ///
     /// # Errors
     /// The body is not a JSON object, or a field cannot be converted to its type.
@@ -174,7 +174,7 @@ impl Payload {
         read(self.json())
     }
 
-    /// Returns a text of the message. It was checked when it was received. Skipping the second check would need
+    /// Returns a string of the message. It was validated when it was received. Skipping the second check would need
     /// `unsafe` and save only nanoseconds.
     fn str(&self, range: &Range<usize>) -> &str {
         let bytes = self.bytes.get(range.clone()).unwrap_or_default();
@@ -182,8 +182,8 @@ impl Payload {
     }
 }
 
-/// Calls `on` with the number and position of each field that has a length, and skips all others.
-fn each_field(
+/// Calls `on` with the number and position of each length-delimited field, and skips all others.
+fn for_each_field(
     bytes: &[u8],
     range: Range<usize>,
     mut on: impl FnMut(u32, Range<usize>) -> Result<(), PayloadError>,
@@ -227,7 +227,7 @@ pub fn read<'a, M: serde::Deserialize<'a>>(json: &'a [u8]) -> Result<M, ReadErro
     Ok(serde_json::from_slice(json)?)
 }
 
-/// Encodes an answer or a push as a complete gRPC frame: prefix, envelope, JSON.
+/// Encodes a response or a push as a complete gRPC frame: prefix, envelope, JSON.
 ///
 /// A push to many clients is encoded once, and the [`Bytes`] are cloned.
 #[must_use]
@@ -235,7 +235,7 @@ pub fn frame<M: Message>(message: &M) -> Bytes {
     encode(message, &[], "", true, None)
 }
 
-/// Like [`frame`], with another type name. This answers requests for which only the name of the answer is known.
+/// Like [`frame`], with another type name. Used for requests for which only the name of the response type is known.
 #[must_use]
 pub fn frame_as<M: Message>(type_name: &str, message: &M) -> Bytes {
     encode_as(type_name, message, &[], "", true, None)
@@ -245,7 +245,7 @@ pub fn frame_as<M: Message>(type_name: &str, message: &M) -> Bytes {
 /// only once. The message must have at least one field, and none with this name.
 #[must_use]
 pub fn frame_with<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
-    let ready = Ready {
+    let ready = RenderedField {
         name,
         json_bytes: json.len(),
         json: Some(json),
@@ -264,7 +264,7 @@ pub fn frame_around<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes;
 /// The first and the last part of [`frame_around`], for JSON of this size.
 #[must_use]
 pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
-    let ready = Ready {
+    let ready = RenderedField {
         name,
         json_bytes,
         json: None,
@@ -276,10 +276,11 @@ pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> 
 
 /// A field whose JSON is already rendered.
 #[derive(Clone, Copy)]
-struct Ready<'x> {
+struct RenderedField<'x> {
     name: &'x str,
     json_bytes: usize,
-    /// `None` if the JSON is sent separately. Then only its length is counted, and it belongs before the last byte.
+    /// `None` if the JSON is sent separately. Then only its length is counted, and it must be inserted before the last
+    /// byte.
     json: Option<&'x [u8]>,
 }
 
@@ -306,21 +307,21 @@ fn encode<M: Message>(
     headers: &[(&str, &str)],
     client_ip: &str,
     framed: bool,
-    ready: Option<Ready<'_>>,
+    ready: Option<RenderedField<'_>>,
 ) -> Bytes {
     encode_as(M::TYPE, message, headers, client_ip, framed, ready)
 }
 
 /// Encodes a message. The lengths before the JSON are known only after it is written. So the JSON is written first,
-/// after a gap that is large enough for everything before it. Then the gap is filled from its end, and its unused
-/// beginning is cut off.
+/// after a gap that is large enough for everything before it. Then the gap is filled backwards, and its unused start is
+/// trimmed.
 fn encode_as<M: Message>(
     type_name: &str,
     message: &M,
     headers: &[(&str, &str)],
     client_ip: &str,
     framed: bool,
-    ready: Option<Ready<'_>>,
+    ready: Option<RenderedField<'_>>,
 ) -> Bytes {
     let header_bytes: usize = headers
         .iter()
@@ -333,7 +334,7 @@ fn encode_as<M: Message>(
     buffer.resize(gap, 0);
     serde_json::to_writer(&mut buffer, message)
         .expect("messages are plain values, and writing to a Vec cannot fail");
-    if let Some(Ready { name, json, .. }) = ready {
+    if let Some(RenderedField { name, json, .. }) = ready {
         let brace = buffer.pop();
         assert!(
             brace == Some(b'}') && buffer.last() != Some(&b'{'),
@@ -345,7 +346,7 @@ fn encode_as<M: Message>(
     }
 
     let json_bytes = buffer.len() - gap + left_out;
-    let mut front = Front {
+    let mut front = BackwardWriter {
         buffer: &mut buffer,
         start: gap,
     };
@@ -376,13 +377,13 @@ fn encode_as<M: Message>(
 const FIELD_BYTES_MAX: usize = 6;
 
 /// Fills a buffer backwards, from `start` towards its beginning.
-struct Front<'x> {
+struct BackwardWriter<'x> {
     buffer: &'x mut [u8],
     /// Position of the first byte written so far.
     start: usize,
 }
 
-impl Front<'_> {
+impl BackwardWriter<'_> {
     fn bytes(&mut self, bytes: &[u8]) {
         let from = self.start - bytes.len();
         self.buffer[from..self.start].copy_from_slice(bytes);

@@ -1,8 +1,8 @@
-//! Claims of the raft paper ("In search of an understandable consensus algorithm"), of Ongaro's thesis,
-//! and of the hazards named in the design (R1...): one test each.
+//! One test for each claim of the Raft paper ("In search of an understandable consensus algorithm") and of Ongaro's
+//! thesis, and for each hazard listed in the design (R1...).
 //!
-//! Method: one real node with its disk in memory; the test plays its peers by hand and looks at
-//! everything the node says. Where a claim is about several nodes, a whole cluster runs.
+//! Most tests run one real node with an in-memory disk, act as its peers, and inspect every message that it sends.
+//! Claims about several nodes are tested on a full cluster.
 
 mod elections;
 mod hazards;
@@ -18,41 +18,41 @@ use raft::{
     NodeId, Persist, RoleKind, Sender, Space, Status, Term, VoteReply, VoteRequest,
 };
 
-/// A node whose peers are the test.
-struct Lone {
+/// A single node whose peers are simulated by the test.
+struct NodeUnderTest {
     cluster: Cluster,
 }
 
-const ME: u64 = 1;
+const OWN_ID: u64 = 1;
 
-impl Lone {
-    /// A voter beside 2 and 3.
-    fn new() -> Lone {
+impl NodeUnderTest {
+    /// Creates a voter whose peers are nodes 2 and 3.
+    fn new() -> NodeUnderTest {
         let mut cluster = Cluster::new(&[1, 2, 3], small_config());
-        cluster.nodes.retain(|id, _| *id == NodeId(ME));
-        Lone { cluster }
+        cluster.nodes.retain(|id, _| *id == NodeId(OWN_ID));
+        NodeUnderTest { cluster }
     }
 
-    /// The same, as the leader of term 1 with its no-op committed.
-    fn leading() -> Lone {
-        let mut lone = Lone::new();
-        lone.win();
-        lone.hear(
+    /// Like `new`, but the node is the leader of term 1 and has committed its no-op.
+    fn new_leader() -> NodeUnderTest {
+        let mut lone = NodeUnderTest::new();
+        lone.win_election();
+        lone.receive_message(
             2,
             1,
             Body::AppendReply(AppendReply::Accepted { matched: Index(1) }),
         );
-        lone.hear(
+        lone.receive_message(
             3,
             1,
             Body::AppendReply(AppendReply::Accepted { matched: Index(1) }),
         );
-        lone.said();
+        lone.take_sent();
         lone
     }
 
-    /// Wins the next election, with the vote of 2.
-    fn win(&mut self) {
+    /// Wins the next election with the vote of node 2.
+    fn win_election(&mut self) {
         let mut patience = 100;
         while self.status().role != RoleKind::PreCandidate {
             self.tick(1);
@@ -60,7 +60,7 @@ impl Lone {
             assert!(patience > 0, "does not campaign");
         }
         let asked = self.status().term.next();
-        self.hear(
+        self.receive_message(
             2,
             asked.0 - 1,
             Body::PreVoteReply(VoteReply {
@@ -68,7 +68,7 @@ impl Lone {
                 granted: true,
             }),
         );
-        self.hear(
+        self.receive_message(
             2,
             asked.0,
             Body::VoteReply(VoteReply {
@@ -80,20 +80,20 @@ impl Lone {
     }
 
     fn status(&self) -> Status {
-        self.cluster.node(ME).raft.status()
+        self.cluster.node(OWN_ID).raft.status()
     }
 
     fn tick(&mut self, count: u32) {
-        self.cluster.tick(ME, count);
+        self.cluster.tick(OWN_ID, count);
     }
 
-    fn hear(&mut self, from: u64, term: u64, body: Body) {
-        self.hear_from(sender(from), term, body);
+    fn receive_message(&mut self, from: u64, term: u64, body: Body) {
+        self.receive_message_from(sender(from), term, body);
     }
 
-    fn hear_from(&mut self, sender: Sender, term: u64, body: Body) {
+    fn receive_message_from(&mut self, sender: Sender, term: u64, body: Body) {
         self.cluster.step(
-            ME,
+            OWN_ID,
             Input::Message(Message {
                 sender,
                 term: Term(term),
@@ -102,8 +102,8 @@ impl Lone {
         );
     }
 
-    /// What left the node since the last call.
-    fn said(&mut self) -> Vec<(u64, Body)> {
+    /// Messages that the node has sent since the last call.
+    fn take_sent(&mut self) -> Vec<(u64, Body)> {
         self.cluster
             .network
             .drain(..)
@@ -111,22 +111,22 @@ impl Lone {
             .collect()
     }
 
-    /// What happened since the last call, in words.
-    fn happened(&mut self) -> Vec<String> {
+    /// Transcript lines since the last call.
+    fn take_transcript(&mut self) -> Vec<String> {
         std::mem::take(&mut self.cluster.trace)
     }
 
     fn hold_disk(&mut self) {
-        self.cluster.hold_disk(ME, true);
+        self.cluster.hold_disk(OWN_ID, true);
     }
 
     fn release_disk(&mut self) {
-        self.cluster.hold_disk(ME, false);
+        self.cluster.hold_disk(OWN_ID, false);
     }
 
-    /// Writes that were handed over and are not durable.
+    /// Writes that were submitted but are not durable yet.
     fn queue(&self) -> Vec<&Persist> {
-        self.cluster.node(ME).queue.iter().collect()
+        self.cluster.node(OWN_ID).queue.iter().collect()
     }
 }
 
@@ -147,7 +147,7 @@ fn id(term: u64, index: u64) -> EntryId {
     }
 }
 
-/// Chained no-op entries of these terms, starting at index 1.
+/// Checksum-chained no-op entries with these terms, starting at index 1.
 fn entries(terms: &[u64]) -> Vec<Entry> {
     let mut previous = Checksum(0);
     let mut made = Vec::new();
@@ -164,7 +164,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
     made
 }
 
-/// An append of the last entries of a log with these terms, after its first `skip`.
+/// An append request for a log with these terms, without its first `skip` entries.
 fn append(terms: &[u64], skip: usize, commit: u64) -> Body {
     let all = entries(terms);
     let previous = if skip == 0 {

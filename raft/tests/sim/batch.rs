@@ -1,4 +1,4 @@
-//! Many seeds on all cores: counts, the first failure, and how to see it again.
+//! Runs many seeds on all cores, and reports counters, the first failure and how to reproduce it.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,23 +7,23 @@ use std::sync::{Mutex, Once};
 use std::time::Instant;
 
 use super::counters::Counters;
-use super::invariants::{Checked, Violation};
-use super::world::{Wish, World};
+use super::invariants::{CheckResult, Violation};
+use super::world::{SimOptions, World};
 
-/// What to run.
+/// Parameters of a batch of runs.
 pub(crate) struct Batch {
     pub(crate) first: u64,
     pub(crate) seeds: u64,
     pub(crate) steps: u64,
 }
 
-/// One seed's run.
+/// Result of the run of one seed.
 pub(crate) struct Outcome {
     pub(crate) counters: Counters,
-    pub(crate) result: Checked,
+    pub(crate) result: CheckResult,
 }
 
-/// A number from the environment.
+/// Reads a number from an environment variable.
 pub(crate) fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(
@@ -33,7 +33,7 @@ pub(crate) fn env_number(name: &str) -> Option<u64> {
 }
 
 /// Runs one seed through both phases. A panic of the core or the simulator is a failure like any other.
-pub(crate) fn run_seed(seed: u64, steps: u64, wish: Wish) -> Outcome {
+pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> Outcome {
     let mut counters = Counters::default();
     let run = AssertUnwindSafe(|| {
         let mut world = World::new(seed, wish)?;
@@ -53,8 +53,8 @@ pub(crate) fn run_seed(seed: u64, steps: u64, wish: Wish) -> Outcome {
 }
 
 impl World {
-    /// Faults for so many steps, then none.
-    fn run(&mut self, steps: u64) -> Checked {
+    /// Injects faults for `steps` steps, then runs the healing phase.
+    fn run(&mut self, steps: u64) -> CheckResult {
         while self.counters.steps < steps {
             self.advance()?;
         }
@@ -74,8 +74,8 @@ thread_local! {
     static QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Panics of this thread are findings of a bug that was put there, not something to read.
-fn be_quiet(quiet: bool) {
+/// Suppresses the panic output of this thread, for runs in which an injected bug is expected to panic.
+fn suppress_panic_output(quiet: bool) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let print = std::panic::take_hook();
@@ -88,7 +88,7 @@ fn be_quiet(quiet: bool) {
     QUIET.set(quiet);
 }
 
-fn run(batch: &Batch, wish: Wish) -> Summary {
+fn run(batch: &Batch, wish: SimOptions) -> Summary {
     let next = AtomicU64::new(0);
     let stop = AtomicBool::new(false);
     let summary = Mutex::new(Summary {
@@ -101,7 +101,7 @@ fn run(batch: &Batch, wish: Wish) -> Summary {
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
-                be_quiet(wish.sim_bug.is_some() || wish.core_bug.is_some());
+                suppress_panic_output(wish.sim_bug.is_some() || wish.core_bug.is_some());
                 while !stop.load(Ordering::Relaxed) {
                     let offset = next.fetch_add(1, Ordering::Relaxed);
                     if offset >= batch.seeds {
@@ -125,10 +125,10 @@ fn run(batch: &Batch, wish: Wish) -> Summary {
     summary.into_inner().expect("all threads have ended")
 }
 
-/// Runs a batch that must pass, and prints its figures.
-pub(crate) fn demand(name: &str, batch: &Batch) {
+/// Runs a batch that must pass, and prints its statistics.
+pub(crate) fn assert_batch_passes(name: &str, batch: &Batch) {
     let start = Instant::now();
-    let summary = run(batch, Wish::default());
+    let summary = run(batch, SimOptions::default());
     let seconds = start.elapsed().as_secs_f64();
     let steps = summary.counters.steps;
     eprintln!(
@@ -164,9 +164,9 @@ pub(crate) fn demand(name: &str, batch: &Batch) {
     );
 }
 
-/// Runs a batch with a bug: it must fail.
-pub(crate) fn demand_found(name: &str, wish: Wish, seeds: u64, steps: u64) {
-    // Panics of the core are findings here, not something to read.
+/// Runs a batch with an injected bug, and asserts that it fails.
+pub(crate) fn assert_bug_detected(name: &str, wish: SimOptions, seeds: u64, steps: u64) {
+    // Panics of the core are expected here, so suppress their output.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let summary = run(

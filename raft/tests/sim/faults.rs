@@ -1,20 +1,20 @@
-//! What goes wrong, within what the design survives: at any time, in every membership that a node may
-//! act on, a majority of the voters has lost nothing. (Beyond it there is only the recovery command.)
+//! Fault injection, within the limits that the design tolerates: at any time, in every membership that a node may act
+//! on, a majority of the voters has lost no data. Beyond that, only the recovery command helps.
 
 use raft::Space;
 
 use super::bug::SimBug;
 use super::disk::Disk;
-use super::invariants::{Checked, is_quorum};
+use super::invariants::{CheckResult, is_quorum};
 use super::plan::{MS, NODES_MAX};
-use super::world::{SimEvent, World, founding_entry};
+use super::world::{SimEvent, World, bootstrap_entry};
 
-/// Does its harm to the node at this place.
-type Fault = fn(&mut World, usize) -> Checked;
+/// Injects a fault into the node at the given position.
+type Fault = fn(&mut World, usize) -> CheckResult;
 
 impl World {
-    /// The next fault.
-    pub(crate) fn fault(&mut self) -> Checked {
+    /// Injects the next fault.
+    pub(crate) fn fault(&mut self) -> CheckResult {
         let weights = self.plan.faults.clone();
         let table: [(u64, Fault); 13] = [
             (weights.kill, World::kill),
@@ -23,7 +23,7 @@ impl World {
             (weights.rot, World::rot),
             (weights.wipe, World::wipe),
             (weights.shorten, World::shorten),
-            (weights.put_back, World::put_back),
+            (weights.put_back, World::restore_old_copy),
             (weights.partition, World::partition),
             (weights.one_way, World::cut_one_way),
             (weights.isolate, World::isolate),
@@ -36,7 +36,7 @@ impl World {
             return Ok(());
         }
         let mut draw = self.dice.below(total);
-        // Half of the faults hit the leader, where it hurts.
+        // Half of the faults target the leader, where they have the most impact.
         let any = self.dice.below(self.nodes.len() as u64) as usize;
         let victim = if self.dice.one_in(2) {
             self.leader().unwrap_or(any)
@@ -52,18 +52,18 @@ impl World {
         Ok(())
     }
 
-    fn kill(&mut self, at: usize) -> Checked {
+    fn kill(&mut self, at: usize) -> CheckResult {
         self.counters.kills += 1;
         self.stop(at, false)
     }
 
-    fn power_cut(&mut self, at: usize) -> Checked {
+    fn power_cut(&mut self, at: usize) -> CheckResult {
         self.counters.power_cuts += 1;
         self.stop(at, true)
     }
 
-    /// R37: the power of all nodes at once.
-    fn blackout(&mut self, _: usize) -> Checked {
+    /// R37: cuts the power of all nodes simultaneously.
+    fn blackout(&mut self, _: usize) -> CheckResult {
         self.counters.blackouts += 1;
         for at in 0..self.nodes.len() {
             self.stop(at, true)?;
@@ -71,15 +71,16 @@ impl World {
         Ok(())
     }
 
-    // ---- damage ------------------------------------------------------------------------------------
+    // ---- corruption --------------------------------------------------------------------------------
 
-    /// The node may lose what it has promised: every membership in force anywhere keeps a clean quorum.
-    fn may_be_harmed(&self, victim: usize) -> bool {
-        self.survives(victim, |_| true)
+    /// Returns whether the node may lose acknowledged data: every membership in effect on any node must keep an intact
+    /// quorum.
+    fn may_lose_data(&self, victim: usize) -> bool {
+        self.quorum_survives_loss_of(victim, |_| true)
     }
 
-    /// The same, where only those of the others count that hold something.
-    fn survives(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
+    /// Like `may_lose_data`, but counts only the other nodes whose disk satisfies `holds`.
+    fn quorum_survives_loss_of(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
         if self.damages >= self.plan.damage_max || self.now < self.changing_until {
             return false;
         }
@@ -94,7 +95,7 @@ impl World {
             .iter()
             .flat_map(|node| node.configurations(committed))
             .all(|mut configuration| {
-                // A learner may be promoted before its leader hears what became of it.
+                // A learner may be promoted before its leader learns of its data loss.
                 let learners: Vec<raft::Member> = configuration.members.values().cloned().collect();
                 for member in learners.into_iter().filter(|member| !stays_clean(member)) {
                     configuration.voters.insert(member.id);
@@ -103,18 +104,18 @@ impl World {
             })
     }
 
-    fn rot(&mut self, at: usize) -> Checked {
-        if !self.may_be_harmed(at) {
+    fn rot(&mut self, at: usize) -> CheckResult {
+        if !self.may_lose_data(at) {
             return Ok(());
         }
-        // Rot is found when the folder is opened, so the process goes down first.
+        // Bit rot is detected when the data directory is opened, so stop the process first.
         self.stop(at, self.nodes[at].life.is_multiple_of(2))?;
         if self.nodes[at].disk.rot(&mut self.dice) {
             self.damages += 1;
             self.counters.rots += 1;
             if self.trace {
                 let disk = &self.nodes[at].disk;
-                self.say(&format!(
+                self.print_trace(&format!(
                     "n{} rots: {:?} left, {:?}",
                     at + 1,
                     disk.log.last().id,
@@ -125,26 +126,26 @@ impl World {
         Ok(())
     }
 
-    /// The log comes back shorter than it was acknowledged, and the disk does not tell. The node votes with what
-    /// is left, so no core survives this unless a majority of the others holds all of it.
-    pub(crate) fn shorten(&mut self, at: usize) -> Checked {
+    /// Removes acknowledged entries from the log without leaving evidence on the disk. The node votes based on the
+    /// remaining log, so no core can tolerate this unless a majority of the other nodes has all entries.
+    pub(crate) fn shorten(&mut self, at: usize) -> CheckResult {
         let last = self.nodes[at].disk.log.last().id;
         let holds = |disk: &Disk| {
             let log = disk.durable_log();
             last.index < log.base.id.index || log.at(last.index).is_some_and(|held| held.id == last)
         };
-        if !self.nodes[at].is_clean() || !self.survives(at, holds) {
+        if !self.nodes[at].is_clean() || !self.quorum_survives_loss_of(at, holds) {
             return Ok(());
         }
         self.stop(at, true)?;
-        // The write under way may have reached the disk: nobody but this node has that.
+        // The write in progress may have reached the disk, and no other node has its entries.
         let is_same = self.nodes[at].disk.log.last().id == last;
         if is_same && self.nodes[at].disk.shorten(&mut self.dice) {
             self.damages += 1;
             self.counters.logs_shortened += 1;
             if self.trace {
                 let left = self.nodes[at].disk.log.last().id;
-                self.say(&format!(
+                self.print_trace(&format!(
                     "n{} comes back with {left:?} instead of {last:?}",
                     at + 1
                 ));
@@ -153,35 +154,35 @@ impl World {
         Ok(())
     }
 
-    /// An older copy of the whole folder: log, votes, state, snapshots.
-    fn put_back(&mut self, at: usize) -> Checked {
-        if self.nodes[at].copy.is_none() || !self.may_be_harmed(at) {
+    /// Restores an older copy of the entire data directory: log, votes, state and snapshots.
+    fn restore_old_copy(&mut self, at: usize) -> CheckResult {
+        if self.nodes[at].copy.is_none() || !self.may_lose_data(at) {
             return Ok(());
         }
         self.stop(at, true)?;
         let node = &mut self.nodes[at];
         if let Some(copy) = node.copy.take() {
-            node.disk.put_back(*copy);
+            node.disk.restore_old_copy(*copy);
             self.damages += 1;
             self.counters.folders_put_back += 1;
             if self.trace {
                 let left = self.nodes[at].disk.log.last().id;
-                self.say(&format!("n{} has an older copy, up to {left:?}", at + 1));
+                self.print_trace(&format!("n{} has an older copy, up to {left:?}", at + 1));
             }
         }
         Ok(())
     }
 
-    /// The folder is empty; the node is another member from now on (R30).
-    fn wipe(&mut self, at: usize) -> Checked {
-        if !self.may_be_harmed(at) {
+    /// Empties the data directory. The node is a different member from now on (R30).
+    fn wipe(&mut self, at: usize) -> CheckResult {
+        if !self.may_lose_data(at) {
             return Ok(());
         }
         self.stop(at, true)?;
         self.damages += 1;
         self.counters.wipes += 1;
         if self.trace {
-            self.say(&format!("n{} is wiped", at + 1));
+            self.print_trace(&format!("n{} is wiped", at + 1));
         }
         self.nodes[at].disk = Disk::empty(self.plan.bug);
         self.nodes[at].copy = None;
@@ -193,32 +194,32 @@ impl World {
         self.nodes[at].incarnation = incarnation;
         self.nodes[at].uid = self.oracle.roll.uid(id, incarnation);
         if self.plan.bug == Some(SimBug::FoundsTwice) && at == 0 {
-            self.found_again(at);
+            self.bootstrap_again(at);
         }
         Ok(())
     }
 
-    /// [`SimBug::FoundsTwice`]: AUTO_INIT on an empty disk beside a living cluster (R50).
-    fn found_again(&mut self, at: usize) {
+    /// [`SimBug::FoundsTwice`]: `AUTO_INIT` on an empty disk next to a running cluster (R50).
+    fn bootstrap_again(&mut self, at: usize) {
         let member = self.nodes[at].member();
         let founding = raft::Configuration {
             voters: [member.id].into(),
             members: [(member.id, member)].into(),
             outgoing: Default::default(),
         };
-        self.nodes[at].disk = Disk::founded(&founding_entry(&founding), self.plan.bug);
+        self.nodes[at].disk = Disk::bootstrapped(&bootstrap_entry(&founding), self.plan.bug);
     }
 
     // ---- the network -------------------------------------------------------------------------------
 
-    fn mend_later(&mut self) {
+    fn schedule_heal(&mut self) {
         self.counters.partitions += 1;
         let delay = self.dice.around(400 * MS);
         self.schedule(delay, SimEvent::Mend);
     }
 
-    /// Two groups that do not hear each other.
-    fn partition(&mut self, _: usize) -> Checked {
+    /// Splits the nodes into two groups that cannot reach each other.
+    fn partition(&mut self, _: usize) -> CheckResult {
         let side = self.dice.bits();
         for from in 0..self.nodes.len() {
             for to in 0..self.nodes.len() {
@@ -227,12 +228,12 @@ impl World {
                 }
             }
         }
-        self.mend_later();
+        self.schedule_heal();
         Ok(())
     }
 
-    /// One node is not heard, or does not hear, by all or by one (R34).
-    fn cut_one_way(&mut self, at: usize) -> Checked {
+    /// Drops the outgoing or the incoming messages of one node, for one peer or for all (R34).
+    fn cut_one_way(&mut self, at: usize) -> CheckResult {
         let only = if self.dice.one_in(2) {
             Some(self.dice.below(NODES_MAX as u64) as usize)
         } else {
@@ -246,35 +247,35 @@ impl World {
             }
         }
         self.counters.partitions_one_way += 1;
-        self.mend_later();
+        self.schedule_heal();
         Ok(())
     }
 
-    fn isolate(&mut self, at: usize) -> Checked {
+    fn isolate(&mut self, at: usize) -> CheckResult {
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
             self.net.cut(at, other);
             self.net.cut(other, at);
         }
-        self.mend_later();
+        self.schedule_heal();
         Ok(())
     }
 
     // ---- slowness ----------------------------------------------------------------------------------
 
-    fn pause(&mut self, at: usize) -> Checked {
+    fn pause(&mut self, at: usize) -> CheckResult {
         self.counters.pauses += 1;
         let length = self.dice.around(500 * MS);
         self.nodes[at].paused_until = self.now + length;
         Ok(())
     }
 
-    fn slow_disk(&mut self, at: usize) -> Checked {
+    fn slow_disk(&mut self, at: usize) -> CheckResult {
         let length = self.dice.around(500 * MS);
         self.nodes[at].slow_until = self.now + length;
         Ok(())
     }
 
-    fn fill_disk(&mut self, at: usize) -> Checked {
+    fn fill_disk(&mut self, at: usize) -> CheckResult {
         if !self.nodes[at].is_up() || self.nodes[at].paused_until > self.now {
             return Ok(());
         }
@@ -286,10 +287,10 @@ impl World {
         self.set_space(at, space)
     }
 
-    /// The end of all faults: links mended, pauses over, room on the disks, everything running.
-    pub(crate) fn end_faults(&mut self) -> Checked {
+    /// Ends all faults: heals the links, resumes paused nodes, frees disk space, and starts all nodes.
+    pub(crate) fn end_faults(&mut self) -> CheckResult {
         self.healing = true;
-        self.net.mend();
+        self.net.heal_links();
         for at in 0..self.nodes.len() {
             let node = &mut self.nodes[at];
             node.paused_until = 0;

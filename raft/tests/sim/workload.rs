@@ -1,27 +1,27 @@
-//! Clients: writes with retries under their operation id, reads by read index from any node, membership
-//! changes, transfers.
+//! The client workload: writes that are retried with the same operation ID, read-index reads on any node, membership
+//! changes and leadership transfers.
 
 use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, ReadOutcome, RoleKind};
 
 use super::bug::SimBug;
-use super::invariants::{Checked, is_quorum, linearizable_reads};
+use super::invariants::{CheckResult, is_quorum, linearizable_reads};
 use super::machine::Outcome;
 use super::node::{PendingRead, SessionState};
 use super::plan::MS;
 use super::world::World;
 
-/// A write is sent again when it got no answer for so long.
+/// Time after which a write without a response is retried.
 const RETRY_US: u64 = 150 * MS;
 
-/// Readers that may wait on one node; more would only slow the run.
+/// Maximum number of pending reads per node. More would only slow down the run.
 const READS_MAX: usize = 64;
 
-/// Proposal ids of membership changes and transfers: of no life.
-const OPERATOR: ProposalId = ProposalId(u64::MAX);
+/// Proposal ID of membership changes and transfers. It belongs to no process generation.
+const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
 
 impl World {
-    /// The next operation of some client.
-    pub(crate) fn client_operation(&mut self) -> Checked {
+    /// Issues the next client operation.
+    pub(crate) fn client_operation(&mut self) -> CheckResult {
         let at = self.dice.below(self.nodes.len() as u64) as usize;
         let work = self.plan.work.clone();
         let total = work.write + work.read + work.change + work.transfer;
@@ -43,8 +43,8 @@ impl World {
 
     // ---- writes ------------------------------------------------------------------------------------
 
-    /// A write through this node, of a random key.
-    pub(crate) fn client_write(&mut self, at: usize) -> Checked {
+    /// Writes a random key through this node.
+    pub(crate) fn client_write(&mut self, at: usize) -> CheckResult {
         if !self.is_reachable(at) {
             return Ok(());
         }
@@ -56,7 +56,7 @@ impl World {
         };
         match process.proposer.session {
             SessionState::Closed => {
-                // Its operator starts it again: a new boot may open a new session.
+                // The operator restarts the node, because a new boot can open a new session.
                 if self.dice.one_in(20) {
                     self.stop(at, false)
                 } else {
@@ -81,8 +81,8 @@ impl World {
         }
     }
 
-    /// Sends again what has waited for too long.
-    pub(crate) fn retry_writes(&mut self, at: usize) -> Checked {
+    /// Retries writes that have timed out.
+    pub(crate) fn retry_writes(&mut self, at: usize) -> CheckResult {
         let Some(then) = self.now.checked_sub(RETRY_US) else {
             return Ok(());
         };
@@ -101,8 +101,8 @@ impl World {
         self.step(at, Input::Propose(proposals))
     }
 
-    /// The core has appended a proposal or refused it.
-    pub(crate) fn proposal_answered(&mut self, at: usize, outcome: ProposalOutcome) -> Checked {
+    /// Handles a proposal that the core has appended or rejected.
+    pub(crate) fn on_proposal_outcome(&mut self, at: usize, outcome: ProposalOutcome) -> CheckResult {
         if outcome.result.is_ok() {
             return Ok(());
         }
@@ -117,7 +117,7 @@ impl World {
         let Some(write) = process.proposer.pending.get(&counter) else {
             return Ok(());
         };
-        // Sent once: the refusal speaks of all there ever was, unless the network made copies.
+        // A rejection is only definite if the write was sent once and the network cannot have duplicated it.
         if write.sent > 1 || !give_up || self.plan.duplicate_ppm > 0 {
             return Ok(());
         }
@@ -125,11 +125,11 @@ impl World {
         process.proposer.pending.remove(&counter);
         self.oracle
             .refusals
-            .refused(stamp, self.oracle.once.took_effect(stamp))
+            .record_rejection(stamp, self.oracle.once.took_effect(stamp))
     }
 
-    /// An entry was applied on this node: its own operations are answered.
-    pub(crate) fn operation_applied(&mut self, at: usize, index: Index, outcome: Outcome) -> Checked {
+    /// Handles an entry applied on this node, and responds to the operations that this node proposed.
+    pub(crate) fn operation_applied(&mut self, at: usize, index: Index, outcome: Outcome) -> CheckResult {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
             return Ok(());
@@ -167,15 +167,15 @@ impl World {
                 proposer.session = SessionState::Closed;
                 return Ok(());
             }
-            Outcome::Written { key, version, .. } => self.oracle.told.tell(key, version),
+            Outcome::Written { key, version, .. } => self.oracle.told.observe_version(key, version),
             _ => {}
         }
         self.counters.writes_acked += 1;
-        self.oracle.told.tell_index(index);
-        self.oracle.once.answered(write.stamp)
+        self.oracle.told.observe_index(index);
+        self.oracle.once.check_acknowledged(write.stamp)
     }
 
-    /// [`SimBug::SessionReused`]: the new boot writes on in the session of the first, from 0.
+    /// [`SimBug::SessionReused`]: the new boot reuses the session of the first boot, with the counter reset to 0.
     pub(crate) fn reuse_session(&mut self, at: usize) {
         if self.plan.bug != Some(SimBug::SessionReused) {
             return;
@@ -190,7 +190,7 @@ impl World {
     // ---- reads -------------------------------------------------------------------------------------
 
     /// A linearizable read of a random key on this node.
-    pub(crate) fn client_read(&mut self, at: usize) -> Checked {
+    pub(crate) fn client_read(&mut self, at: usize) -> CheckResult {
         let key = self.dice.below(u64::from(self.plan.keys)) as u8;
         let batch = if self.dice.one_in(4) {
             self.dice.range(2, 4)
@@ -200,8 +200,8 @@ impl World {
         self.read(at, key, batch)
     }
 
-    /// Reads of one key on this node, asked together.
-    pub(crate) fn read(&mut self, at: usize, key: u8, batch: u64) -> Checked {
+    /// Issues a batch of reads of one key on this node.
+    pub(crate) fn read(&mut self, at: usize, key: u8, batch: u64) -> CheckResult {
         if !self.is_reachable(at) {
             return Ok(());
         }
@@ -227,8 +227,8 @@ impl World {
         self.step(at, Input::ReadIndex(ids))
     }
 
-    /// The core has an index for a reader, or none.
-    pub(crate) fn read_answered(&mut self, at: usize, outcome: ReadOutcome) -> Checked {
+    /// Handles the core's response to a read index request.
+    pub(crate) fn on_read_outcome(&mut self, at: usize, outcome: ReadOutcome) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -249,8 +249,8 @@ impl World {
         }
     }
 
-    /// Serves the readers whose index is applied.
-    pub(crate) fn serve_reads(&mut self, at: usize) -> Checked {
+    /// Serves the reads whose read index has been applied.
+    pub(crate) fn serve_reads(&mut self, at: usize) -> CheckResult {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
             return Ok(());
@@ -266,8 +266,8 @@ impl World {
             }
             process.reads.swap_remove(place);
             let version = machine.versions[usize::from(read.key)];
-            linearizable_reads::served(&read.before, read.key, version)?;
-            self.oracle.told.tell(read.key, version);
+            linearizable_reads::check_served_read(&read.before, read.key, version)?;
+            self.oracle.told.observe_version(read.key, version);
             self.counters.reads_served += 1;
             self.counters.reads_served_by_followers += u64::from(process.role != RoleKind::Leader);
         }
@@ -276,25 +276,31 @@ impl World {
 
     // ---- the operator ------------------------------------------------------------------------------
 
-    /// A membership change at the leader: first what a wiped node needs, else anything that keeps a
-    /// quorum of clean voters.
-    pub(crate) fn operator_change(&mut self) -> Checked {
+    /// Requests a membership change from the leader: the one that a wiped node needs, or else a random one that keeps a
+    /// quorum of intact voters.
+    pub(crate) fn operator_change(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
         let change = self.needed_change(leader).or_else(|| self.random_change(leader));
         let Some(change) = change else { return Ok(()) };
         if self.trace {
-            self.say(&format!("operator asks n{}: {change:?}", leader + 1));
+            self.print_trace(&format!("operator asks n{}: {change:?}", leader + 1));
         }
         self.changing_until = self.now + 500 * MS;
-        self.step(leader, Input::Change { id: OPERATOR, change })
+        self.step(
+            leader,
+            Input::Change {
+                id: OPERATOR_PROPOSAL_ID,
+                change,
+            },
+        )
     }
 
-    /// Removes a member that was wiped; adds a node that is no member.
+    /// Returns a change that removes a wiped member, or adds a node that is not a member.
     pub(crate) fn needed_change(&mut self, leader: usize) -> Option<Change> {
         let process = self.nodes[leader].process.as_ref()?;
-        let configuration = process.memberships.in_force()?.clone();
+        let configuration = process.memberships.effective()?.clone();
         let gone = self.nodes.iter().find(|node| {
             configuration
                 .incarnation_of(node.id)
@@ -326,7 +332,7 @@ impl World {
             .process
             .as_ref()?
             .memberships
-            .in_force()?
+            .effective()?
             .clone();
         let mut after = (*configuration).clone();
         after.voters.remove(&self.nodes[at].id);
@@ -335,7 +341,7 @@ impl World {
         keeps_quorum.then(|| Change::Remove(self.nodes[at].id))
     }
 
-    fn operator_transfer(&mut self) -> Checked {
+    fn operator_transfer(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
@@ -348,12 +354,18 @@ impl World {
         if to == Some(self.nodes[leader].id) {
             return Ok(());
         }
-        self.step(leader, Input::Transfer { id: OPERATOR, to })
+        self.step(
+            leader,
+            Input::Transfer {
+                id: OPERATOR_PROPOSAL_ID,
+                to,
+            },
+        )
     }
 
-    /// The member is one of our nodes as it is now, with nothing lost.
+    /// Returns whether the member is the current incarnation of a node and has lost no data.
     pub(crate) fn is_clean_member(&self, member: &raft::Member) -> bool {
         let node = &self.nodes[member.id.0 as usize - 1];
-        node.incarnation == member.incarnation && node.is_clean() && node.disk.has_regained()
+        node.incarnation == member.incarnation && node.is_clean() && node.disk.has_regained_lost_entries()
     }
 }

@@ -16,7 +16,7 @@ use crate::grpc::Gateway;
 use crate::grpc::dispatch::{Call, Failure, Row, Table, rows};
 pub(super) use ::support::grpc_client::{Client, Outcome, Stream, framed, json, setup};
 use engine::error::Error;
-use engine::listener::WireKind;
+use engine::listener::ConnectionStreamKind;
 use engine::listener::{Limits, Listener, Server};
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
@@ -89,13 +89,14 @@ impl Port {
         (port, address)
     }
 
-    /// The client side of a new connection. Each connection has another client port.
+    /// The client side of a new connection. Each connection has a different client port.
     pub(super) fn wire(&self) -> tokio::io::DuplexStream {
         static PORT: AtomicU64 = AtomicU64::new(1);
         let port = 10_000 + (PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
         let (ours, theirs) = tokio::io::duplex(SOCKET_BYTES);
         let (remote, local) = (([10, 0, 0, 9], port).into(), ([127, 0, 0, 1], 9848).into());
-        self.server.attend(remote, local, WireKind::Memory(ours));
+        self.server
+            .spawn_connection(remote, local, ConnectionStreamKind::Memory(ours));
         theirs
     }
 
@@ -122,7 +123,7 @@ async fn health<'a>(_: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckRe
     Ok(HealthCheckResponse::ok())
 }
 
-/// Returns as many bytes as the name of the config says. Panics if the name is not a number.
+/// Returns as many bytes as the Data ID specifies. Panics if the Data ID is not a number.
 async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
     let bytes = request.data_id.parse().expect("a panic on purpose");
     Ok(ConfigQueryResponse {
@@ -137,7 +138,7 @@ async fn publish<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigP
     Ok(ConfigPublishResponse::ok())
 }
 
-/// Fails in the way given by the name.
+/// Fails in the way that the Data ID specifies.
 async fn remove<'a>(
     _: &'a Call,
     request: ConfigRemoveRequest<'a>,

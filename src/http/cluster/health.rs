@@ -3,7 +3,7 @@
 use http::StatusCode;
 use http::header::USER_AGENT;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::coded;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::status::Probe;
@@ -15,23 +15,28 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/console/health/readiness" Open Nothing V2 readiness;
 };
 
-/// Succeeds if the process answers.
-pub(super) fn liveness(call: Call<'_>) -> Result<Answer> {
+/// Succeeds if the process responds.
+pub(super) fn liveness(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply("ok")
 }
 
-/// Succeeds if new clients should come to this node.
-pub(super) fn readiness(call: Call<'_>) -> Result<Answer> {
+/// Succeeds if this node should receive new clients.
+pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
     match is_ready(&call) {
         Ok(()) => call.reply("ok"),
         Err(reason) => {
             let status = StatusCode::INTERNAL_SERVER_ERROR;
-            Ok(Answer::Ready(coded(status, 30_000, "server error", reason)))
+            Ok(HandlerOutput::Ready(coded(
+                status,
+                30_000,
+                "server error",
+                reason,
+            )))
         }
     }
 }
 
-/// For all routes named `readiness`. The error is the reason, for operators.
+/// The check behind all `readiness` routes. The error is the reason, for operators.
 pub(super) fn is_ready(call: &Call<'_>) -> std::result::Result<(), String> {
     let agent = call.request.headers.get(USER_AGENT);
     let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));

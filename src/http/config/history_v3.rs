@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use super::attributes::{ext_info, of_row};
 use super::history::{self, number};
 use super::v3::rule;
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{page_of, page_v3};
 use crate::http::reply::{Lazy, Reply, coded, or_null};
 use crate::http::routes::{Call, Route, rows};
-use domain::config::{ConfigId, History, HistoryId, Variant};
+use domain::config::{ConfigId, History, HistoryId, VersionSelector};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -26,13 +26,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/cs/history/configs"  ConfigList Log V3 configs;
 };
 
-/// The ids of all rows are multiples of this, except those of configs that were deleted together. The id of a row does not
-/// tell its config, so other ids are taken for unknown ones.
-const ROW_IDS: u64 = 1 << 12;
+/// All row IDs are multiples of this value, except those of configs that were deleted together. A row ID does not
+/// identify its config, so other IDs are treated as unknown.
+const ROW_ID_STEP: u64 = 1 << 12;
 
-/// GET `/list`: the rows of a config, newest first, without contents. With `withMd5=true`, as the console asks, each has
-/// the MD5 of its content, which Nacos leaves empty, and rows of variants have their name and rule.
-fn list(call: Call<'_>) -> Result<Answer> {
+/// GET `/list`: the rows of a config, newest first, without contents. With `withMd5=true`, which the console sends,
+/// each row includes the MD5 of its content (Nacos leaves it empty), and rows of gray versions include their name and
+/// rule.
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let page = page_v3(&call.params)?.at_most(history::PAGE_SIZE_MAX);
     let with_md5 = call.params.flag("withMd5")?.unwrap_or(false);
@@ -42,7 +43,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
             let mut shown = basic(row);
             if let Some(shown) = shown.as_object_mut().filter(|_| with_md5) {
                 shown.insert("md5".to_owned(), json!(row.md5.hex().as_str()));
-                if let Variant::Gray { name, rule: selected } = &row.variant {
+                if let VersionSelector::Gray { name, rule: selected } = &row.variant {
                     shown.insert("grayName".to_owned(), json!(name));
                     shown.insert("grayRule".to_owned(), rule(selected).into());
                 }
@@ -54,35 +55,36 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// GET: the row with the id `nid`.
-fn one(call: Call<'_>) -> Result<Answer> {
+/// GET: the row with the ID `nid`.
+fn one(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
-    Ok(Answer::blocking(call.services, move |services| {
-        match services.configs.history.row(&key, id)? {
-            Some(row) => Ok(whole(&row)),
-            None => missing(id.0.is_multiple_of(ROW_IDS)),
-        }
-    }))
+    Ok(HandlerOutput::blocking(
+        call.services,
+        move |services| match services.configs.history.row(&key, id)? {
+            Some(row) => Ok(row_with_content_reply(&row)),
+            None => missing(id.0.is_multiple_of(ROW_ID_STEP)),
+        },
+    ))
 }
 
-/// GET `/previous`: the newest row of the config with this id. Tools also send the id of a history row; the answer is
-/// then the row before it.
-fn previous(call: Call<'_>) -> Result<Answer> {
+/// GET `/previous`: the newest row of the config with this ID. Tools also send the ID of a history row, in which case
+/// the preceding row is returned.
+fn previous(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
-    Ok(Answer::blocking(call.services, move |services| {
+    Ok(HandlerOutput::blocking(call.services, move |services| {
         let newest = match services.configs.history.newest(&key, id)? {
             None => services.configs.history.before(&key, HistoryId(id.0))?,
             newest => newest,
         };
         match newest {
-            Some(row) => Ok(whole(&row)),
-            None => missing(!services.configs.named_by(&[id]).is_empty()),
+            Some(row) => Ok(row_with_content_reply(&row)),
+            None => missing(!services.configs.keys_by_id(&[id]).is_empty()),
         }
     }))
 }
 
 /// GET `/configs`: the configs of a namespace.
-fn configs(call: Call<'_>) -> Result<Answer> {
+fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     history::each_config(&call, |entries, list| {
         let shown = entries.iter().map(|entry| {
             json!({
@@ -101,7 +103,7 @@ fn configs(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// The answers of Nacos if there is no such row, and if it may belong to another config.
+/// The Nacos responses for a row that does not exist, and for one that may belong to another config.
 fn missing(is_elsewhere: bool) -> Result<Reply> {
     if !is_elsewhere {
         return Err(Error::Invalid("Source must not be null".to_owned()));
@@ -110,7 +112,7 @@ fn missing(is_elsewhere: bool) -> Result<Reply> {
     Ok(coded(StatusCode::FORBIDDEN, 10_001, "access denied", text))
 }
 
-fn whole(row: &History) -> Reply {
+fn row_with_content_reply(row: &History) -> Reply {
     let mut shown = basic(row);
     if let Some(shown) = shown.as_object_mut() {
         let more = [
@@ -122,7 +124,7 @@ fn whole(row: &History) -> Reply {
             ("schema", json!(row.attributes.schema)),
             ("attributes", of_row(row)),
         ];
-        if let Variant::Gray { rule: selected, .. } = &row.variant {
+        if let VersionSelector::Gray { rule: selected, .. } = &row.variant {
             shown.insert("grayRule".to_owned(), rule(selected).into());
         }
         shown.extend(more.map(|(name, value)| (name.to_owned(), value)));
@@ -131,7 +133,7 @@ fn whole(row: &History) -> Reply {
 }
 
 fn basic(row: &History) -> Value {
-    let is_formal = row.variant == Variant::Formal;
+    let is_formal = row.variant == VersionSelector::Formal;
     let mut shown = json!({
         "id": row.id.0.to_string(),
         "namespaceId": row.key.public_namespace(),

@@ -1,15 +1,16 @@
-//! The one route that releases changes of configs: now, as a dry run, as a proposal, at a given time or in an emergency.
+//! The single route that releases config changes: immediately, as a dry run, as a proposal, at a scheduled time or as
+//! an emergency change.
 
 use std::sync::Arc;
 
 use serde::Deserialize;
 
-use super::together::ChangeJson;
-use crate::http::answer::Answer;
+use super::atomic_changes::ChangeJson;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
+use crate::service::base::routing::{ProposalOptions, ReleaseSeries, Revision};
 use crate::service::release::Release;
-use crate::service::routing::{Proposing, Revision, Series};
 use crate::service::undo::Target;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -20,49 +21,49 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/console/rnacos/releases" Checked Leader V3 release;
 };
 
-/// A request. It has either `changes` or `undo`. A misspelled field is refused: without its `dryRun`, a request would
-/// publish.
+/// A release request, with either `changes` or `undo`. Unknown fields are rejected, because a request with a misspelled
+/// `dryRun` would publish.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct ReleaseJson {
-    changes: Vec<PlacedJson>,
+    changes: Vec<NamespacedChangeJson>,
     undo: Option<UndoJson>,
     reason: String,
     dry_run: bool,
     propose: bool,
-    /// When it is published by itself, ms since 1970. Until then it is a proposal.
+    /// Scheduled publish time, as Unix time in milliseconds. Until then the release is a proposal.
     at_ms: Option<i64>,
-    /// The open proposal that gets these changes, and its revision that they were made from.
+    /// The open proposal to update with these changes, and the revision that they are based on.
     proposal: Option<u64>,
     revision: u64,
     emergency_reason: String,
-    /// Id of the release that this request goes on with.
+    /// ID of the release that this request continues.
     part_of: Option<u64>,
 }
 
 /// A change with its namespace.
 #[derive(Debug, Deserialize)]
-pub(super) struct PlacedJson {
+pub(super) struct NamespacedChangeJson {
     #[serde(rename = "namespaceId", default)]
     namespace: String,
     #[serde(flatten)]
     change: ChangeJson,
 }
 
-/// The releases to take back: by their ids, or the last one with a reason.
+/// The releases to revert: by ID, or the latest one with a given reason.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct UndoJson {
-    /// Only its changes in this namespace.
+    /// Reverts only the changes in this namespace.
     namespace_id: Option<String>,
     releases: Option<Vec<u64>>,
     reason: Option<String>,
 }
 
 /// The steps for the changes in a request.
-pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) -> Result<Release> {
+pub(super) fn steps(call: &Call<'_>, changes: &[NamespacedChangeJson], caller: &Caller) -> Result<Release> {
     let mut release = Release::default();
-    for PlacedJson {
+    for NamespacedChangeJson {
         namespace, change, ..
     } in changes
     {
@@ -71,9 +72,9 @@ pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) ->
     Ok(release)
 }
 
-/// The client with its route, which may be in the body or in parameters.
+/// The caller with its release options, which may be in the body or in parameters.
 fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
-    let mut caller = call.routed_caller()?;
+    let mut caller = call.caller_with_release_options()?;
     let routing = &mut caller.routing;
     for (given, text) in [
         (&body.reason, &mut routing.reason),
@@ -85,19 +86,19 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     }
     if body.propose || body.at_ms.is_some() || body.proposal.is_some() {
         let revision = body.revision;
-        routing.proposal = Some(Proposing {
+        routing.proposal = Some(ProposalOptions {
             at_ms: body.at_ms.or(routing.proposal.and_then(|given| given.at_ms)),
             replaces: body.proposal.map(|id| Revision { id, revision }),
         });
     }
     routing.is_dry_run |= body.dry_run;
     if body.part_of.is_some() {
-        routing.series = Some(Series::of(body.part_of));
+        routing.series = Some(ReleaseSeries::of(body.part_of));
     }
     Ok(caller)
 }
 
-fn release(call: Call<'_>) -> Result<Answer> {
+fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with changes: {error}"

@@ -10,18 +10,18 @@ use serde_json::{Value, json};
 use super::attributes::AttributesJson;
 use super::{publishing, reading};
 use crate::api_code;
-use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::reply::Reply;
 use crate::http::reply::{self, TEXT, coded, or_null};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::{Name, Reading};
+use crate::service::config::{Name, ServedVersion};
 use crate::service::search::SearchText;
 use domain::access::Kind;
-use domain::config::{Detail, Entry, Gray, GrayRule, Pattern, Query, RuleKind};
+use domain::config::{Entry, EntryWithAuthor, Gray, GrayRule, Pattern, Query, RuleKind};
 use domain::model::{ConfigType, NamespaceId};
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
@@ -80,7 +80,7 @@ impl<'a> From<&'a Entry> for BasicJson<'a> {
     }
 }
 
-fn detail(detail: &Detail) -> Value {
+fn detail(detail: &EntryWithAuthor) -> Value {
     let entry = &detail.entry;
     let more = json!({
         "content": String::from_utf8_lossy(&entry.content),
@@ -99,8 +99,8 @@ fn detail(detail: &Detail) -> Value {
     Value::Object(fields.flatten().filter(is_shown).collect())
 }
 
-/// GET: a config. If it does not exist, consoles get an empty answer instead of an error.
-fn get(call: Call<'_>) -> Result<Answer> {
+/// GET: a config. If it does not exist, consoles get an empty response instead of an error.
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, console) = (call.config()?, call.is_for_console());
     call.reply_blocking(move |services| match super::reading::detail(services, &key)? {
         Some(found) => Ok(detail(&found)),
@@ -112,7 +112,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
 }
 
 /// POST: publishes.
-pub(super) fn publish(call: Call<'_>) -> Result<Answer> {
+pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     call.config()?;
     if call
         .params
@@ -133,8 +133,8 @@ pub(super) fn publish(call: Call<'_>) -> Result<Answer> {
     publishing::publish(call)
 }
 
-/// GET `/beta`: the beta variant. Consoles also get the type of the normal version.
-fn beta(call: Call<'_>) -> Result<Answer> {
+/// GET `/beta`: the beta version. Consoles also get the type of the stable version.
+fn beta(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, console) = (call.config()?, call.is_for_console());
     call.reply_blocking(move |services| {
         let Some(gray) = services.configs.beta(&key) else {
@@ -149,11 +149,11 @@ fn beta(call: Call<'_>) -> Result<Answer> {
             None
         };
         let kind = formal.map(|formal| formal.entry.attributes.kind);
-        Ok(variant(&gray, kind))
+        Ok(gray_version_json(&gray, kind))
     })
 }
 
-/// `grayRule`, a JSON text inside the JSON answer.
+/// `grayRule`, a JSON string inside the JSON response.
 #[derive(Debug, Serialize)]
 struct RuleJson<'a> {
     r#type: &'a str,
@@ -162,7 +162,7 @@ struct RuleJson<'a> {
     priority: i32,
 }
 
-/// The rule of a variant, as JSON text.
+/// The rule of a gray version, as a JSON string.
 pub(super) fn rule(rule: &GrayRule) -> String {
     let rule = RuleJson {
         r#type: rule.kind.as_str(),
@@ -173,8 +173,8 @@ pub(super) fn rule(rule: &GrayRule) -> String {
     serde_json::to_string(&rule).unwrap_or_default()
 }
 
-/// The author is left out here, as recorded from Nacos.
-pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
+/// A gray version as JSON. The author is omitted, as recorded from Nacos.
+pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value {
     let AttributesJson {
         r#type: _,
         app_name,
@@ -205,7 +205,7 @@ pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
         "grayName": &*gray.name,
         "grayRule": rule(&gray.rule),
     });
-    // Nacos does not have these here. Consoles send them back with the next text.
+    // Nacos does not return these fields here. Consoles send them back with the next publish.
     let more = [("use", purpose), ("effect", effect)];
     let more = more
         .into_iter()
@@ -217,7 +217,7 @@ pub(super) fn variant(gray: &Gray, kind: Option<ConfigType>) -> Value {
 }
 
 /// GET `/list`: configs by name, where `*` is a wildcard, and by content.
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (query, page) = (query(&call.params)?, page_v3(&call.params)?);
     let visible = call.visible(Kind::Config, Some(&query.namespace))?;
     call.reply_listing(move |services, list| {
@@ -226,16 +226,16 @@ fn list(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// GET `/names`: group, data id, type and MD5 of each config that `/list` would return, as an array on a line of its own.
-/// With `attributes=true` also all attributes. With `ignoreCase=true`, capital and small letters in group and data id are
-/// the same. For tools that list or compare everything.
-fn names(call: Call<'_>) -> Result<Answer> {
+/// GET `/names`: group, Data ID, type and MD5 of each config that `/list` would return, as one array per line. With
+/// `attributes=true`, also all attributes. With `ignoreCase=true`, group and Data ID are matched case-insensitively.
+/// Intended for tools that list or compare all configs.
+fn names(call: Call<'_>) -> Result<HandlerOutput> {
     let mut query = query(&call.params)?;
     let name = names::config(&call.params);
     let (mut group, mut data_id) = (SearchText::default(), SearchText::default());
     if call.params.flag("ignoreCase")?.unwrap_or(false) {
-        group = SearchText::whole(name.group.unwrap_or_default())?;
-        data_id = SearchText::whole(name.data_id.unwrap_or_default())?;
+        group = SearchText::exact(name.group.unwrap_or_default())?;
+        data_id = SearchText::exact(name.data_id.unwrap_or_default())?;
         (query.group, query.data_id) = (Pattern::Any, Pattern::Any);
     }
     let with_attributes = call.params.get("attributes") == Some("true");
@@ -245,7 +245,7 @@ fn names(call: Call<'_>) -> Result<Answer> {
         reply::json_lines(move |writer| {
             services.configs.for_each_config(&query, &visible, |entry| {
                 let key = &entry.key;
-                if !group.finds(key.group()) || !data_id.finds(key.data_id()) {
+                if !group.matches(key.group()) || !data_id.matches(key.data_id()) {
                     return Ok(());
                 }
                 let row = [
@@ -274,7 +274,7 @@ fn query(params: &Params<'_>) -> Result<Query> {
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
     let name = names::config(params);
-    // Wildcards are allowed in group and data id, but the namespace must be a valid id.
+    // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
     Name {
         namespace: name.namespace,
         ..Name::default()
@@ -297,13 +297,13 @@ fn query(params: &Params<'_>) -> Result<Query> {
 }
 
 /// GET `/v3/client/cs/config`: the version of a config that the client sees.
-fn read(call: Call<'_>) -> Result<Answer> {
+fn read(call: Call<'_>) -> Result<HandlerOutput> {
     let key = match call.config() {
         Ok(key) => key,
         // Only this route sends the error as text, as recorded from Nacos.
         Err(error @ Error::Missing { .. }) => {
             let text = format!("caused: {};", api_code::v3(&error).data);
-            return Ok(Answer::Ready(reply::reply(
+            return Ok(HandlerOutput::Ready(reply::reply(
                 StatusCode::BAD_REQUEST,
                 Some(TEXT),
                 text,
@@ -311,12 +311,12 @@ fn read(call: Call<'_>) -> Result<Answer> {
         }
         Err(error) => return Err(error),
     };
-    reading::read(&call, key, reading::Show::InJson(show_to_client))
+    reading::read(&call, key, reading::ConfigRenderer::InJson(show_to_client))
 }
 
-fn show_to_client(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
+fn show_to_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
-        // Status 200 as recorded from Nacos, so that no proxy replaces the answer by its own error page.
+        // Status 200 as recorded from Nacos, so that no proxy replaces the response with its own error page.
         return Ok(coded(StatusCode::OK, 20_004, "resource not found", Value::Null));
     };
     let fields = ReadJson::from(&reading);
@@ -337,7 +337,7 @@ struct ReadJson<'a> {
     error_code: u16,
     message: Option<()>,
     request_id: Option<()>,
-    /// Left out for a large content, which is added in its encoded form.
+    /// Omitted for large content, which is added pre-encoded.
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<std::borrow::Cow<'a, str>>,
     encrypted_data_key: &'a str,
@@ -349,8 +349,8 @@ struct ReadJson<'a> {
     success: bool,
 }
 
-impl<'a> From<&'a Reading> for ReadJson<'a> {
-    fn from(reading: &'a Reading) -> ReadJson<'a> {
+impl<'a> From<&'a ServedVersion> for ReadJson<'a> {
+    fn from(reading: &'a ServedVersion) -> ReadJson<'a> {
         let read = |key, kind: ConfigType, md5, modified_ms| ReadJson {
             result_code: 200,
             error_code: 0,
@@ -370,15 +370,15 @@ impl<'a> From<&'a Reading> for ReadJson<'a> {
             read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
         };
         match reading {
-            Reading::Formal(entry) => {
+            ServedVersion::Formal(entry) => {
                 let (key, md5) = (&*entry.attributes.encrypted_data_key, entry.md5_hex.as_str());
                 read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
-            Reading::Matched(gray) => ReadJson {
+            ServedVersion::Matched(gray) => ReadJson {
                 beta: gray.rule.kind == RuleKind::Beta,
                 ..variant(gray)
             },
-            Reading::Tag(gray, tag) => ReadJson {
+            ServedVersion::Tag(gray, tag) => ReadJson {
                 tag: Some(tag),
                 ..variant(gray)
             },

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -17,7 +17,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/rnacos/instances" Checked Leader   V3 enable;
 };
 
-/// Maximum number of instances in a request. A search for a machine returns as many.
+/// Maximum number of instances in a request. A machine search returns at most the same number.
 const INSTANCES_MAX: usize = 1_000;
 /// Maximum time for which instances can be disabled, in seconds: a month.
 const SECONDS_MAX: i64 = 31 * 86_400;
@@ -25,7 +25,7 @@ const SECONDS_MAX: i64 = 31 * 86_400;
 /// An instance as returned by the search for a machine. Other fields are ignored.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Named {
+struct InstanceRefJson {
     namespace_id: String,
     group_name: String,
     service_name: String,
@@ -34,8 +34,8 @@ struct Named {
     cluster_name: String,
 }
 
-/// Parameters: `enabled`, `instances` as a JSON list, and optionally the time in `seconds` after which the change ends.
-fn enable(call: Call<'_>) -> Result<Answer> {
+/// Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the change expires.
+fn enable(call: Call<'_>) -> Result<HandlerOutput> {
     let given = |name| {
         call.params
             .get(name)
@@ -48,7 +48,7 @@ fn enable(call: Call<'_>) -> Result<Answer> {
     };
     let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
     let named = given("instances").ok_or(Error::missing("instances"))?;
-    let named: Vec<Named> = serde_json::from_str(named)
+    let named: Vec<InstanceRefJson> = serde_json::from_str(named)
         .map_err(|error| Error::Invalid(format!("instances must be a JSON array of instances: {error}")))?;
     if named.len() > INSTANCES_MAX {
         return Err(Error::Invalid(format!(

@@ -1,13 +1,13 @@
-//! `/v3/console/rnacos/namespaces`: what is set for each namespace.
+//! `/v3/console/rnacos/namespaces`: per-namespace settings.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::namespace_settings::SettingsChange;
+use crate::service::namespace::settings::SettingsChange;
 use domain::model::NamespaceId;
 use domain::namespace::Colour;
 use engine::error::{Error, Result};
@@ -18,14 +18,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/console/rnacos/namespaces" Checked Leader V3 change;
 };
 
-fn list(call: Call<'_>) -> Result<Answer> {
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let rights = call.rights();
     call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
 }
 
-/// `colour` sets the colour, or removes it if it is empty. `allow` and `forbid` are JSON lists of keys that may differ from
-/// now on, or no longer.
-fn change(call: Call<'_>) -> Result<Answer> {
+/// `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON lists of keys to add to or remove
+/// from the keys that are allowed to differ.
+fn change(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let name = names::config(params);
     name.check_characters()?;

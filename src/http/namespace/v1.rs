@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use serde::Serialize;
 
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
 use domain::model::validate;
@@ -40,7 +40,7 @@ impl From<Summary> for NamespaceJson {
             summary.description
         };
         NamespaceJson {
-            // The id of the default namespace is empty, because consoles and tools of Nacos 2 compare it to the empty
+            // The ID of the default namespace is empty, because consoles and tools of Nacos 2 compare it to the empty
             // string.
             namespace: summary.id.as_str().to_owned(),
             namespace_show_name: summary.name,
@@ -53,7 +53,7 @@ impl From<Summary> for NamespaceJson {
 }
 
 impl NamespaceJson {
-    /// A namespace in the format of v3: the default one has the id `public`.
+    /// A namespace in the v3 format, where the default namespace has the ID `public`.
     pub(super) fn with_public_id(summary: Summary) -> NamespaceJson {
         let id = summary.id.as_public_str().to_owned();
         let shown = NamespaceJson::from(summary);
@@ -66,38 +66,41 @@ impl NamespaceJson {
     }
 }
 
-/// Checks characters and length of an id. The Java server does this before anything else.
+/// Validates the characters and length of an ID. The Java server does this before anything else.
 pub(super) fn check_id(id: Option<&str>) -> Result<()> {
-    let illegal = |invalid: validate::Invalid| Error::Illegal(invalid.to_string());
+    let illegal = |invalid: validate::ValidationError| Error::Illegal(invalid.to_string());
     id.map_or(Ok(()), validate::namespace_id).map_err(illegal)
 }
 
-/// GET: the list of namespaces, a single one (`show=all`), or whether an id is taken (`checkNamespaceIdExist=true`).
-fn get(call: Call<'_>) -> Result<Answer> {
+/// GET: the list of namespaces, a single one (`show=all`), or whether an ID is taken (`checkNamespaceIdExist=true`).
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     check_id(params.any(&["namespaceId", "customNamespaceId"]))?;
     if params.get("show") == Some("all") {
         let namespace = services.namespaces.get(params.required("namespaceId")?)?;
-        return Ok(Answer::Ready(reply::json(JSON, &NamespaceJson::from(namespace))));
+        return Ok(HandlerOutput::Ready(reply::json(
+            JSON,
+            &NamespaceJson::from(namespace),
+        )));
     }
     if params.get("checkNamespaceIdExist") == Some("true") {
         let id = params.required("customNamespaceId")?;
         let exists = !id.trim().is_empty() && services.namespaces.has(id);
-        return Ok(Answer::Ready(boolean(exists)));
+        return Ok(HandlerOutput::Ready(boolean(exists)));
     }
     let all = services.namespaces.all().into_iter().map(NamespaceJson::from);
     call.reply(all.collect::<Vec<_>>())
 }
 
-/// POST: creates a namespace. The answer is `false` if the id or the name is invalid or the id is taken.
-fn create(call: Call<'_>) -> Result<Answer> {
+/// POST: creates a namespace. Responds with `false` if the ID or the name is invalid or the ID is taken.
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     check_id(params.get("customNamespaceId"))?;
     let id = params.required("customNamespaceId")?.to_owned();
     let name = params.required("namespaceName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         true_or_false(
             services
                 .namespaces
@@ -108,13 +111,13 @@ fn create(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: changes name and description.
-fn update(call: Call<'_>) -> Result<Answer> {
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let id = params.required("namespace")?.to_owned();
     let name = params.required("namespaceShowName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         true_or_false(
             services
                 .namespaces
@@ -125,12 +128,12 @@ fn update(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deletes a namespace.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     check_id(params.get("namespaceId"))?;
     let id = params.required("namespaceId")?.to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(Answer::later(async move {
+    Ok(HandlerOutput::later(async move {
         true_or_false(services.namespaces.delete(&id, &caller).await)
     }))
 }

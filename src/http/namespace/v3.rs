@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::v1::{NamespaceJson, check_id};
-use crate::http::answer::Answer;
+use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use domain::model::validate;
 use engine::error::{Error, Result};
@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/core/namespace/exist" NamespaceRead  Log     V3 exists;
 };
 
-/// Parameter for the id of a new namespace in requests of consoles.
+/// Parameter for the ID of a new namespace in console requests.
 const CUSTOM_ID: &str = "customNamespaceId";
 
 fn id(call: &Call<'_>) -> Result<String> {
@@ -33,16 +33,17 @@ fn id(call: &Call<'_>) -> Result<String> {
 }
 
 /// GET: a namespace.
-fn get(call: Call<'_>) -> Result<Answer> {
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.services.namespaces.get(&id(&call)?)?;
     call.reply(NamespaceJson::with_public_id(namespace))
 }
 
-/// GET `/list`: all namespaces; with `uncreated=true` instead those in use that nobody has created.
-fn list(call: Call<'_>) -> Result<Answer> {
+/// GET `/list`: all namespaces. With `uncreated=true`, instead lists the implicit ones, which are in use but were never
+/// created.
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
     if call.params.get("uncreated") == Some("true") {
         return call.reply_blocking(|services| {
-            let all = services.namespaces.uncreated()?.into_iter();
+            let all = services.namespaces.implicit_namespaces()?.into_iter();
             Ok(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
         });
     }
@@ -50,8 +51,8 @@ fn list(call: Call<'_>) -> Result<Answer> {
     call.reply(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
 }
 
-/// GET `/check`, `/exist`: whether an id is taken. Tools get the number of namespaces with this id instead.
-fn exists(call: Call<'_>) -> Result<Answer> {
+/// GET `/check`, `/exist`: whether an ID is taken. Tools get the number of namespaces with this ID instead.
+fn exists(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
     let name = if call.is_for_console() {
         CUSTOM_ID
@@ -67,8 +68,8 @@ fn exists(call: Call<'_>) -> Result<Answer> {
     }
 }
 
-/// POST: creates a namespace. With an empty id, a random one is used. Consoles can leave the id out.
-fn create(call: Call<'_>) -> Result<Answer> {
+/// POST: creates a namespace. If the ID is empty, a random one is generated. Consoles may omit the ID.
+fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
     if id.is_none() && !call.is_for_console() {
         return Err(Error::Missing {
@@ -76,10 +77,10 @@ fn create(call: Call<'_>) -> Result<Answer> {
             kind: "",
         });
     }
-    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), texts(&call)?);
+    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), name_and_description(&call)?);
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
-        // Nacos checks the names of this route elsewhere, with another code.
+        // Nacos validates the names of this route elsewhere, with a different code.
         check_id(Some(id.trim()))?;
         validate::namespace_name(&name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     } else if is_too_long {
@@ -99,8 +100,8 @@ fn create(call: Call<'_>) -> Result<Answer> {
 }
 
 /// PUT: changes name and description.
-fn update(call: Call<'_>) -> Result<Answer> {
-    let (id, (name, description)) = (id(&call)?, texts(&call)?);
+fn update(call: Call<'_>) -> Result<HandlerOutput> {
+    let (id, (name, description)) = (id(&call)?, name_and_description(&call)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -112,7 +113,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
 }
 
 /// DELETE: deletes a namespace.
-fn delete(call: Call<'_>) -> Result<Answer> {
+fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = id(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
@@ -122,7 +123,7 @@ fn delete(call: Call<'_>) -> Result<Answer> {
 }
 
 /// Name and description in a request.
-fn texts(call: &Call<'_>) -> Result<(String, String)> {
+fn name_and_description(call: &Call<'_>) -> Result<(String, String)> {
     let name = call.params.get("namespaceName");
     let name = name
         .filter(|name| !name.trim().is_empty())

@@ -6,7 +6,7 @@ use crate::service::naming::switches::flag;
 use engine::error::{Error, Result};
 
 /// Address and cluster of the instance in a request, with defaults for everything else.
-pub(super) fn place<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
+pub(super) fn instance_address<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     // The format of the port is checked first, as in the Java server.
     let port = port(params)?;
     let ip = required(params, "ip")?;
@@ -52,7 +52,7 @@ pub(super) fn flag_of(params: &Params<'_>, names: &[&str]) -> Option<bool> {
     texts.find(|text| !text.trim().is_empty()).map(flag)
 }
 
-/// Parses a number, with the error text of Java's `Double.parseDouble`.
+/// Parses a number, with the error message of Java's `Double.parseDouble`.
 pub(super) fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
     let number = text.trim().parse();
     number.map_err(|_| Error::Invalid(format!("For input string: \"{text}\"")))

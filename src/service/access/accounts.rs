@@ -1,34 +1,34 @@
-//! Changes and lists of users, roles and permissions.
+//! Manages and lists users, roles and permissions.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::Identity;
-use crate::service::caller::Caller;
-use crate::service::log::ReplicatedLog;
-use crate::service::outcome::unexpected;
-use crate::service::shared::Shared;
+use crate::service::base::caller::Caller;
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::outcome::unexpected;
+use crate::service::base::shared::Shared;
 use domain::access::{
-    ADMINISTRATOR, Account, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
+    ADMINISTRATOR, Account, Actions, Directory, DirectoryError, Edit, NAME_BYTES_MAX, PasswordHash,
 };
 use domain::model::{Page, PageRequest};
-use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, LEVEL_4, LEVEL_5, Outcome, Reader};
+use domain::state::{Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings::{self, Company};
 use engine::shutdown::Shutdown;
 
 /// Default name of the first administrator, as in Nacos.
-const FIRST: &str = "nacos";
+const DEFAULT_ADMIN_NAME: &str = "nacos";
 
-/// Administration of users, roles, permissions and API tokens. It checks no logins and no rights.
+/// Administration of users, roles, permissions and API tokens. Performs no authentication or authorization.
 #[derive(Debug)]
 pub struct Accounts {
     log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
     /// Whether new passwords must follow the policy.
     strong_passwords: bool,
-    /// Names the roles that groups of the company give.
+    /// Defines the roles that are mapped from SSO and LDAP groups.
     company: Company,
     stopping: Shutdown,
 }
@@ -40,14 +40,14 @@ pub struct AccessFilter<'a> {
     pub user: &'a str,
     /// Role; empty for all.
     pub role: &'a str,
-    /// If true, the texts may match a part of the name, with `*` for any characters.
+    /// If true, the filters match substrings of the name, with `*` as a wildcard.
     pub parts: bool,
-    /// If true, capital and small letters are the same.
+    /// If true, matching is case-insensitive.
     pub ignores_case: bool,
 }
 
 impl AccessFilter<'_> {
-    fn takes(&self, wanted: &str, name: &str) -> bool {
+    fn matches(&self, wanted: &str, name: &str) -> bool {
         let part = wanted.trim_matches('*');
         wanted.is_empty()
             || match (self.parts, self.ignores_case) {
@@ -58,7 +58,7 @@ impl AccessFilter<'_> {
     }
 }
 
-/// A permission of a role, as a client names it.
+/// A permission of a role, as specified by a client.
 #[derive(Clone, Copy, Debug)]
 pub struct RolePermission<'a> {
     role: &'a str,
@@ -92,17 +92,21 @@ impl Accounts {
     ///
     /// # Errors
     /// There is an administrator already, or the password is invalid; otherwise as for any write.
-    pub async fn begin(&self, password: Option<&str>, from: IpAddr) -> Result<(&'static str, String)> {
+    pub async fn create_first_administrator(
+        &self,
+        password: Option<&str>,
+        from: IpAddr,
+    ) -> Result<(&'static str, String)> {
         let password = match password.filter(|text| !text.trim().is_empty()) {
             Some(password) => password.to_owned(),
             None => domain::model::Md5::of(&rand::random::<[u8; 32]>()).to_string(),
         };
         let edit = Edit::Begin {
-            user: FIRST.into(),
+            user: DEFAULT_ADMIN_NAME.into(),
             password: self.new_hash(&password).await?,
         };
         self.edit(edit, &Caller::at(Identity::Nobody, from)).await?;
-        Ok((FIRST, password))
+        Ok((DEFAULT_ADMIN_NAME, password))
     }
 
     /// Creates a user.
@@ -136,7 +140,7 @@ impl Accounts {
         .await
     }
 
-    /// Sets the password of a user. With `keep_tokens`, those who are logged in stay so until their tokens expire.
+    /// Sets the password of a user. With `keep_tokens`, existing tokens stay valid until they expire.
     ///
     /// # Errors
     /// The user does not exist, or the password is invalid; otherwise as for any write.
@@ -152,7 +156,7 @@ impl Accounts {
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
         let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
         if is_own && known.company.is_some() {
-            // A password here would still count after the account of the company has ended.
+            // A local password would remain valid after the external account is closed.
             let why = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
             return Err(Error::Invalid(why.to_owned()));
         }
@@ -171,7 +175,7 @@ impl Accounts {
     /// The user is an administrator; otherwise as for any write.
     pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access();
-        if directory.is_given(user, ADMINISTRATOR) {
+        if directory.has_binding(user, ADMINISTRATOR) {
             return Err(Error::Invalid(format!("cannot delete admin: {user}")));
         }
         if directory.user(user).is_none() {
@@ -180,10 +184,10 @@ impl Accounts {
         self.edit(Edit::DeleteUser(user.into()), caller).await
     }
 
-    /// Gives a role to a user.
+    /// Assigns a role to a user.
     ///
     /// # Errors
-    /// The user does not exist or has the role already, or it is the role of administrators; otherwise as for any
+    /// The user does not exist or already has the role, or the role is the administrator role; otherwise as for any
     /// write.
     pub async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         check_name("role", role)?;
@@ -192,26 +196,28 @@ impl Accounts {
                 "role '{ADMINISTRATOR}' is not permitted to create!"
             )));
         }
-        self.bind_any(role, user, caller).await
+        self.bind_unchecked(role, user, caller).await
     }
 
-    /// Makes a user an administrator, which the routes of Nacos refuse. While approval rules exist, the audit log records
-    /// it as an emergency: a second administrator can approve the relaxing of a rule.
+    /// Grants the administrator role to a user, which the Nacos routes do not allow. While approval rules exist, the
+    /// audit log records this as an emergency, because a second administrator can approve the relaxation of a rule.
     ///
     /// # Errors
     /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
-    pub async fn make_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
-        self.log
-            .needs_level(LEVEL_5, "creating another administrator needs")?;
-        self.bind_any(ADMINISTRATOR, user, caller).await
+    pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
+        self.log.require(
+            Feature::LocalAdministrators,
+            "creating another administrator needs",
+        )?;
+        self.bind_unchecked(ADMINISTRATOR, user, caller).await
     }
 
-    async fn bind_any(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+    async fn bind_unchecked(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access();
         if directory.user(user).is_none() {
             return Err(Error::Invalid(format!("user '{user}' not found!")));
         }
-        if directory.is_given(user, role) {
+        if directory.has_binding(user, role) {
             return Err(Error::Invalid(format!(
                 "user '{user}' already bound to the role '{role}'!"
             )));
@@ -226,10 +232,10 @@ impl Accounts {
         .await
     }
 
-    /// Takes a role from a user, or deletes the role if no user is given.
+    /// Removes a role from a user, or deletes the role if no user is given.
     ///
     /// # Errors
-    /// It is the last administrator; otherwise as for any write.
+    /// The user is the last administrator; otherwise as for any write.
     pub async fn unbind(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
         let edit = match user.filter(|user| !user.is_empty()) {
             Some(user) => Edit::Unbind {
@@ -244,7 +250,7 @@ impl Accounts {
     /// Adds or removes a permission.
     ///
     /// # Errors
-    /// The role does not exist, or a text is invalid; otherwise as for any write.
+    /// The role does not exist, or an argument is invalid; otherwise as for any write.
     pub async fn set_permission(
         &self,
         permission: RolePermission<'_>,
@@ -264,7 +270,7 @@ impl Accounts {
             if !self.company.names_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
-            self.needs_company_level()?;
+            self.require_external_accounts_level()?;
         }
         let (role, resource) = (role.into(), resource.into());
         let edit = match there {
@@ -290,7 +296,7 @@ impl Accounts {
         page_of(
             page,
             users
-                .filter(|name| wanted.takes(wanted.user, name))
+                .filter(|name| wanted.matches(wanted.user, name))
                 .map(str::to_owned),
         )
     }
@@ -298,8 +304,9 @@ impl Accounts {
     /// A page of bindings, each a role and a user.
     pub fn bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
         let directory = self.state.access();
-        let is_wanted =
-            |(role, user): &(&str, &str)| wanted.takes(wanted.role, role) && wanted.takes(wanted.user, user);
+        let is_wanted = |(role, user): &(&str, &str)| {
+            wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
+        };
         let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
         page_of(page, directory.bindings().filter(is_wanted).map(owned))
     }
@@ -313,7 +320,7 @@ impl Accounts {
         let directory: Arc<Directory> = self.state.access();
         let all = directory
             .permissions()
-            .filter(|(role, ..)| wanted.takes(wanted.role, role));
+            .filter(|(role, ..)| wanted.matches(wanted.role, role));
         page_of(
             page,
             all.map(|(role, resource, actions)| (role.to_owned(), resource.to_owned(), actions)),
@@ -329,7 +336,7 @@ impl Accounts {
             .any(|(role, resource, one)| (role, resource) == wanted && one.as_str() == actions)
     }
 
-    /// Sets whether applications need a login. This applies to all nodes whose settings do not decide it.
+    /// Sets whether applications must authenticate. Applies to all nodes whose settings do not override it.
     ///
     /// # Errors
     /// As for any write.
@@ -350,7 +357,7 @@ impl Accounts {
     pub(in crate::service) async fn edit(&self, edit: Edit, caller: &Caller) -> Result<()> {
         match self.propose(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
-            Outcome::AccessRefused(DirectoryRefusal::Begun) => {
+            Outcome::AccessRefused(DirectoryError::Begun) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
             }
             Outcome::AccessRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
@@ -359,14 +366,14 @@ impl Accounts {
     }
 
     pub(super) async fn propose(&self, edit: Edit, caller: &Caller) -> Result<Outcome> {
-        self.log.needs_level(ACCESS_LEVEL, "users need")?;
+        self.log.require(Feature::AccessControl, "users need")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
-    /// Stores the time of a login, or without one that the account is gone, for the later checks of proposals. The login does not
-    /// wait for it.
-    pub(super) fn note_answer(&self, account: &Account, login_ms: Option<i64>) {
-        if self.state.feature_level() < LEVEL_4 {
+    /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
+    /// login does not wait for this write.
+    pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
+        if !self.state.has(Feature::AccountStatus) {
             return;
         }
         let (log, account) = (self.log.clone(), account.clone());
@@ -379,9 +386,11 @@ impl Accounts {
         });
     }
 
-    pub(super) fn needs_company_level(&self) -> Result<()> {
-        self.log
-            .needs_level(LEVEL_3, "external accounts and user locking need")
+    pub(super) fn require_external_accounts_level(&self) -> Result<()> {
+        self.log.require(
+            Feature::ExternalAccounts,
+            "external accounts and user locking need",
+        )
     }
 }
 

@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use super::accounts::{Accounts, check_name};
 use super::{Access, Denied, Identity};
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::access::{ApiToken, Edit, TokenError, TokenHash, new_token};
 use domain::model::date_time;
 use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
 
-/// Longest validity in days.
-pub const DAYS_MAX: u32 = 3_650;
+/// Maximum validity, in days.
+pub const VALIDITY_DAYS_MAX: u32 = 3_650;
 
 const DAY_MS: i64 = 24 * 3_600 * 1_000;
 
@@ -23,22 +23,22 @@ const DAY_MS: i64 = 24 * 3_600 * 1_000;
 pub struct ListedApiToken {
     /// Name of the API token.
     pub name: String,
-    /// The role whose permissions it has.
+    /// The role whose permissions the token has.
     pub role: String,
     /// The user who created it.
     pub creator: String,
-    /// Time of creation, ms since 1970.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// Time of expiry, ms since 1970.
+    /// Expiry time, as Unix time in milliseconds.
     pub expires_ms: i64,
-    /// Time of expiry as readable text, in UTC.
+    /// Expiry time as a human-readable string, in UTC.
     pub expires: String,
-    /// True if it has expired.
+    /// True if the token has expired.
     pub is_expired: bool,
 }
 
 impl ListedApiToken {
-    /// Time for which it is valid.
+    /// Validity period of the token.
     pub fn validity(&self) -> Validity {
         Validity {
             from_ms: self.created_ms,
@@ -51,7 +51,7 @@ impl Access {
     /// The identity of a client that has sent a token with this hash.
     pub(super) fn api_token(&self, hash: &TokenHash) -> std::result::Result<Identity, Denied> {
         let directory = self.directory();
-        let (name, token) = directory.token_by(hash).ok_or(Denied::NoUser)?;
+        let (name, token) = directory.token_by_hash(hash).ok_or(Denied::NoUser)?;
         if token.expires_ms <= clock::wall_ms() {
             return Err(TokenError::Expired.into());
         }
@@ -72,9 +72,9 @@ impl Accounts {
         caller: &Caller,
     ) -> Result<String> {
         check_name("name", name)?;
-        if !(1..=DAYS_MAX).contains(&days) {
+        if !(1..=VALIDITY_DAYS_MAX).contains(&days) {
             return Err(Error::Invalid(format!(
-                "the token lifetime must be 1 to {DAYS_MAX} days"
+                "the token lifetime must be 1 to {VALIDITY_DAYS_MAX} days"
             )));
         }
         let text = new_token();

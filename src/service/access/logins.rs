@@ -1,5 +1,5 @@
-//! Successful and failed logins. Each node stores those that it has handled, in memory. Operators get the lists of all
-//! nodes together.
+//! History of successful and failed logins. Each node stores the logins that it has handled, in memory. Operators see
+//! the merged lists of all nodes.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -13,11 +13,11 @@ use engine::clock;
 /// Maximum number of rows of each kind on a node; the oldest are dropped.
 const ROWS_MAX: usize = 10_000;
 
-/// Number of newest rows that are searched for an equal event.
-const LOOKED_AT_MAX: usize = 200;
+/// Number of newest rows that are searched for an identical event.
+const SCANNED_ROWS_MAX: usize = 200;
 
-/// Equal events within this time are combined into one row, ms.
-const TOGETHER_MS: i64 = 60_000;
+/// Identical events within this window are merged into one row, in milliseconds.
+const MERGE_WINDOW_MS: i64 = 60_000;
 
 /// Maximum number of rows that a node returns, latest first.
 pub(crate) const LISTED_MAX: usize = 1_000;
@@ -30,11 +30,11 @@ pub enum LoginResult {
     LoggedIn,
     /// Wrong user or password.
     Refused,
-    /// Rejected without checking the password, because there were too many wrong ones.
+    /// Rejected without checking the password, because of too many failed attempts.
     LockedOut,
 }
 
-/// Equal events within a minute.
+/// Identical login events within one minute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Login {
@@ -46,14 +46,14 @@ pub struct Login {
     pub address: String,
     /// Number of events.
     pub count: u64,
-    /// Time of the last event, ms since 1970.
+    /// Time of the last event, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// Id of the node that handled the login.
+    /// ID of the node that handled the login.
     #[serde(default)]
     pub node: u64,
 }
 
-/// Logins on this node. Successful ones are stored separately, so that a flood of failures does not push them out.
+/// Logins on this node. Successful ones are stored separately, so that a flood of failures does not evict them.
 #[derive(Debug, Default)]
 pub(super) struct Logins {
     right: Mutex<VecDeque<Login>>,
@@ -69,15 +69,15 @@ impl Logins {
         rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn note(&self, event: LoginResult, user: &str, from: IpAddr) {
+    pub(super) fn record(&self, event: LoginResult, user: &str, from: IpAddr) {
         let (now_ms, address) = (clock::wall_ms(), from.to_string());
         let user = user.get(..user.floor_char_boundary(128)).unwrap_or_default();
         let mut rows = self.of(event);
-        let equal = rows.iter_mut().rev().take(LOOKED_AT_MAX).find(|row| {
+        let equal = rows.iter_mut().rev().take(SCANNED_ROWS_MAX).find(|row| {
             row.event == event
                 && row.user == user
                 && row.address == address
-                && now_ms - row.at_ms < TOGETHER_MS
+                && now_ms - row.at_ms < MERGE_WINDOW_MS
         });
         if let Some(row) = equal {
             row.count += 1;
@@ -99,13 +99,13 @@ impl Logins {
 }
 
 impl Logins {
-    /// Addresses whose logins were refused since this time because of too many wrong passwords.
+    /// Addresses that were locked out since `since_ms` because of too many failed attempts.
     fn locked_out_since(&self, since_ms: i64) -> BTreeSet<String> {
         let rows = self.of(LoginResult::LockedOut);
         let recent = rows
             .iter()
             .rev()
-            .take_while(|row| row.at_ms >= since_ms - TOGETHER_MS);
+            .take_while(|row| row.at_ms >= since_ms - MERGE_WINDOW_MS);
         recent
             .filter(|row| row.event == LoginResult::LockedOut && row.at_ms >= since_ms)
             .map(|row| row.address.clone())
@@ -120,7 +120,7 @@ pub(crate) fn latest_first(rows: &mut Vec<Login>) {
 }
 
 impl Access {
-    /// Addresses whose logins this node has refused since this time because of too many wrong passwords.
+    /// Addresses that this node has locked out since `since_ms` because of too many failed attempts.
     pub(in crate::service) fn locked_out_since(&self, since_ms: i64) -> BTreeSet<String> {
         self.logins.locked_out_since(since_ms)
     }
@@ -139,14 +139,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_events_are_one_row_and_floods_push_out_no_right_login() {
+    fn identical_events_merge_and_floods_evict_no_successful_login() {
         let logins = Logins::default();
         let from = |last: u8| IpAddr::from([10, 0, 0, last]);
-        logins.note(LoginResult::LoggedIn, "ann", from(1));
-        logins.note(LoginResult::LoggedIn, "ann", from(1));
-        logins.note(LoginResult::LoggedIn, "ann", from(2));
+        logins.record(LoginResult::LoggedIn, "ann", from(1));
+        logins.record(LoginResult::LoggedIn, "ann", from(1));
+        logins.record(LoginResult::LoggedIn, "ann", from(2));
         for user in 0..=ROWS_MAX {
-            logins.note(LoginResult::Refused, &user.to_string(), from(3));
+            logins.record(LoginResult::Refused, &user.to_string(), from(3));
         }
         let right: Vec<_> = logins
             .of(LoginResult::LoggedIn)

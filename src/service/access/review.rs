@@ -1,23 +1,23 @@
-//! Result of checking what a client is told of against its present permissions.
+//! Result of rechecking a client's subscriptions against its current permissions.
 
 use std::ops::Add;
 
-/// Numbers of listened configs, subscribed services and watched patterns.
+/// Counts of affected config listeners, service subscriptions and watch patterns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Reviewed {
-    /// Number of those that are withheld from now on.
+pub struct PermissionReview {
+    /// Number that were suspended by this check.
     pub ended: usize,
-    /// Number of those that the client is told of again.
+    /// Number that were resumed by this check.
     pub revived: usize,
-    /// Number of those that are withheld now.
+    /// Total number that are now suspended.
     pub withheld: usize,
 }
 
-impl Add for Reviewed {
-    type Output = Reviewed;
+impl Add for PermissionReview {
+    type Output = PermissionReview;
 
-    fn add(self, other: Reviewed) -> Reviewed {
-        Reviewed {
+    fn add(self, other: PermissionReview) -> PermissionReview {
+        PermissionReview {
             ended: self.ended + other.ended,
             revived: self.revived + other.revived,
             withheld: self.withheld + other.withheld,

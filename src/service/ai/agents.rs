@@ -4,47 +4,48 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::store::{Document, Store, check_version, refused, while_others_change};
-use crate::service::caller::Caller;
+use super::store::{Document, Store, check_version, rejection, retry_on_conflict};
+use crate::service::base::caller::Caller;
 use crate::service::naming::ServiceName;
-use crate::service::release::{Release, Released};
-use domain::access::{Action, Resource, Visible};
-use domain::ai::agent::{self, BadCard, Summary};
+use crate::service::release::{Release, ReleaseResult};
+use domain::access::{Action, Resource, VisibilityFilter};
+use domain::ai::agent::{self, InvalidAgentCard, Summary};
 use domain::ai::{Object, name_in_service, text};
 use domain::config::batch::Expected;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
 use engine::clock;
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
-/// A card as a client releases it.
+/// An agent card as submitted by a client.
 #[derive(Clone, Debug)]
 pub struct AgentRelease {
     /// Namespace of the agent.
     pub namespace: NamespaceId,
     /// The card.
     pub card: Object,
-    /// `URL`: the addresses in the card count. `SERVICE`: those that are registered. Blank: as before.
+    /// `URL` uses the addresses in the card, and `SERVICE` uses the registered instances. Blank keeps the previous
+    /// value.
     pub registration_type: String,
     /// Whether the version becomes the latest one.
     pub as_latest: bool,
-    /// Whether the agent may be new, and a known version is not an error. This is what SDKs do; operators make and change
-    /// agents with different requests.
+    /// Whether the agent is created if missing, and an existing version is not an error. SDKs rely on this; operators
+    /// use separate requests to create and update agents.
     pub is_by_client: bool,
 }
 
-fn bad_card(error: &BadCard) -> Error {
+fn bad_card(error: &InvalidAgentCard) -> Error {
     Error::Invalid(error.to_string())
 }
 
-fn no_agent(name: &str) -> Error {
-    refused(AiRefusal::NoAgent, format!("agent {name} not found"))
+fn agent_not_found(name: &str) -> Error {
+    rejection(AiRejection::NoAgent, format!("agent {name} not found"))
 }
 
-fn no_version(name: &str, version: &str) -> Error {
-    refused(
-        AiRefusal::NoAgentVersion,
+fn version_not_found(name: &str, version: &str) -> Error {
+    rejection(
+        AiRejection::NoAgentVersion,
         format!("agent {name} has no version {version}"),
     )
 }
@@ -56,18 +57,18 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Makes an agent, or releases a version as an SDK does.
+    /// Creates an agent, or releases a version as an SDK does.
     ///
     /// # Errors
-    /// The card is invalid; an operator makes an agent that is there; otherwise as for any release.
-    pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
-        let card = &self.checked(new, caller)?;
+    /// The card is invalid, or an operator creates an agent that already exists; otherwise as for any release.
+    pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+        let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let release = match self.agent_summary(&new.namespace, name) {
                 Some(_) if !new.is_by_client => {
                     let text = format!("agent {name} already exists: update it instead");
-                    return Err(refused(AiRefusal::Exists, text));
+                    return Err(rejection(AiRejection::Exists, text));
                 }
                 Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
                 known => self.plan(new, card, known, caller)?,
@@ -77,22 +78,22 @@ impl Agents {
         .await
     }
 
-    /// Changes an agent as an operator does: adds a version, or makes a known one the latest.
+    /// Updates an agent as an operator does: adds a version, or marks an existing one as the latest.
     ///
     /// # Errors
-    /// There is no such agent; the version is there with another content; otherwise as [`Agents::release`].
-    pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
-        let card = &self.checked(new, caller)?;
+    /// The agent does not exist, or the version exists with different content; otherwise as [`Agents::release`].
+    pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+        let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let known = self
                 .agent_summary(&new.namespace, name)
-                .ok_or_else(|| no_agent(name))?;
+                .ok_or_else(|| agent_not_found(name))?;
             if let Ok(stored) = self.stored_card(&new.namespace, name, version)
                 && card.iter().any(|(field, value)| stored.get(field) != Some(value))
             {
                 let text = format!("agent {name} has different content for version {version} already");
-                return Err(refused(AiRefusal::AgentVersionExists, text));
+                return Err(rejection(AiRejection::AgentVersionExists, text));
             }
             let release = self.plan(new, card, Some(known), caller)?;
             self.store.releases.make(caller, release).await
@@ -100,8 +101,8 @@ impl Agents {
         .await
     }
 
-    /// The card in both forms.
-    fn checked(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
+    /// Validates the card and returns it in both formats.
+    fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
         self.store.allow_change(
             caller,
             &new.namespace,
@@ -142,7 +143,7 @@ impl Agents {
             let text = format!(
                 "the card of another agent is already stored as {name}-{version}: choose a different version"
             );
-            return Err(refused(AiRefusal::AgentVersionExists, text));
+            return Err(rejection(AiRejection::AgentVersionExists, text));
         }
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
@@ -172,7 +173,7 @@ impl Agents {
     }
 
     /// Whether the config for this version belongs to another agent. Version `b-1` of `a` and version `1` of `a-b` have
-    /// the same data id.
+    /// the same Data ID.
     fn is_card_of_another(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
         let entry = self.store.configs.state.get(&key);
@@ -189,7 +190,7 @@ impl Agents {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
         let entry = self.store.configs.state.get(&key);
         let entry = entry.filter(|_| !self.is_card_of_another(namespace, name, version));
-        let entry = entry.ok_or_else(|| no_version(name, version))?;
+        let entry = entry.ok_or_else(|| version_not_found(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
             Error::Internal(format!(
                 "the card of agent {name} is not valid JSON: config {} was edited directly",
@@ -198,11 +199,11 @@ impl Agents {
         })
     }
 
-    /// The card of an agent with its addresses. Without a version it is the latest one. `registration_type` chooses where
-    /// the addresses come from; blank means as it was released.
+    /// Returns the card of an agent with its addresses. The version defaults to the latest. `registration_type` selects
+    /// the source of the addresses; blank uses the released value.
     ///
     /// # Errors
-    /// There is none, this node does not know all instances yet, or as [`Agents::service`].
+    /// The card does not exist, this node has not loaded all instances yet, or as [`Agents::service`].
     pub fn card(
         &self,
         namespace: &NamespaceId,
@@ -214,14 +215,14 @@ impl Agents {
         self.store.allow_read(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
-            .ok_or_else(|| no_agent(name))?;
+            .ok_or_else(|| agent_not_found(name))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version
             .or(summary.latest())
-            .ok_or_else(|| no_version(name, "latest"))?;
+            .ok_or_else(|| version_not_found(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
         let stored_type = text(&stored, "registrationType").unwrap_or("SERVICE").to_owned();
-        // Servers of Nacos store a card in one form only.
+        // Nacos servers store a card in only one format.
         let mut card = agent::complete(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
@@ -241,7 +242,7 @@ impl Agents {
                     .map(|(name, value)| (name.to_owned(), value.to_owned()))
                     .collect(),
             });
-            agent::serve_from(&mut card, &endpoints.collect::<Vec<_>>());
+            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>());
         }
         card.insert("registrationType".to_owned(), stored_type.into());
         if summary.latest() == Some(version) {
@@ -255,7 +256,7 @@ impl Agents {
         &self,
         namespace: &NamespaceId,
         pattern: &Pattern,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         page: PageRequest,
     ) -> Page<Object> {
         let query = Query {
@@ -266,7 +267,7 @@ impl Agents {
         self.store
             .configs
             .state
-            .for_each(&query, &Visible::everything(), |entry| {
+            .for_each(&query, &VisibilityFilter::everything(), |entry| {
                 let summary = Summary::read(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
                 found.extend(
@@ -287,11 +288,11 @@ impl Agents {
         self.store.allow_read(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
-            .ok_or_else(|| no_agent(name))?;
+            .ok_or_else(|| agent_not_found(name))?;
         Ok(summary.0.get("versionDetails").cloned().unwrap_or_default())
     }
 
-    /// Deletes a version of an agent, or the whole agent. It is not an error if there is none.
+    /// Deletes one version of an agent, or the entire agent. Succeeds if it does not exist.
     ///
     /// # Errors
     /// As for any release.
@@ -301,9 +302,9 @@ impl Agents {
         name: &str,
         version: Option<&str>,
         caller: &Caller,
-    ) -> Result<Released> {
+    ) -> Result<ReleaseResult> {
         self.store.allow_change(caller, namespace, name)?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let mut release = Release::of_ai(namespace, name);
             if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
                 let all = || summary.versions().map(str::to_owned).collect();
@@ -334,8 +335,8 @@ impl Agents {
     /// The service whose instances are the addresses of a version. The agent need not exist.
     ///
     /// # Errors
-    /// A name cannot be used. Or colons in the version spell the service of another agent, and the caller has no permission
-    /// for that service.
+    /// A name is invalid, or colons in the version produce the service name of another agent and the caller has no
+    /// permission for that service.
     pub fn service(
         &self,
         namespace: &NamespaceId,

@@ -1,30 +1,31 @@
-//! MCP servers by name, kept from the configs in which they are stored.
+//! Index of MCP servers by name, derived from the configs in which they are stored.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::ai::mcp::{self, Summary};
 use domain::config::batch::Expected;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
 
-/// Maximum size of a summary that is read, in bytes: some 10,000 versions. Anybody who may write configs can write a larger
-/// one, which would delay the changes after it.
+/// Maximum size of a summary that is parsed, in bytes (about 10,000 versions). Any user who may write configs can store
+/// a larger one, which would delay subsequent changes.
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum number of deleted versions whose services wait to be deleted. Those of further ones stay.
+/// Maximum number of deleted versions whose services await deletion. The services of additional versions are left in
+/// place.
 const DELETED_MAX: usize = 10_000;
 
-/// A server that is stored.
-pub(super) struct Known {
+/// A stored MCP server.
+pub(super) struct IndexedMcpServer {
     pub(super) entry: Arc<Entry>,
     pub(super) summary: Summary,
 }
 
-impl Known {
+impl IndexedMcpServer {
     pub(super) fn id(&self) -> &str {
         mcp::id_of(self.entry.key.data_id()).unwrap_or_default()
     }
@@ -43,12 +44,12 @@ pub struct McpIndex {
 
 #[derive(Debug, Default)]
 struct Names {
-    /// Namespace, name of the server, data id of its summary. If two servers have one name, the first one counts.
+    /// Namespace, server name, and Data ID of its summary. If two servers have the same name, the first one wins.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
     /// Number of changes of summaries and versions.
     changes: u64,
-    /// Namespace, name and version of what was deleted lately.
+    /// Namespace, name and version of recently deleted versions.
     deleted: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
 }
 
@@ -63,19 +64,19 @@ impl McpIndex {
         index
     }
 
-    /// Follows changes of the state.
+    /// Updates the index from state change events.
     pub fn on_change(&self, events: &[Event]) {
-        // First the versions: the summary that has their name may be deleted with them.
+        // Process versions first: the summary that contains their name may be deleted in the same batch.
         for event in events {
             if let Event::ConfigChanged { key, .. } = event
                 && key.group() == mcp::SERVERS
             {
-                self.follow_version(key);
+                self.reindex_version(key);
             }
         }
         for event in events {
             match event {
-                Event::ConfigChanged { key, .. } if key.group() == mcp::VERSIONS => self.follow(key),
+                Event::ConfigChanged { key, .. } if key.group() == mcp::VERSIONS => self.reindex(key),
                 Event::Reloaded { .. } => self.reload(),
                 _ => {}
             }
@@ -84,29 +85,30 @@ impl McpIndex {
 
     fn reload(&self) {
         let mut names = Names {
-            changes: self.changes() + 1,
+            changes: self.change_count() + 1,
             ..Names::default()
         };
-        // Namespaces that nobody has created can have configs too, and the state does not list them.
+        // Namespaces that were never created can have configs too, and the state does not list them.
         for namespace in self.state.config_namespaces() {
             let query = Query {
                 group: Pattern::Exact(mcp::VERSIONS.into()),
                 ..Query::all(namespace)
             };
-            self.state.for_each(&query, &Visible::everything(), |entry| {
-                names.set(&entry.key, name_of(&entry))
-            });
+            self.state
+                .for_each(&query, &VisibilityFilter::everything(), |entry| {
+                    names.set(&entry.key, name_of(&entry))
+                });
         }
         *self.write() = names;
     }
 
-    fn follow(&self, key: &ConfigKey) {
+    fn reindex(&self, key: &ConfigKey) {
         let name = self.state.get(key).and_then(|entry| name_of(&entry));
         self.write().set(key, name);
     }
 
-    fn follow_version(&self, key: &ConfigKey) {
-        let deleted = mcp::version_in(key.data_id()).filter(|_| self.state.get(key).is_none());
+    fn reindex_version(&self, key: &ConfigKey) {
+        let deleted = mcp::parse_version_data_id(key.data_id()).filter(|_| self.state.get(key).is_none());
         let mut names = self.write();
         names.changes += 1;
         if let Some((id, version)) = deleted.filter(|_| names.deleted.len() < DELETED_MAX) {
@@ -118,12 +120,13 @@ impl McpIndex {
         }
     }
 
-    /// A number that grows with each change of a server.
-    pub(super) fn changes(&self) -> u64 {
+    /// A counter that increases with each change of a server.
+    pub(super) fn change_count(&self) -> u64 {
         self.read().changes
     }
 
-    /// What `left` finds for each deleted version. A version for which it finds nothing is forgotten.
+    /// Calls `left` for each deleted version and collects the results. Versions for which it returns `None` are no
+    /// longer tracked.
     pub(super) fn deleted<T>(&self, left: impl Fn(&NamespaceId, &str, &str) -> Option<T>) -> Vec<T> {
         let mut deleted = std::mem::take(&mut self.write().deleted);
         let mut found = Vec::new();
@@ -145,7 +148,7 @@ impl McpIndex {
     }
 
     /// The summary of a server, with the config in which it is stored.
-    pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<Known> {
+    pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<IndexedMcpServer> {
         let data_id = {
             let names = self.read();
             let from = (namespace.clone(), Box::from(name), Box::default());
@@ -155,20 +158,20 @@ impl McpIndex {
         self.summary(namespace, &data_id)
     }
 
-    /// The summary of the server with this id.
-    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<Known> {
+    /// The summary of the server with this ID.
+    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<IndexedMcpServer> {
         self.summary(namespace, &mcp::summary_id(id))
     }
 
-    fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<Known> {
+    fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<IndexedMcpServer> {
         let entry = self
             .state
             .get(&ConfigKey::new(namespace, mcp::VERSIONS, data_id))?;
         let summary = Summary::read(&entry.content)?;
-        Some(Known { entry, summary })
+        Some(IndexedMcpServer { entry, summary })
     }
 
-    /// Name and data id of each server of a namespace whose name matches, by name.
+    /// Name and Data ID of each server in a namespace whose name matches, sorted by name.
     pub(super) fn matching(&self, namespace: &NamespaceId, pattern: &Pattern) -> Vec<(Box<str>, Box<str>)> {
         let names = self.read();
         let from = Bound::Included((namespace.clone(), Box::default(), Box::default()));
@@ -204,7 +207,7 @@ impl Names {
     }
 }
 
-/// Name of the server whose summary this is; `None` if it is none.
+/// The server name in a summary; `None` if the config is not a summary.
 fn name_of(entry: &Entry) -> Option<Box<str>> {
     if entry.content.len() > SUMMARY_BYTES_MAX || mcp::id_of(entry.key.data_id()).is_none() {
         return None;

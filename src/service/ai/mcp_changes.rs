@@ -1,33 +1,33 @@
-//! Changes of MCP servers. Each is one release of their configs.
+//! Changes to MCP servers. Each change is one release of their configs.
 
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::index::Known;
-use super::mcp::{McpServers, no_server, no_version};
-use super::store::{Document, check_version, key_of, refused, while_others_change};
-use crate::service::caller::Caller;
-use crate::service::release::{Release, Released};
+use super::index::IndexedMcpServer;
+use super::mcp::{McpServers, server_not_found, version_not_found};
+use super::store::{Document, check_version, key_of, rejection, retry_on_conflict};
+use crate::service::base::caller::Caller;
+use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
-use domain::ai::mcp::{self, Summary, Turn};
+use domain::ai::mcp::{self, Summary, VersionTransition};
 use domain::ai::resource::State;
 use domain::ai::{Object, text, version};
 use domain::config::batch::Expected;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
-use engine::error::{AiRefusal, Error, Result};
+use engine::error::{AiRejection, Error, Result};
 
 /// Maximum length of the name of a server, in characters.
 const NAME_MAX: usize = 255;
 
-/// A version of a server, as a client releases it.
+/// A server version as submitted by a client.
 #[derive(Clone, Debug)]
 pub struct McpRelease {
     /// Namespace of the server.
     pub namespace: NamespaceId,
     /// `serverSpecification`
     pub server: Object,
-    /// `toolSpecification`. Its text is stored as it is: programs compare what they get with what they released.
+    /// `toolSpecification`. Stored verbatim, because clients compare what they read with what they released.
     pub tools: Option<Box<RawValue>>,
     /// `resourceSpecification`
     pub resources: Option<Box<RawValue>>,
@@ -37,19 +37,19 @@ pub struct McpRelease {
 
 /// What a release may do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReleaseAs {
+pub enum McpReleaseMode {
     /// Adds a version or a server. This is what SDKs do.
     Version,
-    /// Makes a server whose name is new.
+    /// Creates a server with a new name.
     Server,
     /// Changes a server, and adds or replaces a version of it.
     Change {
         /// Whether the version becomes the latest one.
         as_latest: bool,
     },
-    /// Adds a version that clients do not get yet, or changes it. Without a number it is the next version.
+    /// Adds or updates a draft, which clients do not see yet. The version number defaults to the next one.
     Draft {
-        /// Whether the version must be the draft that is there.
+        /// Whether the version must be the existing draft.
         is_there: bool,
     },
 }
@@ -58,14 +58,14 @@ impl McpServers {
     /// Releases a version of a server. Returns its specification as it is stored.
     ///
     /// # Errors
-    /// The specification is invalid, or does not fit what is stored; the caller has no permission for a service that it
-    /// refers to; otherwise as for any release.
+    /// The specification is invalid or conflicts with the stored one, or the caller has no permission for a referenced
+    /// service; otherwise as for any release.
     pub async fn release(
         &self,
         new: &McpRelease,
-        how: ReleaseAs,
+        how: McpReleaseMode,
         caller: &Caller,
-    ) -> Result<(Object, Released)> {
+    ) -> Result<(Object, ReleaseResult)> {
         let name = text(&new.server, "name").ok_or(Error::missing("serverSpecification.name"))?;
         self.store.allow_change(caller, &new.namespace, name)?;
         if name.chars().count() > NAME_MAX || name.chars().any(char::is_control) {
@@ -73,13 +73,14 @@ impl McpServers {
                 "serverSpecification.name must be 1 to {NAME_MAX} printable characters"
             )));
         }
-        let (server, released) = while_others_change(|| async move {
+        let (server, released) = retry_on_conflict(|| async move {
             let (server, release) = self.plan(new, name, how, caller)?;
             Ok((server, self.store.releases.make(caller, release).await?))
         })
         .await?;
-        if caller.routing.is_now() {
-            self.serve_now(&new.namespace, &server, caller).await;
+        if caller.routing.is_immediate() {
+            self.register_direct_endpoint(&new.namespace, &server, caller)
+                .await;
         }
         Ok((server, released))
     }
@@ -88,13 +89,13 @@ impl McpServers {
         &self,
         new: &McpRelease,
         name: &str,
-        how: ReleaseAs,
+        how: McpReleaseMode,
         caller: &Caller,
     ) -> Result<(Object, Release)> {
         let (namespace, now_ms, given_id) = (&new.namespace, clock::wall_ms(), text(&new.server, "id"));
         let mut known = self.index.find(namespace, name);
-        if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server gets another name. Those who approve a proposal would need only the permission for the new one.
+        if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
+            // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
             known = self.index.with_id(namespace, id);
             if known.is_some() && caller.routing.proposal.is_some() {
                 return Err(Error::Invalid(
@@ -112,9 +113,11 @@ impl McpServers {
             Some(known) => known.id().to_owned(),
             None => self.new_id(namespace, name, given_id)?,
         };
-        let expected = known.as_ref().map_or(Expected::Nothing, Known::expected);
+        let expected = known
+            .as_ref()
+            .map_or(Expected::Nothing, IndexedMcpServer::expected);
         let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
-        if matches!(how, ReleaseAs::Draft { .. }) && mcp::version_of(&given).is_none() {
+        if matches!(how, McpReleaseMode::Draft { .. }) && mcp::version_of(&given).is_none() {
             given.insert(
                 "version".to_owned(),
                 known.clone().unwrap_or_default().next_version().into(),
@@ -123,7 +126,7 @@ impl McpServers {
         let version =
             mcp::version_of(&given).ok_or(Error::missing("serverSpecification.versionDetail.version"))?;
         check_version(version)?;
-        check_known(known.as_ref(), how, namespace, name, version)?;
+        check_release_mode(known.as_ref(), how, namespace, name, version)?;
         let server = mcp::with_service(&given, new.endpoint.as_ref(), namespace);
         let mut server = server.map_err(|bad| Error::Invalid(bad.to_string()))?;
         self.allow_references(namespace, &server, caller)?;
@@ -136,12 +139,12 @@ impl McpServers {
         );
         let mut summary = known.unwrap_or_default();
         match how {
-            ReleaseAs::Draft { .. } => summary.add_draft(&id, name, version, now_ms),
-            ReleaseAs::Version => summary.release(&id, &server, mcp::wants_latest(&given), now_ms),
-            ReleaseAs::Server => summary.release(&id, &server, true, now_ms),
-            ReleaseAs::Change { as_latest } => {
+            McpReleaseMode::Draft { .. } => summary.add_draft(&id, name, version, now_ms),
+            McpReleaseMode::Version => summary.release(&id, &server, mcp::wants_latest(&given), now_ms),
+            McpReleaseMode::Server => summary.release(&id, &server, true, now_ms),
+            McpReleaseMode::Change { as_latest } => {
                 summary.release(&id, &server, as_latest, now_ms);
-                // Only an operator switches a server on again.
+                // Only an operator can re-enable a server.
                 if as_latest && given.get(mcp::ENABLED) == Some(&Value::Bool(true)) {
                     summary.0.insert(mcp::ENABLED.to_owned(), true.into());
                 }
@@ -154,7 +157,7 @@ impl McpServers {
         Ok((server, release))
     }
 
-    /// Begins a release with the configs of a version, whose specification is complete.
+    /// Starts a release with the configs of a version whose specification is complete.
     fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
@@ -166,7 +169,7 @@ impl McpServers {
         for ((group, data_id), content) in mcp::configs_of(id, version).into_iter().zip(contents) {
             let (key, expected) = (ConfigKey::new(namespace, group, &data_id), Expected::Anything);
             let Some(content) = content else {
-                // A version that is released again may have had one before.
+                // A version that is released again may have had this config before.
                 self.store.remove(&mut release, key, expected, caller);
                 continue;
             };
@@ -196,19 +199,19 @@ impl McpServers {
                      {why}"
                 ))
             })?;
-            // A program that only registers itself may lack the permission to read.
+            // A client that only registers itself may not have read permission.
             allow(&service, Action::Read)
                 .or_else(|denied| allow(&service, Action::Write).map_err(|_| denied))?;
         }
-        self.direct(namespace, server).map(drop)
+        self.direct_endpoint(namespace, server).map(drop)
     }
 
-    /// The id for a server whose name is new.
+    /// Returns the ID for a new server.
     fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
         let is_used = |id: &str| self.index.with_id(namespace, id).is_some();
         let made = mcp::new_id(namespace.as_str(), name);
         match given {
-            // A server that had this name before and got another one keeps its id.
+            // A renamed server that previously had this name keeps its ID.
             None if is_used(&made) => Ok(mcp::uuid(rand::random())),
             None => Ok(made),
             Some(id) if !mcp::is_uuid(id) => {
@@ -221,7 +224,8 @@ impl McpServers {
         }
     }
 
-    /// Deletes versions of a server, which `chosen` takes from its summary. The server goes with its last version.
+    /// Deletes the server versions that `chosen` selects from the summary. Deleting the last version deletes the
+    /// server.
     ///
     /// # Errors
     /// There is no such server or version; otherwise as for any release.
@@ -231,17 +235,19 @@ impl McpServers {
         name: &str,
         chosen: impl Fn(&Summary) -> Result<Vec<String>> + Sync,
         caller: &Caller,
-    ) -> Result<Released> {
+    ) -> Result<ReleaseResult> {
         self.store.allow_change(caller, namespace, name)?;
         let chosen = &chosen;
-        let (versions, released) = while_others_change(|| async move {
-            let known = self.known(namespace, name)?;
+        let (versions, released) = retry_on_conflict(|| async move {
+            let known = self.require_server(namespace, name)?;
             let (mut release, mut summary) = (Release::of_ai(namespace, name), known.summary.clone());
             let versions = chosen(&summary)?;
             for version in &versions {
-                summary.state(version).ok_or_else(|| no_version(name, version))?;
+                summary
+                    .state(version)
+                    .ok_or_else(|| version_not_found(name, version))?;
                 summary.remove(version);
-                summary.forget_hidden(version);
+                summary.remove_hidden(version);
                 for (group, data_id) in mcp::configs_of(known.id(), version).into_iter().rev() {
                     let key = ConfigKey::new(namespace, group, &data_id);
                     self.store.remove(&mut release, key, Expected::Anything, caller);
@@ -257,27 +263,28 @@ impl McpServers {
             Ok((versions, self.store.delete(release, caller).await?))
         })
         .await?;
-        if caller.routing.is_now() {
-            self.end_now(namespace, name, &versions, caller).await;
+        if caller.routing.is_immediate() {
+            self.delete_version_services(namespace, name, &versions, caller)
+                .await;
         }
         Ok(released)
     }
 
-    /// Changes what all versions of a server have in common. `change` also gets the id of the server.
+    /// Changes the fields shared by all versions of a server. `change` also receives the server ID.
     ///
     /// # Errors
-    /// There is no such server, or `change` refuses; otherwise as for any release.
+    /// The server does not exist, or `change` fails; otherwise as for any release.
     pub async fn change<T>(
         &self,
         namespace: &NamespaceId,
         name: &str,
         change: impl Fn(&mut Summary, &str) -> Result<T> + Sync,
         caller: &Caller,
-    ) -> Result<(T, Released)> {
+    ) -> Result<(T, ReleaseResult)> {
         self.store.allow_change(caller, namespace, name)?;
         let change = &change;
-        while_others_change(|| async move {
-            let known = self.known(namespace, name)?;
+        retry_on_conflict(|| async move {
+            let known = self.require_server(namespace, name)?;
             let (mut release, mut summary) = (Release::of_ai(namespace, name), known.summary.clone());
             let value = change(&mut summary, known.id())?;
             if summary != known.summary {
@@ -289,31 +296,31 @@ impl McpServers {
         .await
     }
 
-    /// Changes the state of a version. Without one it is the draft. Returns the version and the new summary.
+    /// Changes the state of a version, by default the draft. Returns the version and the new summary.
     ///
     /// # Errors
     /// There is no such version, or its state does not allow this; otherwise as [`McpServers::change`].
-    pub async fn turn(
+    pub async fn change_version_state(
         &self,
         namespace: &NamespaceId,
         name: &str,
         version: Option<&str>,
-        turn: Turn,
+        turn: VersionTransition,
         caller: &Caller,
-    ) -> Result<((String, Summary), Released)> {
+    ) -> Result<((String, Summary), ReleaseResult)> {
         let change = |summary: &mut Summary, id: &str| {
             let version = version.or(summary.draft()).map(str::to_owned);
-            let version = version.ok_or_else(|| no_version(name, "in draft state"))?;
+            let version = version.ok_or_else(|| version_not_found(name, "in draft state"))?;
             let from = summary
                 .state(&version)
-                .ok_or_else(|| no_version(name, &version))?;
+                .ok_or_else(|| version_not_found(name, &version))?;
             let to = turn.state(from).ok_or_else(|| {
                 let from = from.as_str();
                 Error::Invalid(format!(
                     "version {version} of MCP server {name} is {from}; the operation is not allowed in this state"
                 ))
             })?;
-            let wants_latest = matches!(turn, Turn::MakeLatest);
+            let wants_latest = matches!(turn, VersionTransition::MakeLatest);
             if (from != to || wants_latest) && to == State::Online {
                 let is_newer = wants_latest
                     || summary
@@ -347,10 +354,10 @@ fn summary_document(key: ConfigKey, summary: &Summary, expected: Expected) -> Do
     }
 }
 
-/// Checks whether a release may do what it asks for. There is one draft at a time.
-fn check_known(
+/// Checks that the release is allowed for the existing server. There is at most one draft at a time.
+fn check_release_mode(
     known: Option<&Summary>,
-    how: ReleaseAs,
+    how: McpReleaseMode,
     namespace: &NamespaceId,
     name: &str,
     version: &str,
@@ -358,31 +365,31 @@ fn check_known(
     let Some(summary) = known else {
         let needs_one = matches!(
             how,
-            ReleaseAs::Change { .. } | ReleaseAs::Draft { is_there: true }
+            McpReleaseMode::Change { .. } | McpReleaseMode::Draft { is_there: true }
         );
         return if needs_one {
-            Err(no_server(namespace, name))
+            Err(server_not_found(namespace, name))
         } else {
             Ok(())
         };
     };
     match (how, summary.draft()) {
-        (ReleaseAs::Draft { is_there: true }, draft) if draft == Some(version) => Ok(()),
-        (ReleaseAs::Draft { is_there: true }, _) => {
-            Err(no_version(name, &format!("{version} in draft state")))
+        (McpReleaseMode::Draft { is_there: true }, draft) if draft == Some(version) => Ok(()),
+        (McpReleaseMode::Draft { is_there: true }, _) => {
+            Err(version_not_found(name, &format!("{version} in draft state")))
         }
-        (ReleaseAs::Draft { .. }, Some(draft)) => Err(refused(
-            AiRefusal::Exists,
+        (McpReleaseMode::Draft { .. }, Some(draft)) => Err(rejection(
+            AiRejection::Exists,
             format!("version {draft} of MCP server {name} is still a draft: submit or delete it first"),
         )),
-        (ReleaseAs::Draft { .. } | ReleaseAs::Version, _) if summary.state(version).is_some() => {
-            Err(refused(
-                AiRefusal::ServerVersionExists,
+        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.state(version).is_some() => {
+            Err(rejection(
+                AiRejection::ServerVersionExists,
                 format!("MCP server {name} has version {version} already"),
             ))
         }
-        (ReleaseAs::Server, _) => Err(refused(
-            AiRefusal::Exists,
+        (McpReleaseMode::Server, _) => Err(rejection(
+            AiRejection::Exists,
             format!("MCP server {name} already exists: update it instead"),
         )),
         _ => Ok(()),

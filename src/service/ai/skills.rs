@@ -1,4 +1,4 @@
-//! Prompts and skills: what clients send, and how it becomes a version.
+//! Creates versions of prompts and skills from client input.
 
 use std::sync::{Arc, PoisonError};
 
@@ -6,20 +6,22 @@ use bytes::Bytes;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{Resources, aside, check_text, refusal};
-use super::store::while_others_change;
-use crate::service::caller::Caller;
-use crate::service::release::Released;
+use super::resources::{Resources, check_text, rejection_error, run_blocking};
+use super::store::retry_on_conflict;
+use crate::service::base::caller::Caller;
+use crate::service::release::ReleaseResult;
 use domain::ai::copy::VersionCopy;
 use domain::ai::prompt::Prompt;
-use domain::ai::resource::{Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, Stored};
-use domain::ai::skill::{self, BadSkill, Skill};
+use domain::ai::resource::{
+    AiResourceError, Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, StoredVersion,
+};
+use domain::ai::skill::{self, InvalidSkill, Skill};
 use domain::ai::version::{LENGTH_MAX, Version};
 use domain::model::{Md5, NamespaceId};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Number of digests of skills that are remembered.
+/// Maximum number of cached skill digests.
 const DIGESTS_MAX: usize = 10_000;
 
 /// The content of a new version.
@@ -31,31 +33,32 @@ pub enum Body {
     Skill(Arc<Skill>),
 }
 
-/// What a client says of a new version.
+/// Client-supplied options for a new version.
 #[derive(Clone, Debug, Default)]
 pub struct NewVersion {
     /// Number of the version; `None` for the next one.
     pub version: Option<String>,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: String,
-    /// What the resource is for; `None` keeps the text.
+    /// Description of the resource; `None` keeps the current one.
     pub description: Option<String>,
-    /// Words to search by; `None` keeps them.
+    /// Search tags; `None` keeps the current ones.
     pub tags: Option<Vec<Box<str>>>,
-    /// Whether strangers may read the resource; `None` keeps that.
+    /// Whether the resource can be read without permission; `None` keeps the current scope.
     pub is_public: Option<bool>,
-    /// Whether it replaces a draft that is there.
+    /// Whether to replace an existing draft.
     pub overwrites: bool,
     /// The version that must be the latest online one; empty if there must be none.
     pub latest: Option<String>,
-    /// Whether it is online at once. The content of the newest version then adds none, unless it gets a number.
+    /// Whether the version goes online immediately. If so, content identical to the newest version adds no version,
+    /// unless a number is given.
     pub publishes: bool,
 }
 
 /// The key of a prompt or skill.
 ///
 /// # Errors
-/// The name cannot be used.
+/// The name is invalid.
 pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
     if kind == Kind::Skill {
         skill::check_name(name).map_err(bad_skill)?;
@@ -71,9 +74,9 @@ pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
     })
 }
 
-fn bad_skill(error: BadSkill) -> Error {
+fn bad_skill(error: InvalidSkill) -> Error {
     match error {
-        BadSkill::TooLarge => Error::TooLarge(error.to_string()),
+        InvalidSkill::TooLarge => Error::TooLarge(error.to_string()),
         error => Error::Invalid(error.to_string()),
     }
 }
@@ -89,7 +92,10 @@ impl Body {
             Body::Prompt(prompt) => prompt.write().map_err(bad_prompt)?,
             Body::Skill(skill) => {
                 let skill = Arc::clone(skill);
-                aside(move || skill.pack()).await?.map_err(bad_skill)?.into()
+                run_blocking(move || skill.pack())
+                    .await?
+                    .map_err(bad_skill)?
+                    .into()
             }
         };
         Ok(Content {
@@ -101,11 +107,11 @@ impl Body {
         })
     }
 
-    /// Gives a skill the description of this version, unless clients get another version.
+    /// Sets the description of a skill to that of this version, unless clients receive another version.
     fn describe(&self, resource: &mut Resource, version: &str) {
         if let Body::Skill(skill) = self
             && resource
-                .described()
+                .description_version()
                 .is_some_and(|stored| *stored.version == *version)
         {
             resource.description = skill.description.as_str().into();
@@ -113,11 +119,12 @@ impl Body {
     }
 }
 
-/// The version that the files of a skill name, or else the request. An invalid one in the files counts as none.
+/// The version specified in the skill's files, or else in the request. An invalid version in the files is ignored.
 fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
     let requested = requested.map(|text| {
         let version = Version::parse_short(text);
-        version.ok_or_else(|| refusal(ResourceRefusal::Version(text.chars().take(LENGTH_MAX).collect())))
+        version
+            .ok_or_else(|| rejection_error(AiResourceError::Version(text.chars().take(LENGTH_MAX).collect())))
     });
     match (skill.version.clone(), requested.transpose()?) {
         (Ok(Some(version)), _) | (_, Some(version)) => Ok(Some(version)),
@@ -136,11 +143,11 @@ impl Resources {
         body: &Body,
         new: &NewVersion,
         caller: &Caller,
-    ) -> Result<((Stored, bool), Released)> {
+    ) -> Result<((StoredVersion, bool), ReleaseResult)> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         check_text("commitMsg", &new.message)?;
         check_text("description", new.description.as_deref().unwrap_or_default())?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
             check_latest(key, &before, new.latest.as_deref())?;
             let mut after = Resource::clone(&before);
@@ -161,9 +168,10 @@ impl Resources {
                 }
             };
             let content = body.content(&new.message, caller).await?;
-            // Also if the newest one is offline: the same content must not come back under another number.
+            // This also applies if the newest version is offline: the same content must not reappear under another
+            // number.
             if let Some(newest) = before.newest().filter(|_| new.publishes && !has_number)
-                && (content.md5 == newest.md5 || self.is_like(key, &newest.version, body).await?)
+                && (content.md5 == newest.md5 || self.has_same_files(key, &newest.version, body).await?)
             {
                 body.describe(&mut after, &newest.version);
                 let released = self
@@ -172,16 +180,18 @@ impl Resources {
                 return Ok(((newest.clone(), false), released));
             }
             let (version, contents) = after
-                .make_draft(version.as_deref(), new.overwrites, content)
-                .map_err(refusal)?;
+                .create_draft(version.as_deref(), new.overwrites, content)
+                .map_err(rejection_error)?;
             if new.publishes {
-                after.submit(Some(&version), clock::wall_ms()).map_err(refusal)?;
+                after
+                    .submit(Some(&version), clock::wall_ms())
+                    .map_err(rejection_error)?;
             }
             body.describe(&mut after, &version);
             let made = after
                 .version(&version)
                 .cloned()
-                .ok_or(refusal(ResourceRefusal::NoDraft))?;
+                .ok_or(rejection_error(AiResourceError::NoDraft))?;
             let mut released = self.put(key, &before, Some(after), contents, caller).await?;
             if let (Body::Skill(skill), None) = (body, &new.version)
                 && let Err(invalid) = &skill.version
@@ -195,18 +205,18 @@ impl Resources {
         .await
     }
 
-    /// Whether a stored skill has the files of `body`, although it was packed in another way.
-    async fn is_like(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
+    /// Whether a stored skill has the same files as `body`, regardless of how they were archived.
+    async fn has_same_files(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
         let Body::Skill(skill) = body else {
             return Ok(false);
         };
         let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
         let (key, version) = (key.clone(), version.to_owned());
         // A new version repairs a skill whose newest one cannot be read.
-        aside(move || {
+        run_blocking(move || {
             applied
                 .skill(&key, &version)
-                .is_ok_and(|stored| stored.is_like(&skill))
+                .is_ok_and(|stored| stored.has_same_contents_and_modes(&skill))
         })
         .await
     }
@@ -214,23 +224,25 @@ impl Resources {
     /// Replaces the content of a draft.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Resources::add_version`].
+    /// There is no draft; otherwise as [`Resources::add_version`].
     pub async fn change_draft(
         &self,
         key: &Key,
         body: &Body,
         message: &str,
         caller: &Caller,
-    ) -> Result<Released> {
+    ) -> Result<ReleaseResult> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         check_text("commitMsg", message)?;
-        while_others_change(|| async move {
-            let before = self.found(key)?;
-            let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
+        retry_on_conflict(|| async move {
+            let before = self.require_resource(key)?;
+            let draft = before
+                .draft()
+                .ok_or_else(|| rejection_error(AiResourceError::NoDraft))?;
             let content = body.content(message, caller).await?;
             let mut after = Resource::clone(&before);
             body.describe(&mut after, &draft.version);
-            let contents = after.change_draft(content).map_err(refusal)?;
+            let contents = after.change_draft(content).map_err(rejection_error)?;
             self.put(key, &before, Some(after), contents, caller).await
         })
         .await
@@ -239,7 +251,7 @@ impl Resources {
     /// The content of a version, for a new one that is based on it.
     ///
     /// # Errors
-    /// The caller may not make one, or there is no such version.
+    /// The caller may not create a version, or the base version does not exist.
     pub async fn body(self: &Arc<Self>, key: &Key, version: &str, caller: &Caller) -> Result<Body> {
         self.store.allow_change(caller, &key.namespace, &key.name)?;
         let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
@@ -254,13 +266,13 @@ impl Resources {
                 })))
             }
         };
-        aside(read).await?
+        run_blocking(read).await?
     }
 
-    /// Names what differs from a version of another registry; `None` if there is no version of that number here.
+    /// Lists the fields that differ from a version in a remote registry; `None` if that version does not exist locally.
     ///
     /// # Errors
-    /// Its names cannot be used.
+    /// The names in the copy are invalid.
     pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Result<Option<Vec<&'static str>>> {
         Ok(self
             .applied
@@ -268,22 +280,29 @@ impl Resources {
             .and_then(|here| here.differences(copy, md5)))
     }
 
-    /// Stores a version of another registry; see [`Resource::take`].
+    /// Imports a version from a remote registry; see [`Resource::take`].
     ///
     /// # Errors
-    /// It is invalid, or is a second draft; otherwise as for any release.
-    pub async fn take(&self, copy: VersionCopy, overwrites: bool, caller: &Caller) -> Result<Released> {
+    /// The version is invalid, or would be a second draft; otherwise as for any release.
+    pub async fn import_version(
+        &self,
+        copy: VersionCopy,
+        overwrites: bool,
+        caller: &Caller,
+    ) -> Result<ReleaseResult> {
         let key = &key_of(&copy)?;
-        let copy = &aside(move || copy.check().map(|()| copy))
+        let copy = &run_blocking(move || copy.check().map(|()| copy))
             .await?
             .map_err(Error::Invalid)?;
-        while_others_change(|| async move {
+        retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
             let mut after = Resource::clone(&before);
             if !overwrites && before.version(&copy.version).is_some() {
-                return Err(refusal(ResourceRefusal::Exists(copy.version.as_str().into())));
+                return Err(rejection_error(AiResourceError::Exists(
+                    copy.version.as_str().into(),
+                )));
             }
-            let contents = after.take(copy, overwrites).map_err(refusal)?;
+            let contents = after.take(copy, overwrites).map_err(rejection_error)?;
             self.put(key, &before, Some(after), contents, caller).await
         })
         .await
@@ -292,20 +311,22 @@ impl Resources {
     /// Unpacks an upload. Only a few are unpacked at the same time.
     ///
     /// # Errors
-    /// It is not a zip file, exceeds a limit, or has a file outside of its folder.
+    /// The upload is not a zip file, exceeds a limit, or contains a path outside its directory.
     pub async fn unpack_skill(&self, packed: Bytes) -> Result<skill::Files> {
         let Ok(_turn) = self.uploads.try_acquire() else {
             return Err(Error::Overloaded(
                 "too many skills are being unpacked concurrently: nothing was done, try again".to_owned(),
             ));
         };
-        aside(move || skill::unpack(&packed)).await?.map_err(bad_skill)
+        run_blocking(move || skill::unpack(&packed))
+            .await?
+            .map_err(bad_skill)
     }
 
     /// The files of a version of a skill. Must be called where blocking is allowed.
     ///
     /// # Errors
-    /// There is none, or the tables cannot be read.
+    /// The version does not exist, or the tables cannot be read.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
         self.applied.skill(key, version)
     }
@@ -313,7 +334,7 @@ impl Resources {
     /// A version of a prompt. Must be called where blocking is allowed.
     ///
     /// # Errors
-    /// There is none, or the tables cannot be read.
+    /// The version does not exist, or the tables cannot be read.
     pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
         Prompt::read(&self.content(key, version)?).map_err(bad_prompt)
     }
@@ -322,7 +343,7 @@ impl Resources {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn prompt_json(&self, key: &Key, stored: &Stored) -> Result<Value> {
+    pub fn prompt_json(&self, key: &Key, stored: &StoredVersion) -> Result<Value> {
         let prompt = self.prompt(key, &stored.version)?;
         Ok(serde_json::json!({
             "promptKey": key.name,
@@ -333,12 +354,12 @@ impl Resources {
         }))
     }
 
-    /// SHA-256, in hex, of the files of a version as the index of Agent Skills offers them. Remembered, because it takes the
-    /// whole skill to find it. Must be called where blocking is allowed.
+    /// Hex SHA-256 of the files of a version, as served by the Agent Skills index. Cached, because computing it reads
+    /// the entire skill. Must be called where blocking is allowed.
     ///
     /// # Errors
     /// The skill cannot be read.
-    pub fn skill_digest(&self, key: &Key, stored: &Stored) -> Result<String> {
+    pub fn skill_digest(&self, key: &Key, stored: &StoredVersion) -> Result<String> {
         let known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(digest) = known.get(&stored.md5.0) {
             return Ok(digest.clone());
@@ -359,7 +380,7 @@ impl Resources {
     }
 }
 
-/// Refuses a version that was written without knowing the latest one.
+/// Rejects a version that is not based on the latest one.
 fn check_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
     let latest = resource.latest().map_or("", |latest| &latest.version);
     match seen.is_none_or(|seen| seen == latest) {

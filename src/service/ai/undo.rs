@@ -1,33 +1,34 @@
-//! Plans the way back for prompts and skills: a version that a release has brought online goes offline, and the reverse.
+//! Plans the undo of releases of prompts and skills: a version that a release brought online is taken offline, and vice
+//! versa.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use super::resources::Resources;
-use crate::service::caller::Caller;
-use crate::service::config::undo::{Effect, TakenBack, Uses};
-use crate::service::outcome::unreadable;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unreadable;
+use crate::service::config::undo::{ReasonUses, UndoEffect, UndoItem};
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::resource::{Key, Kind, Put, Resource, State};
 use domain::config::has_reason;
-use domain::kinds::{Action, Subject};
+use domain::kinds::{Action, AuditSubject};
 use domain::model::NamespaceId;
 use domain::state::Record;
 use engine::clock;
 use engine::error::Result;
 
-/// Number of the newest audit rows in which a release is looked for.
+/// Maximum number of recent audit rows that are searched for a release.
 const ROWS_MAX: usize = 100_000;
 
 impl Resources {
-    /// The releases with this reason that have changed a prompt or a skill. Blocks.
+    /// The releases with this reason that changed a prompt or a skill. Blocks the thread.
     pub(in crate::service) fn with_reason(
         &self,
         namespace: Option<&NamespaceId>,
         reason: &str,
-    ) -> Result<Uses> {
-        let mut found = Uses::new();
+    ) -> Result<ReasonUses> {
+        let mut found = ReasonUses::new();
         self.for_each_change(namespace, |_, record| {
             if record.release != 0 && has_reason(&record.reason, reason) {
                 let release = (record.release, record.at_ms, record.user.clone());
@@ -37,13 +38,13 @@ impl Resources {
         Ok(found)
     }
 
-    /// Each prompt and skill that these releases have changed, with the release that takes the change back. Blocks.
+    /// Each prompt and skill that these releases changed, with the release that reverts the change. Blocks the thread.
     pub(in crate::service) fn plan_undo(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<Vec<(TakenBack, Option<Release>)>> {
+    ) -> Result<Vec<(UndoItem, Option<Release>)>> {
         let mut changed: BTreeMap<Key, Vec<Record>> = BTreeMap::new();
         self.for_each_change(namespace, |key, record| {
             if ids.contains(&record.release) {
@@ -54,11 +55,11 @@ impl Resources {
         for (key, changes) in changed {
             self.store.allow_read(caller, &key.namespace, &key.name)?;
             let before = self.applied.find(&key).unwrap_or_default();
-            let (action, after) = match reverse(&before, &changes) {
-                Ok(after) => (Effect::Change, Some(after)),
+            let (action, after) = match revert(&before, &changes) {
+                Ok(after) => (UndoEffect::Change, Some(after)),
                 Err(effect) => (effect, None),
             };
-            let change = TakenBack {
+            let change = UndoItem {
                 namespace_id: key.namespace.as_public_str().to_owned(),
                 group_name: key.kind.as_str().to_owned(),
                 data_id: key.name.to_string(),
@@ -67,7 +68,7 @@ impl Resources {
                 action,
             };
             let put = after.map(|after| Put {
-                resource: Some(self.applied.described(&key, &before, after)),
+                resource: Some(self.applied.with_current_description(&key, &before, after)),
                 key,
                 expected: before.revision,
                 contents: Vec::new(),
@@ -108,13 +109,13 @@ fn key_in(record: &Record) -> Option<Key> {
     };
     Some(Key {
         kind,
-        namespace: NamespaceId::new(Subject::of(action, &record.target).namespace?),
+        namespace: NamespaceId::new(AuditSubject::of(action, &record.target).namespace?),
         name: record.target.split_once('/')?.1.into(),
     })
 }
 
-/// A resource with these changes taken back, newest first; or why it stays as it is.
-fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, Effect> {
+/// Returns the resource with these changes reverted, newest first, or the reason why it is left unchanged.
+fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());
     for change in changes {
         let Some(VersionChange {
@@ -122,23 +123,23 @@ fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, 
             state: Some(state),
         }) = &change.version_change()
         else {
-            return Err(Effect::Final);
+            return Err(UndoEffect::Final);
         };
-        // A version that was deleted and made again is another one.
+        // A version that was deleted and recreated is a different version.
         let same = back
             .version(version)
             .filter(|stored| stored.created_ms <= change.at_ms);
         let turned = match (state, same.map(|stored| stored.state)) {
-            (State::Draft, _) => return Err(Effect::Final),
-            // Clients that ask for its label would get no version, or another one than before the release.
+            (State::Draft, _) => return Err(UndoEffect::Final),
+            // Clients that request its label would get no version, or a different one than before the release.
             (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
-                return Err(Effect::Keep);
+                return Err(UndoEffect::Keep);
             }
             (State::Online, Some(State::Online)) => back.take_offline(version, now_ms),
             (State::Offline, Some(State::Offline)) => back.publish(version, now_ms),
-            _ => return Err(Effect::Keep),
+            _ => return Err(UndoEffect::Keep),
         };
-        turned.map_err(|_changed_since| Effect::Keep)?;
+        turned.map_err(|_changed_since| UndoEffect::Keep)?;
     }
     Ok(back)
 }

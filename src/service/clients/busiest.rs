@@ -1,5 +1,5 @@
-//! Counts the requests of each client over the last minutes, and what they cost, so that operators can find the client
-//! that keeps a node busy.
+//! Counts the requests of each client over the last few minutes, and their cost, so that operators can find the client
+//! that overloads a node.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -12,20 +12,20 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::Clients;
-use crate::service::questions::Question;
-use domain::overload::{Reason, WRITE_COST};
+use crate::service::peer_queries::PeerQuery;
+use domain::overload::{ThrottleReason, WRITE_COST};
 use engine::clock;
 
-/// Number of complete minutes that are counted, in addition to the present one.
+/// Number of complete minutes that are counted, in addition to the current one.
 const MINUTES: usize = 5;
 
-/// Number of parts with a lock of their own, so that requests rarely wait for each other.
-const PARTS: usize = 16;
+/// Number of shards, each with its own lock, to reduce contention.
+const SHARDS: usize = 16;
 
-/// Maximum number of clients of a part. At the limit, the half with the lowest cost is forgotten.
+/// Maximum number of clients per shard. At the limit, the half with the lowest cost is evicted.
 const CLIENTS_MAX: usize = 640;
 
-/// Maximum length of each text that a client sends about itself, in bytes.
+/// Maximum length of each string that a client reports about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
 
 /// Number of kinds of requests that are counted separately for a client.
@@ -34,18 +34,19 @@ const KINDS: usize = 4;
 /// Number of clients that are returned, busiest first.
 const LISTED_MAX: usize = 100;
 
-/// Requests a second over a complete minute from which on a client is logged. SDKs send a few a minute.
-const LOGGED_FROM: f64 = 500.0;
+/// Request rate per second, over a complete minute, at which a client is logged. SDKs normally send a few requests per
+/// minute.
+const LOG_THRESHOLD_PER_SECOND: f64 = 500.0;
 
 /// Interval at which the same client is logged again.
-const LOGGED_EVERY: Duration = Duration::from_secs(3_600);
+const LOG_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// Length of a counted minute.
+/// Length of a counting bucket.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// A request, and what is known of its client.
+/// A request to be counted, with the details of its client.
 #[derive(Clone, Copy, Debug)]
-pub struct Counted<'a> {
+pub struct CountedRequest<'a> {
     /// Remote address of the connection, or the one that a trusted proxy reports.
     pub from: IpAddr,
     /// Name and version of the SDK, as sent by the client.
@@ -54,15 +55,15 @@ pub struct Counted<'a> {
     pub application: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
     pub asked: (&'static str, &'static str),
-    /// Whether the request changes something.
+    /// Whether the request is a write.
     pub is_write: bool,
 }
 
-/// Names a counted client, for what becomes known of its request later.
+/// Handle to the counters of a client, for recording later details of its request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Tally(u64);
+pub struct ClientCounterKey(u64);
 
-/// Requests of a client during the last minutes.
+/// Request statistics of a client over the last few minutes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BusyClient {
@@ -78,15 +79,15 @@ pub struct BusyClient {
     pub per_second: f64,
     /// The most frequent kind of request.
     pub mostly: String,
-    /// Number of requests of that kind, at least.
+    /// Lower bound on the number of requests of that kind.
     pub of_these: u64,
-    /// Cost per second, in reads. Writes, large answers and expensive reads cost more than one.
+    /// Cost per second, in read units. Writes, large responses and expensive reads cost more than one unit.
     #[serde(default)]
     pub cost_per_second: f64,
-    /// Number of requests that were delayed or refused, or would be by a limit that only observes.
+    /// Number of requests that were delayed or rejected, or would have been by an observe-only limit.
     #[serde(default)]
     pub delayed: u64,
-    /// Why the last of them was: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there is none.
+    /// Reason for the last delay or rejection: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there was none.
     #[serde(default)]
     pub delayed_by: String,
 }
@@ -94,19 +95,19 @@ pub struct BusyClient {
 /// The busiest clients of all nodes.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct BusiestEverywhere {
-    /// Ids of members that did not answer.
+pub struct ClusterBusiestClients {
+    /// IDs of members that did not respond.
     pub silent: Vec<u64>,
     /// Clients, highest cost first.
     pub clients: Vec<BusyClient>,
 }
 
-/// Requests of clients of this node.
+/// Per-client request counters of this node.
 #[derive(Debug)]
-pub struct Busiest {
+pub struct ClientRequestStats {
     started: Instant,
     hasher: RandomState,
-    parts: [Mutex<HashMap<u64, Row>>; PARTS],
+    parts: [Mutex<HashMap<u64, Row>>; SHARDS],
 }
 
 #[derive(Debug)]
@@ -114,10 +115,10 @@ struct Row {
     from: IpAddr,
     client: Box<str>,
     application: Box<str>,
-    /// Requests in each of the last minutes, at the minute's number modulo the length.
+    /// Ring buffer of per-minute counts, indexed by the minute number modulo the length.
     counts: [Minute; MINUTES + 1],
-    /// Why a request was last delayed, and whether that was only observed.
-    delayed_by: Option<(Reason, bool)>,
+    /// The reason for the last delay, and whether the limit was observe-only.
+    delayed_by: Option<(ThrottleReason, bool)>,
     /// Number of the last minute with a request.
     minute: u64,
     kinds: [((&'static str, &'static str), u32); KINDS],
@@ -131,18 +132,18 @@ struct Minute {
 }
 
 impl Row {
-    /// Moves on to a minute and clears the counts that are too old.
+    /// Advances to a minute and clears the expired counts.
     fn advance(&mut self, minute: u64) {
         if minute <= self.minute {
             return;
         }
         let passed = minute - self.minute;
         for old in self.minute + 1..=self.minute + passed.min(self.counts.len() as u64) {
-            if let Some(count) = self.counts.get_mut(place(old)) {
+            if let Some(count) = self.counts.get_mut(bucket_index(old)) {
                 *count = Minute::default();
             }
         }
-        // A kind that has become rare makes room for others.
+        // Decay the counts, so that a kind that has become rare frees its slot.
         for (_, count) in &mut self.kinds {
             *count = count
                 .checked_shr(u32::try_from(passed).unwrap_or(u32::MAX))
@@ -153,7 +154,7 @@ impl Row {
 
     fn at(&mut self, minute: u64) -> &mut Minute {
         self.advance(minute);
-        &mut self.counts[place(minute)]
+        &mut self.counts[bucket_index(minute)]
     }
 
     fn count(&mut self, minute: u64, asked: (&'static str, &'static str), cost: u32) {
@@ -169,7 +170,7 @@ impl Row {
         } else if let Some(free) = self.kinds.iter_mut().find(|(_, count)| *count == 0) {
             *free = (asked, 1);
         } else {
-            // The algorithm of Misra and Gries: a kind that makes up more than a fifth of the requests stays.
+            // Misra-Gries algorithm: a kind that accounts for more than a fifth of the requests is retained.
             for (_, count) in &mut self.kinds {
                 *count -= 1;
             }
@@ -178,14 +179,14 @@ impl Row {
 
     /// Requests of the last complete minute.
     fn last_minute(&self) -> u64 {
-        let before = self.minute.checked_sub(1).map(place);
+        let before = self.minute.checked_sub(1).map(bucket_index);
         before
             .and_then(|place| self.counts.get(place))
             .map_or(0, |count| u64::from(count.requests))
     }
 
-    /// The most frequent kind of request, and how many there were at least.
-    fn mostly(&self) -> (String, u64) {
+    /// The most frequent kind of request, and a lower bound on its count.
+    fn most_frequent_kind(&self) -> (String, u64) {
         let most = self.kinds.iter().max_by_key(|(_, count)| *count);
         most.map_or_else(
             || (String::new(), 0),
@@ -194,7 +195,7 @@ impl Row {
     }
 
     fn summary(&self, requests: u64, seconds: f64) -> BusyClient {
-        let (mostly, of_these) = self.mostly();
+        let (mostly, of_these) = self.most_frequent_kind();
         let delayed = self.sum(|count| count.delayed);
         let delayed_by = match self.delayed_by.filter(|_| delayed > 0) {
             Some((reason, true)) => format!("{reason} (observed)"),
@@ -225,14 +226,14 @@ impl Row {
     }
 }
 
-fn place(minute: u64) -> usize {
+fn bucket_index(minute: u64) -> usize {
     usize::try_from(minute % (MINUTES as u64 + 1)).unwrap_or(0)
 }
 
-impl Busiest {
-    /// Counts from `started` on.
-    pub fn new(started: Instant) -> Busiest {
-        Busiest {
+impl ClientRequestStats {
+    /// Creates the counters, with `started` as the time origin.
+    pub fn new(started: Instant) -> ClientRequestStats {
+        ClientRequestStats {
             started,
             hasher: RandomState::default(),
             parts: Default::default(),
@@ -243,13 +244,13 @@ impl Busiest {
         now.saturating_duration_since(self.started).as_secs() / 60
     }
 
-    fn part(part: &Mutex<HashMap<u64, Row>>) -> MutexGuard<'_, HashMap<u64, Row>> {
+    fn lock_shard(part: &Mutex<HashMap<u64, Row>>) -> MutexGuard<'_, HashMap<u64, Row>> {
         part.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Counts a request.
-    pub fn count(&self, request: &Counted<'_>, now: Instant) -> Tally {
-        let Counted {
+    pub fn count(&self, request: &CountedRequest<'_>, now: Instant) -> ClientCounterKey {
+        let CountedRequest {
             from,
             client,
             application,
@@ -257,16 +258,16 @@ impl Busiest {
             is_write,
         } = *request;
         let cost = if is_write { WRITE_COST } else { 1 };
-        let (client, application) = (cut(client), cut(application));
+        let (client, application) = (truncate(client), truncate(application));
         let key = self.hasher.hash_one((from, client, application));
         let minute = self.minute(now);
-        let mut rows = self.part_of(key);
+        let mut rows = self.shard_of(key);
         if let Some(row) = rows.get_mut(&key) {
             row.count(minute, asked, cost);
-            return Tally(key);
+            return ClientCounterKey(key);
         }
         if rows.len() >= CLIENTS_MAX {
-            forget_half(&mut rows, minute);
+            evict_half(&mut rows, minute);
         }
         let mut row = Row {
             from,
@@ -279,37 +280,43 @@ impl Busiest {
         };
         row.count(minute, asked, cost);
         rows.insert(key, row);
-        Tally(key)
+        ClientCounterKey(key)
     }
 
     /// Adds to the cost of a request that was counted.
-    pub(super) fn charge(&self, Tally(key): Tally, cost: u32, now: Instant) {
-        if let Some(row) = self.part_of(key).get_mut(&key) {
+    pub(super) fn charge(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
+        if let Some(row) = self.shard_of(key).get_mut(&key) {
             let count = row.at(self.minute(now));
             count.cost = count.cost.saturating_add(cost);
         }
     }
 
-    /// Notes that a request that was counted is delayed or refused.
-    pub(super) fn note_delay(&self, Tally(key): Tally, reason: Reason, is_observed: bool, now: Instant) {
-        if let Some(row) = self.part_of(key).get_mut(&key) {
+    /// Records that a counted request is delayed or rejected.
+    pub(super) fn record_delay(
+        &self,
+        ClientCounterKey(key): ClientCounterKey,
+        reason: ThrottleReason,
+        is_observed: bool,
+        now: Instant,
+    ) {
+        if let Some(row) = self.shard_of(key).get_mut(&key) {
             row.delayed_by = Some((reason, is_observed));
             let count = row.at(self.minute(now));
             count.delayed = count.delayed.saturating_add(1);
         }
     }
 
-    fn part_of(&self, key: u64) -> MutexGuard<'_, HashMap<u64, Row>> {
-        Busiest::part(&self.parts[usize::try_from(key % PARTS as u64).unwrap_or(0)])
+    fn shard_of(&self, key: u64) -> MutexGuard<'_, HashMap<u64, Row>> {
+        ClientRequestStats::lock_shard(&self.parts[usize::try_from(key % SHARDS as u64).unwrap_or(0)])
     }
 
-    /// The busiest clients, highest cost first. Clients without a request in the last minutes are forgotten.
+    /// The busiest clients, highest cost first. Clients without a request in the counting window are evicted.
     pub fn list(&self, now: Instant) -> Vec<BusyClient> {
         let minute = self.minute(now);
         let seconds = self.seconds(now);
         let mut all = Vec::new();
         for part in &self.parts {
-            let mut rows = Busiest::part(part);
+            let mut rows = ClientRequestStats::lock_shard(part);
             rows.retain(|_, row| {
                 row.advance(minute);
                 row.cost() > 0
@@ -327,14 +334,14 @@ impl Busiest {
     fn last_minute(&self, now: Instant, mut look: impl FnMut(&Row, u64)) {
         let minute = self.minute(now);
         for part in &self.parts {
-            for row in Busiest::part(part).values_mut() {
+            for row in ClientRequestStats::lock_shard(part).values_mut() {
                 row.advance(minute);
                 look(row, row.last_minute());
             }
         }
     }
 
-    /// Clients that sent at least this many requests a second during the last complete minute, highest cost first.
+    /// Clients that sent at least this many requests per second during the last complete minute, highest cost first.
     fn busier_than(&self, per_second: f64, now: Instant) -> Vec<BusyClient> {
         let mut busy = Vec::new();
         self.last_minute(now, |row, requests| {
@@ -346,14 +353,14 @@ impl Busiest {
         busy
     }
 
-    /// Requests a second of the busiest client during the last complete minute.
-    pub(in crate::service) fn most_per_second(&self, now: Instant) -> f64 {
+    /// Requests per second of the busiest client during the last complete minute.
+    pub(in crate::service) fn max_per_second(&self, now: Instant) -> f64 {
         let mut most = 0;
         self.last_minute(now, |_, requests| most = most.max(requests));
         most as f64 / MINUTE.as_secs_f64()
     }
 
-    /// Length of the counted time in seconds.
+    /// Length of the counting window, in seconds.
     fn seconds(&self, now: Instant) -> f64 {
         let running = now.saturating_duration_since(self.started);
         let counted = Duration::from_secs(60 * MINUTES as u64 + running.as_secs() % 60);
@@ -361,8 +368,8 @@ impl Busiest {
     }
 }
 
-/// Forgets the half of the clients that has the lowest cost.
-fn forget_half(rows: &mut HashMap<u64, Row>, minute: u64) {
+/// Evicts the half of the clients with the lowest cost.
+fn evict_half(rows: &mut HashMap<u64, Row>, minute: u64) {
     let mut sums: Vec<u64> = rows
         .values_mut()
         .map(|row| {
@@ -395,16 +402,16 @@ fn busiest_first(clients: &mut Vec<BusyClient>) {
     clients.truncate(LISTED_MAX);
 }
 
-fn cut(text: &str) -> &str {
+fn truncate(text: &str) -> &str {
     text.get(..text.floor_char_boundary(TEXT_BYTES_MAX))
         .unwrap_or_default()
 }
 
-/// Adds up what several nodes have counted of the same client.
-fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
+/// Merges the counts that several nodes report for the same client.
+fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
     let mut all: HashMap<(String, String, String), BusyClient> = HashMap::new();
     for mut client in lists.flatten() {
-        // Nodes of older versions know no cost.
+        // Nodes that run older versions do not report a cost.
         client.cost_per_second = client.cost_per_second.max(client.per_second);
         let key = (
             client.address.clone(),
@@ -435,18 +442,18 @@ fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
 
 impl Clients {
     /// The busiest clients of this node.
-    pub(in crate::service) fn busiest_here(&self) -> Vec<BusyClient> {
+    pub(in crate::service) fn local_busiest(&self) -> Vec<BusyClient> {
         self.busiest.list(clock::now())
     }
 
-    /// Logs each client that sends very many requests, at most once an hour. Ends with its task.
+    /// Logs each client with a very high request rate, at most once an hour. Runs until its task is cancelled.
     pub async fn log_busiest(&self) {
         let mut logged: HashMap<(String, String, String), Instant> = HashMap::new();
         loop {
             tokio::time::sleep(MINUTE).await;
             let now = clock::now();
-            logged.retain(|_, at| now.saturating_duration_since(*at) < LOGGED_EVERY);
-            for client in self.busiest.busier_than(LOGGED_FROM, now) {
+            logged.retain(|_, at| now.saturating_duration_since(*at) < LOG_INTERVAL);
+            for client in self.busiest.busier_than(LOG_THRESHOLD_PER_SECOND, now) {
                 let BusyClient {
                     address,
                     client: sdk,
@@ -467,18 +474,18 @@ impl Clients {
         }
     }
 
-    /// The clients that caused the most work during the last minutes, of all nodes.
-    pub async fn busiest_everywhere(&self) -> BusiestEverywhere {
-        let (mut lists, mut silent) = (vec![self.busiest_here()], Vec::new());
-        for (member, clients) in self.others.ask(&Question::Busiest {}).await {
+    /// The clients that caused the most load during the last few minutes, across all nodes.
+    pub async fn cluster_busiest(&self) -> ClusterBusiestClients {
+        let (mut lists, mut silent) = (vec![self.local_busiest()], Vec::new());
+        for (member, clients) in self.others.query(&PeerQuery::Busiest {}).await {
             match clients {
                 Some(clients) => lists.push(clients),
                 None => silent.push(member.id.0),
             }
         }
-        BusiestEverywhere {
+        ClusterBusiestClients {
             silent,
-            clients: together(lists.into_iter()),
+            clients: merge(lists.into_iter()),
         }
     }
 }
@@ -490,10 +497,10 @@ mod tests {
     use super::*;
 
     const READ: (&str, &str) = ("GET", "/v1/cs/configs");
-    const BEAT: (&str, &str) = ("PUT", "/v1/ns/instance/beat");
+    const HEARTBEAT: (&str, &str) = ("PUT", "/v1/ns/instance/beat");
 
-    fn request(last: u8, client: &str) -> Counted<'_> {
-        Counted {
+    fn request(last: u8, client: &str) -> CountedRequest<'_> {
+        CountedRequest {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
             application: "shop",
@@ -507,16 +514,16 @@ mod tests {
     }
 
     #[test]
-    fn the_busiest_client_of_the_last_minutes_is_first() {
+    fn busiest_recent_client_is_listed_first() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..300 {
             busiest.count(&request(1, "Go"), after(start, 10));
         }
         for second in 0..100 {
             busiest.count(&request(2, "Go"), after(start, 200 + second));
-            let beat = Counted {
-                asked: BEAT,
+            let beat = CountedRequest {
+                asked: HEARTBEAT,
                 ..request(2, "Go")
             };
             busiest.count(&beat, after(start, 200 + second));
@@ -537,17 +544,22 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_ranked_by_what_their_requests_cost() {
+    fn clients_are_ranked_by_request_cost() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..4 {
             busiest.count(&request(1, "reads"), start);
         }
-        let write = Counted {
+        let write = CountedRequest {
             is_write: true,
             ..request(2, "writes")
         };
-        busiest.note_delay(busiest.count(&write, start), Reason::Limit(2), true, start);
+        busiest.record_delay(
+            busiest.count(&write, start),
+            ThrottleReason::Limit(2),
+            true,
+            start,
+        );
         busiest.charge(busiest.count(&request(3, "exports"), start), 99, start);
         let list = busiest.list(start);
         let shown = list
@@ -564,23 +576,27 @@ mod tests {
     #[test]
     fn memory_is_bounded_and_busy_clients_stay() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..50 {
             busiest.count(&request(1, "busy"), start);
         }
-        for number in 0..5 * PARTS * CLIENTS_MAX {
+        for number in 0..5 * SHARDS * CLIENTS_MAX {
             busiest.count(&request(2, &number.to_string()), start);
         }
-        let kept: usize = busiest.parts.iter().map(|part| Busiest::part(part).len()).sum();
-        assert!(kept <= PARTS * CLIENTS_MAX, "{kept}");
+        let kept: usize = busiest
+            .parts
+            .iter()
+            .map(|part| ClientRequestStats::lock_shard(part).len())
+            .sum();
+        assert!(kept <= SHARDS * CLIENTS_MAX, "{kept}");
         let list = busiest.list(start);
         assert_eq!((list.len(), list[0].requests), (LISTED_MAX, 50));
     }
 
     #[test]
-    fn a_busy_client_is_named_after_a_complete_minute() {
+    fn busy_client_is_reported_after_complete_minute() {
         let start = clock::now();
-        let busiest = Busiest::new(start);
+        let busiest = ClientRequestStats::new(start);
         for _ in 0..600 {
             busiest.count(&request(1, "busy"), start);
         }
@@ -593,21 +609,21 @@ mod tests {
         };
         assert_eq!(names(after(start, 59)), []);
         assert_eq!(names(after(start, 60)), [("busy".to_owned(), 10.0)]);
-        assert!((busiest.most_per_second(after(start, 60)) - 10.0).abs() < 1e-9);
+        assert!((busiest.max_per_second(after(start, 60)) - 10.0).abs() < 1e-9);
         assert_eq!(names(after(start, 120)), []);
     }
 
     #[test]
-    fn counts_of_several_nodes_are_added_up() {
+    fn counts_are_summed_across_nodes() {
         let start = clock::now();
-        let nodes = [Busiest::new(start), Busiest::new(start)];
+        let nodes = [ClientRequestStats::new(start), ClientRequestStats::new(start)];
         for node in &nodes {
             for _ in 0..3 {
                 node.count(&request(1, "Go"), start);
             }
             node.count(&request(2, "Java"), start);
         }
-        let all = together(nodes.iter().map(|node| node.list(start)));
+        let all = merge(nodes.iter().map(|node| node.list(start)));
         let counts: Vec<_> = all
             .iter()
             .map(|client| (client.client.as_str(), client.requests))

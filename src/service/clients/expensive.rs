@@ -1,7 +1,8 @@
-//! Shares processors and memory between expensive reads: searches, exports, long lists and downloads of skills.
+//! Shares CPU and memory fairly between expensive reads: searches, exports, long lists and skill downloads.
 //!
-//! A read needs a *place* while it makes its answer, and *bytes* until its client has taken the answer. One address gets
-//! neither all places nor all bytes. Of those who wait, the address that holds least is next.
+//! A read holds a *slot* while it builds its response, and a *memory budget* until its client has received the
+//! response. One address gets neither all slots nor the entire budget. Among queued reads, the address that holds the
+//! least goes next.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::admission::{Counts, EXPENSIVE};
+use super::admission::{EXPENSIVE, ThrottleCounts};
 use engine::error::{Error, Result};
 
 /// Memory that is reserved for a search, a list or an export, in bytes.
@@ -20,62 +21,62 @@ pub const LIST_BYTES: usize = 8 << 20;
 /// Memory that is reserved for unpacking a skill, in bytes.
 pub const SKILL_BYTES: usize = 64 << 20;
 
-/// Memory of all expensive reads, in bytes. One address gets three quarters of it.
+/// Memory budget for all expensive reads, in bytes. One address may use three quarters of it.
 const BYTES_MAX: usize = 256 << 20;
-/// Maximum number of reads that wait. One address may send a quarter of them. Further ones are refused.
-const WAITING_MAX: usize = 4_096;
-/// Time after which a waiting read is refused. People and tools send these reads, and are more patient than SDKs.
+/// Maximum number of queued reads. One address may account for a quarter of them. Additional ones are rejected.
+const QUEUED_MAX: usize = 4_096;
+/// Timeout for a queued read. These reads come from users and tools, which have longer timeouts than SDKs.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// The expensive reads of this node.
+/// Limiter for the expensive reads of this node.
 #[derive(Debug)]
-pub struct Expensive {
-    /// Number of places that one address gets. There is one more for the others.
+pub struct ExpensiveReadLimiter {
+    /// Number of slots that one address may use. One more is reserved for other addresses.
     places: usize,
     state: Mutex<State>,
-    counts: Arc<Counts>,
+    counts: Arc<ThrottleCounts>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    all: Amount,
-    /// Only addresses that hold something.
-    held: HashMap<IpAddr, Amount>,
-    waiting: VecDeque<(IpAddr, usize, oneshot::Sender<Room>)>,
+    all: ReadUsage,
+    /// Contains only addresses that hold a slot or memory.
+    held: HashMap<IpAddr, ReadUsage>,
+    waiting: VecDeque<(IpAddr, usize, oneshot::Sender<ExpensiveReadPermit>)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Amount {
+struct ReadUsage {
     places: usize,
     bytes: usize,
 }
 
-/// What one read holds, until this is dropped.
+/// The slot and memory that one read holds. Released on drop.
 #[derive(Debug)]
-pub struct Room {
-    of: Arc<Expensive>,
+pub struct ExpensiveReadPermit {
+    of: Arc<ExpensiveReadLimiter>,
     address: IpAddr,
-    amount: Amount,
+    amount: ReadUsage,
 }
 
-impl Expensive {
-    pub(super) fn new(processors: usize, counts: Arc<Counts>) -> Expensive {
-        Expensive {
+impl ExpensiveReadLimiter {
+    pub(super) fn new(processors: usize, counts: Arc<ThrottleCounts>) -> ExpensiveReadLimiter {
+        ExpensiveReadLimiter {
             places: processors.max(2),
             state: Mutex::default(),
             counts,
         }
     }
 
-    /// Waits for a place and for so many bytes. Cancel safe.
+    /// Waits for a slot and for `bytes` of memory. Cancel safe.
     ///
     /// # Errors
-    /// Too many wait, or the wait is too long.
-    pub async fn enter(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<Room> {
+    /// The queue is full, or the wait timed out.
+    pub async fn acquire(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<ExpensiveReadPermit> {
         let (grant, mut granted) = oneshot::channel();
         self.change(|state| {
             let of_address = state.waiting.iter().filter(|(other, ..)| *other == address);
-            if state.waiting.len() < WAITING_MAX && of_address.count() < WAITING_MAX / 4 {
+            if state.waiting.len() < QUEUED_MAX && of_address.count() < QUEUED_MAX / 4 {
                 state.waiting.push_back((address, bytes, grant));
             }
         });
@@ -95,25 +96,25 @@ impl Expensive {
         ))
     }
 
-    /// Changes the state, and lets those start who fit then.
+    /// Updates the state, and starts the queued reads that now fit.
     fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
         let mut granted = Vec::new();
         let mut state = self.state();
         state.waiting.retain(|(.., grant)| !grant.is_closed());
         change(&mut state);
         while let Some((address, bytes, grant)) = self.next(&state).and_then(|at| state.waiting.remove(at)) {
-            let (of, amount) = (Arc::clone(self), Amount { places: 1, bytes });
-            state.exchange(address, Amount::default(), amount);
-            granted.push((grant, Room { of, address, amount }));
+            let (of, amount) = (Arc::clone(self), ReadUsage { places: 1, bytes });
+            state.replace_usage(address, ReadUsage::default(), amount);
+            granted.push((grant, ExpensiveReadPermit { of, address, amount }));
         }
-        // IMPORTANT: a room that nobody takes is dropped, which needs the lock.
+        // IMPORTANT: an unclaimed permit is dropped, which takes the lock.
         drop(state);
         for (grant, room) in granted {
             drop(grant.send(room));
         }
     }
 
-    /// Position of the waiting read that starts next.
+    /// Position of the queued read that starts next.
     fn next(&self, state: &State) -> Option<usize> {
         if state.all.places > self.places {
             return None;
@@ -138,30 +139,31 @@ impl Expensive {
 }
 
 impl State {
-    fn exchange(&mut self, address: IpAddr, old: Amount, new: Amount) {
+    fn replace_usage(&mut self, address: IpAddr, old: ReadUsage, new: ReadUsage) {
         let held = self.held.entry(address).or_default();
         for sum in [&mut self.all, &mut *held] {
             sum.places = sum.places + new.places - old.places;
             sum.bytes = sum.bytes + new.bytes - old.bytes;
         }
-        if *held == Amount::default() {
+        if *held == ReadUsage::default() {
             self.held.remove(&address);
         }
     }
 }
 
-impl Room {
-    /// The answer is made, or is sent while it is made. Gives the place back, and keeps only so many bytes.
-    pub fn keep(&mut self, bytes: usize) {
-        let (address, new) = (self.address, Amount { places: 0, bytes });
+impl ExpensiveReadPermit {
+    /// Releases the slot and keeps only `bytes` of memory. Call this once the response is built, or when it is
+    /// streamed.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        let (address, new) = (self.address, ReadUsage { places: 0, bytes });
         let old = std::mem::replace(&mut self.amount, new);
-        self.of.change(|state| state.exchange(address, old, new));
+        self.of.change(|state| state.replace_usage(address, old, new));
     }
 }
 
-impl Drop for Room {
+impl Drop for ExpensiveReadPermit {
     fn drop(&mut self) {
-        self.keep(0);
+        self.shrink_to(0);
     }
 }
 
@@ -177,19 +179,23 @@ mod tests {
         IpAddr::from([10, 0, 0, last])
     }
 
-    fn at_once(expensive: &Arc<Expensive>, last: u8, bytes: usize) -> Option<Room> {
-        expensive.enter(address(last), bytes).now_or_never()?.ok()
+    fn try_acquire(
+        expensive: &Arc<ExpensiveReadLimiter>,
+        last: u8,
+        bytes: usize,
+    ) -> Option<ExpensiveReadPermit> {
+        expensive.acquire(address(last), bytes).now_or_never()?.ok()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_holds_least_is_next() {
-        let expensive = Arc::new(Expensive::new(2, Arc::default()));
-        let mut greedy: Vec<_> = std::iter::from_fn(|| at_once(&expensive, 1, LIST_BYTES)).collect();
+    async fn address_with_least_usage_goes_next() {
+        let expensive = Arc::new(ExpensiveReadLimiter::new(2, Arc::default()));
+        let mut greedy: Vec<_> = std::iter::from_fn(|| try_acquire(&expensive, 1, LIST_BYTES)).collect();
         assert_eq!(greedy.len(), 2);
-        let _other = at_once(&expensive, 2, LIST_BYTES).expect("a place is left for others");
+        let _other = try_acquire(&expensive, 2, LIST_BYTES).expect("a place is left for others");
         let (mut earlier, mut later) = (
-            pin!(expensive.enter(address(1), LIST_BYTES)),
-            pin!(expensive.enter(address(3), LIST_BYTES)),
+            pin!(expensive.acquire(address(1), LIST_BYTES)),
+            pin!(expensive.acquire(address(3), LIST_BYTES)),
         );
         assert!(earlier.as_mut().now_or_never().is_none() && later.as_mut().now_or_never().is_none());
         greedy.pop();
@@ -198,11 +204,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_that_nobody_takes_keep_their_bytes_and_no_place() {
-        let expensive = Arc::new(Expensive::new(2, Arc::default()));
+    async fn unread_responses_hold_memory_but_no_slot() {
+        let expensive = Arc::new(ExpensiveReadLimiter::new(2, Arc::default()));
         let unread = |last| {
-            let mut room = at_once(&expensive, last, SKILL_BYTES)?;
-            room.keep(SKILL_BYTES);
+            let mut room = try_acquire(&expensive, last, SKILL_BYTES)?;
+            room.shrink_to(SKILL_BYTES);
             Some(room)
         };
         let greedy: Vec<_> = std::iter::from_fn(|| unread(1)).collect();
@@ -210,6 +216,6 @@ mod tests {
         assert_eq!((greedy.len(), others.len()), (3, 1));
         drop((greedy, others));
         let state = expensive.state();
-        assert!(state.all == Amount::default() && state.held.is_empty() && state.waiting.is_empty());
+        assert!(state.all == ReadUsage::default() && state.held.is_empty() && state.waiting.is_empty());
     }
 }

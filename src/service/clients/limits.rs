@@ -1,17 +1,18 @@
-//! The limits that operators set for clients. They are documents, so every node has all of them, and enforces them by itself.
+//! Client rate limits set by operators. They are stored as replicated documents, so every node has all of them and
+//! enforces them independently.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::admission::Admission;
-use crate::service::caller::Caller;
-use crate::service::documents::{self, ATTEMPTS_MAX, Documents};
-use crate::service::log::ReplicatedLog;
-use crate::service::shared::Shared;
+use crate::service::base::caller::Caller;
+use crate::service::base::documents::{self, ATTEMPTS_MAX, Documents};
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::shared::Shared;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;
-use domain::state::{LEVEL_4, Reader};
+use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -22,8 +23,9 @@ pub struct Limits {
     state: Arc<Reader>,
     documents: Documents,
     admission: Arc<Admission>,
-    /// The documents from which the enforced limits were read, and the time in which no limit ends, ms since 1970. A
-    /// clock that is set back leaves that time too, so a limit that a wrong clock has ended applies again.
+    /// The documents from which the enforced limits were read, and the Unix time range, in milliseconds, within which
+    /// no limit expires. A clock that is set back also leaves this range, so a limit that expired because of a wrong
+    /// clock applies again.
     enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
@@ -38,15 +40,15 @@ impl Limits {
         }
     }
 
-    /// The limits whose time is not over, with their numbers. One that cannot be read is listed without figures, so that it
-    /// can be removed.
+    /// The unexpired limits, with their numbers. A limit that cannot be parsed is listed without values, so that it can
+    /// be removed.
     pub fn all(&self) -> Vec<(u32, Limit)> {
         let stored = (1..=LIMITS_MAX).filter_map(|number| {
             let limit = self.documents.get::<Limit>(&number).transpose()?;
             Some((number, limit.unwrap_or_default()))
         });
         let now_ms = clock::wall_ms();
-        stored.filter(|(_, limit)| !limit.has_ended(now_ms)).collect()
+        stored.filter(|(_, limit)| !limit.has_expired(now_ms)).collect()
     }
 
     /// Adds a limit under the lowest free number, and returns that number.
@@ -55,10 +57,11 @@ impl Limits {
     /// The limit is invalid, or there are too many; otherwise as for any write.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.needs_level(LEVEL_4, "limits need")?;
+        self.log.require(Feature::ClientLimits, "limits need")?;
         for _ in 0..ATTEMPTS_MAX {
-            let mut places = (1..=LIMITS_MAX).map(|number| (number, self.documents.seen::<Limit>(&number)));
-            let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_ended(clock::wall_ms()));
+            let mut places =
+                (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));
+            let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_expired(clock::wall_ms()));
             let Some((number, seen)) = places.find(|(_, seen)| seen.value().is_ok_and(is_over)) else {
                 return Err(Error::Invalid(format!(
                     "the maximum of {LIMITS_MAX} limits is reached: remove one first"
@@ -69,7 +72,7 @@ impl Limits {
                 return Ok(number);
             }
         }
-        Err(documents::contended())
+        Err(documents::contention_error())
     }
 
     /// A warning if the user of a limit does not exist or is an administrator.
@@ -80,9 +83,9 @@ impl Limits {
     /// Removes a limit.
     ///
     /// # Errors
-    /// There is none with this number; otherwise as for any write.
+    /// There is no limit with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
-        let removal = |seen: &document::Seen| match seen.exists() {
+        let removal = |seen: &document::DocumentSnapshot| match seen.exists() {
             true => Ok(None),
             false => Err(Error::NotFound(format!("limit {number} not found"))),
         };
@@ -91,7 +94,7 @@ impl Limits {
         Ok(())
     }
 
-    /// Gives the present limits to the admission, if they may have changed.
+    /// Passes the current limits to admission control, if they may have changed.
     pub(super) fn enforce(&self) {
         let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = self.state.documents();

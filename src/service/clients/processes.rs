@@ -1,8 +1,8 @@
-//! Processes of applications, put together from their connections.
+//! Groups connections into application processes.
 //!
-//! An SDK opens one connection for configs and another one for services, and neither says which process it belongs to.
-//! Connections probably belong together if they have the same address, application and SDK, and began within seconds.
-//! Where several fit, they stay together as one group, and the group says how many processes it stands for.
+//! An SDK opens one connection for configs and another for services, and neither identifies its process. Connections
+//! probably belong together if they have the same address, application and SDK, and were opened within seconds of each
+//! other. Ambiguous connections form one group, which reports how many processes it represents.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,14 +10,14 @@ use serde::Serialize;
 
 use super::ConnectedClient;
 
-/// Connections of a process begin within this time, ms. An application connects the first time it uses an SDK, so the
-/// second connection may come some seconds after the first one.
-const TOGETHER_MS: i64 = 10_000;
+/// The connections of one process open within this window, in milliseconds. An application connects on first use of an
+/// SDK, so the second connection may follow a few seconds after the first.
+const SAME_PROCESS_WINDOW_MS: i64 = 10_000;
 
-/// Label by which SDKs say what a connection is for: `config`, `naming` or `lock`.
+/// Label in which SDKs state the purpose of a connection: `config`, `naming` or `lock`.
 const MODULE: &str = "module";
 
-/// One process, or several that cannot be told apart.
+/// One process, or several that are indistinguishable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Process {
@@ -27,11 +27,11 @@ pub struct Process {
     pub application: String,
     /// Name and version of the SDK.
     pub sdk: String,
-    /// Number of processes. If it is more than 1, no connection says which of them it belongs to.
+    /// Number of processes. If it is more than 1, connections cannot be attributed to individual processes.
     pub count: usize,
-    /// Time of the first connection, ms since 1970.
+    /// Time of the first connection, as Unix time in milliseconds.
     pub begun_ms: i64,
-    /// The process' connections, oldest first, each with the id of its node.
+    /// The connections of the process, oldest first, each with its node ID.
     pub connections: Vec<(u64, ConnectedClient)>,
 }
 
@@ -49,7 +49,7 @@ impl Process {
     }
 }
 
-/// Puts connections together.
+/// Groups connections into processes.
 pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (node, client) in connections {
@@ -60,17 +60,17 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     for ((ip, sdk), mut connections) in alike {
         connections.sort_by_key(|(_, client)| client.registered_ms);
         for (application, connections) in by_application(connections) {
-            let groups = if most_of_a_module(&connections) == 1 {
-                // One of each: also a connection that was opened anew belongs to this process.
+            let groups = if max_connections_per_module(&connections) == 1 {
+                // With one connection per module, even a reopened connection belongs to this process.
                 vec![connections]
             } else {
-                begun_together(connections)
+                split_by_connect_time(connections)
             };
             found.extend(groups.into_iter().map(|connections| Process {
                 ip: ip.clone(),
                 application: application.clone(),
                 sdk: sdk.clone(),
-                count: most_of_a_module(&connections),
+                count: max_connections_per_module(&connections),
                 begun_ms: connections.first().map_or(0, |(_, client)| client.registered_ms),
                 connections,
             }));
@@ -79,8 +79,8 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     found
 }
 
-/// Puts connections together for a list, in which each process must occur once.
-pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
+/// Groups connections for a list, in which each process must appear exactly once.
+pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for one in processes(connections) {
         alike
@@ -88,25 +88,26 @@ pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
             .or_default()
             .push(one);
     }
-    alike.into_values().flat_map(with_halves_joined).collect()
+    alike.into_values().flat_map(merge_unnamed_groups).collect()
 }
 
-/// If several Python applications start together at one address, their connections for configs have names, and those
-/// for services are one group without a name. They all become one group, which names each application.
-fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
+/// If several Python applications start together at one address, their config connections have application names, and
+/// their naming connections form one unnamed group. Merges them all into one group that lists each application.
+fn merge_unnamed_groups(all: Vec<Process>) -> Vec<Process> {
     let (mut nameless, others): (Vec<_>, Vec<_>) = all
         .into_iter()
         .partition(|one| one.application.is_empty() && one.is_only_for("naming"));
     let mut halves: Vec<Vec<Process>> = vec![Vec::new(); nameless.len()];
     let mut found = Vec::new();
     for one in others {
-        // The groups without a name follow each other in time.
-        let first = nameless.partition_point(|group| group.newest_ms() < one.begun_ms - TOGETHER_MS);
+        // The unnamed groups are sorted by time.
+        let first =
+            nameless.partition_point(|group| group.newest_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
         let is_half = !one.application.is_empty()
             && one.is_only_for("config")
             && nameless
                 .get(first)
-                .is_some_and(|group| group.begun_ms <= one.begun_ms + TOGETHER_MS);
+                .is_some_and(|group| group.begun_ms <= one.begun_ms + SAME_PROCESS_WINDOW_MS);
         match halves.get_mut(first) {
             Some(named) if is_half => named.push(one),
             _ => found.push(one),
@@ -118,7 +119,7 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
         let connections = named.into_iter().flat_map(|one| one.connections);
         group.connections.extend(connections);
         group.connections.sort_by_key(|(_, client)| client.registered_ms);
-        group.count = most_of_a_module(&group.connections);
+        group.count = max_connections_per_module(&group.connections);
         group.begun_ms = group
             .connections
             .first()
@@ -128,37 +129,37 @@ fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
     nameless
 }
 
-/// A connection that names its application.
-struct Named {
+/// A connection that reports its application name.
+struct NamedConnection {
     at_ms: i64,
     application: String,
     /// Equal for connections with the same application if no other one connected between them.
     run: usize,
 }
 
-/// Divides the connections of an address, oldest first, by application. The Python SDK names it for configs, but not for
-/// services. So a connection without a name belongs to the application beside it: to the only one if there is one
-/// connection of each module, or else to the only one that has connected at the same time.
+/// Partitions the connections of an address, oldest first, by application. The Python SDK sends the application name on
+/// config connections, but not on naming connections. An unnamed connection is therefore assigned to the only
+/// application if there is one connection per module, or else to the only application that connected at the same time.
 fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {
-    let mut named: Vec<Named> = Vec::new();
+    let mut named: Vec<NamedConnection> = Vec::new();
     for (_, client) in &connections {
         let application = application_of(client);
         if !application.is_empty() {
             let run = named
                 .last()
                 .map_or(0, |last| last.run + usize::from(last.application != application));
-            named.push(Named {
+            named.push(NamedConnection {
                 at_ms: client.registered_ms,
                 application: application.to_owned(),
                 run,
             });
         }
     }
-    let of_all = only(&named).filter(|_| most_of_a_module(&connections) == 1);
+    let of_all = common_application(&named).filter(|_| max_connections_per_module(&connections) == 1);
     let beside = |at_ms: i64| {
-        let first = named.partition_point(|one| one.at_ms < at_ms - TOGETHER_MS);
-        let end = named.partition_point(|one| one.at_ms <= at_ms + TOGETHER_MS);
-        only(named.get(first..end)?)
+        let first = named.partition_point(|one| one.at_ms < at_ms - SAME_PROCESS_WINDOW_MS);
+        let end = named.partition_point(|one| one.at_ms <= at_ms + SAME_PROCESS_WINDOW_MS);
+        common_application(named.get(first..end)?)
     };
     let mut found: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for (node, client) in connections {
@@ -177,12 +178,12 @@ fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, 
 }
 
 /// The application of these connections if they all have the same.
-fn only(named: &[Named]) -> Option<&str> {
+fn common_application(named: &[NamedConnection]) -> Option<&str> {
     let (first, last) = (named.first()?, named.last()?);
     (first.run == last.run).then_some(&first.application)
 }
 
-/// Java sends `unknown` if nobody has named the application.
+/// The Java SDK sends `unknown` if no application name is configured.
 fn application_of(client: &ConnectedClient) -> &str {
     match client.app_name.as_str() {
         "unknown" => "",
@@ -197,7 +198,7 @@ fn module_of(client: &ConnectedClient) -> &str {
 }
 
 /// A process has one connection for each module, so this is the number of processes.
-fn most_of_a_module(connections: &[(u64, ConnectedClient)]) -> usize {
+fn max_connections_per_module(connections: &[(u64, ConnectedClient)]) -> usize {
     let mut counts = BTreeMap::new();
     for (_, client) in connections {
         *counts.entry(module_of(client)).or_insert(0) += 1;
@@ -205,14 +206,14 @@ fn most_of_a_module(connections: &[(u64, ConnectedClient)]) -> usize {
     counts.into_values().max().unwrap_or(0)
 }
 
-/// Splits connections, oldest first, where one begins long after the one before it.
-fn begun_together(connections: Vec<(u64, ConnectedClient)>) -> Vec<Vec<(u64, ConnectedClient)>> {
+/// Splits connections, oldest first, wherever there is a long gap between connection times.
+fn split_by_connect_time(connections: Vec<(u64, ConnectedClient)>) -> Vec<Vec<(u64, ConnectedClient)>> {
     let mut groups: Vec<Vec<(u64, ConnectedClient)>> = Vec::new();
     let mut last_ms = i64::MIN;
     for connection in connections {
         let begun_ms = connection.1.registered_ms;
         match groups.last_mut() {
-            Some(group) if begun_ms - last_ms <= TOGETHER_MS => group.push(connection),
+            Some(group) if begun_ms - last_ms <= SAME_PROCESS_WINDOW_MS => group.push(connection),
             _ => groups.push(vec![connection]),
         }
         last_ms = begun_ms;
@@ -252,14 +253,14 @@ mod tests {
     }
 
     #[test]
-    fn connections_that_began_together_are_one_process() {
+    fn connections_opened_together_form_one_process() {
         let found = processes(vec![
             connection("a", "10.0.0.1", "naming", 0),
             connection("b", "10.0.0.1", "config", 900),
             connection("c", "10.0.0.1", "config", 60_000),
             connection("d", "10.0.0.1", "naming", 61_000),
             connection("e", "10.0.0.2", "config", 0),
-            // Opened anew after its node was restarted.
+            // Reopened after its node was restarted.
             connection("f", "10.0.0.2", "naming", 900_000),
         ]);
         assert_eq!(
@@ -270,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_without_a_name_belongs_to_the_application_beside_it() {
+    fn unnamed_connection_joins_adjacent_application() {
         let mut connections = vec![
             connection("a", "10.0.0.1", "naming", 0),
             named(connection("b", "10.0.0.1", "config", 60_000), "order"),
@@ -292,8 +293,8 @@ mod tests {
     }
 
     #[test]
-    fn applications_that_start_together_and_name_only_one_connection_are_one_group() {
-        let found = listed(vec![
+    fn partly_named_applications_started_together_form_one_group() {
+        let found = group_for_listing(vec![
             named(connection("a", "10.0.0.1", "config", 0), "payment"),
             named(connection("b", "10.0.0.1", "config", 10), "order"),
             connection("c", "10.0.0.1", "naming", 20),
@@ -308,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_told_apart_stays_together() {
+    fn indistinguishable_processes_form_one_group() {
         let found = processes(vec![
             connection("a", "10.0.0.1", "naming", 0),
             connection("b", "10.0.0.1", "naming", 10),

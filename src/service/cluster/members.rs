@@ -8,35 +8,35 @@ use raft::{Change, Member, NodeId, RoleKind, Space};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use super::silences::Silence;
-use crate::service::questions::{Question, call_member};
-use engine::capacity::{Share, lost_node_notice};
+use super::outages::MemberOutage;
+use crate::service::peer_queries::{PeerQuery, call_member};
+use engine::capacity::{LimitUsage, lost_node_notice};
 use engine::clock;
 use engine::cluster::{Call, CallReply};
 use engine::error::{Error, Result};
 use engine::metrics::process;
 
-/// Time limit for a change of the membership.
-const CHANGE_WITHIN: Duration = Duration::from_secs(10);
+/// Timeout for a membership change.
+const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A member that has more entries to apply is still catching up.
-const BEHIND_MAX: u64 = 10_000;
+/// A member with more unapplied entries than this is still catching up.
+const APPLY_LAG_MAX: u64 = 10_000;
 
-/// A member as reported by itself. Only id and address are known of a member that does not answer.
+/// A member's self-reported state. For an unresponsive member, only the ID and address are known.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberState {
-    /// Id of the member.
+    /// ID of the member.
     pub id: u64,
     /// Address for other nodes.
     pub address: String,
     /// HTTP address for clients.
     pub http_address: String,
-    /// True if it has answered.
+    /// True if the member responded.
     pub is_reachable: bool,
     /// Version of the server.
     pub version: String,
-    /// Its role.
+    /// Raft role of the member.
     pub role: MemberRole,
     /// Whether its state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions before 0.5 do not report it.
     pub replica_state: Option<String>,
@@ -48,43 +48,44 @@ pub struct MemberState {
     pub applied: u64,
     /// Highest feature level that its version supports.
     pub feature_level: u32,
-    /// Free space on its data volume, bytes.
+    /// Free space on the data volume, in bytes.
     pub free_bytes: u64,
     /// State of the free space.
     pub space: MemberSpace,
-    /// Size of its tables, bytes.
+    /// Size of the tables, in bytes.
     pub stored_bytes: u64,
-    /// Resident memory of the process, bytes.
+    /// Resident memory of the process, in bytes.
     pub memory_bytes: u64,
     /// Number of clients connected over gRPC.
     pub clients: usize,
     /// Load of the machine, relative to the number of processors.
     pub load: f64,
-    /// Time since its start, seconds.
+    /// Uptime, in seconds.
     pub uptime_s: u64,
-    /// What an operator must do by a date, as sentences.
+    /// Notices that require operator action.
     pub notices: Vec<String>,
-    /// State of its data folder. Versions before 0.4 do not report it.
-    pub folder: Option<FolderState>,
-    /// How much of each limit it uses. Versions before 0.4 do not report it.
-    pub shares: Vec<Share>,
-    /// When the node that asks had no connection to it, oldest first. That node fills this in.
-    pub silences: Vec<Silence>,
+    /// State of the data directory. Versions before 0.4 do not report it.
+    pub folder: Option<DataDirState>,
+    /// Usage of each limit. Versions before 0.4 do not report it.
+    pub shares: Vec<LimitUsage>,
+    /// Periods during which the querying node had no connection to this member, oldest first. Filled in by the querying
+    /// node.
+    pub silences: Vec<MemberOutage>,
 }
 
 /// The role that a member reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
-    /// It leads the cluster.
+    /// Leads the cluster.
     Leader,
-    /// It votes, and follows a leader or waits for one.
+    /// Votes, and follows a leader or waits for one.
     Follower,
-    /// It asks for votes.
+    /// Requests votes.
     Candidate,
-    /// It gets the log, but does not vote.
+    /// Replicates the log, but does not vote.
     Learner,
-    /// It has not answered, or has named a role of a later version.
+    /// The member did not respond, or reported a role from a later version.
     #[default]
     #[serde(rename = "", other)]
     Unknown,
@@ -94,25 +95,25 @@ pub enum MemberRole {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberSpace {
-    /// It accepts writes.
+    /// The member accepts writes.
     Ample,
-    /// It only accepts deletions.
+    /// The member accepts only deletions.
     Low,
-    /// It accepts nothing.
+    /// The member accepts no writes.
     Critical,
-    /// It has not answered, or has named a level of a later version.
+    /// The member did not respond, or reported a level from a later version.
     #[default]
     #[serde(rename = "", other)]
     Unknown,
 }
 
-/// What a member knows about its data folder.
+/// The state of a member's data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct FolderState {
-    /// True if it counts for the majority, and is not far behind its leader.
+pub struct DataDirState {
+    /// True if the member counts toward the quorum, and is not far behind the leader.
     pub counts: bool,
-    /// A sentence for each damaged file.
+    /// A message for each damaged file.
     pub damage: Vec<String>,
     /// See [`storage::WriterMetrics::excess_bytes`].
     pub excess_bytes: u64,
@@ -121,10 +122,10 @@ pub struct FolderState {
 }
 
 impl Cluster {
-    /// All members, sorted by id.
+    /// All members, sorted by ID.
     pub async fn members(&self) -> Vec<MemberState> {
-        let mut members = vec![self.member_here()];
-        for (member, state) in self.others.ask::<MemberState>(&Question::Member {}).await {
+        let mut members = vec![self.local_member_state()];
+        for (member, state) in self.others.query::<MemberState>(&PeerQuery::Member {}).await {
             members.push(MemberState {
                 is_reachable: state.is_some(),
                 id: member.id.0,
@@ -144,7 +145,7 @@ impl Cluster {
     }
 
     /// The state of this node.
-    pub(in crate::service) fn member_here(&self) -> MemberState {
+    pub(in crate::service) fn local_member_state(&self) -> MemberState {
         let status = self.log.consensus().status();
         let id = status.identity.id;
         let own = status.raft.configuration.members.get(&id);
@@ -172,23 +173,23 @@ impl Cluster {
             stored_bytes: self.state.stored_bytes(),
             memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
-            load: process::machine().load_share,
+            load: process::machine_load().load_share,
             uptime_s: self.node.started.elapsed().as_secs(),
             notices: self.notices.all().iter().map(|notice| notice.of(id.0)).collect(),
-            folder: Some(self.folder_here()),
-            shares: self.notices.gauges.shares(),
+            folder: Some(self.local_data_dir_state()),
+            shares: self.notices.gauges.usage(),
             silences: Vec::new(),
         }
     }
 
-    fn folder_here(&self) -> FolderState {
+    fn local_data_dir_state(&self) -> DataDirState {
         let status = self.log.consensus().status();
         let raft = &status.raft;
         let is_sound = raft.suspicion.is_none() && raft.conflict.is_none() && status.failure.is_none();
         let is_current = raft.leader.is_some()
-            && raft.committed.0 <= raft.applied.0 + BEHIND_MAX
+            && raft.committed.0 <= raft.applied.0 + APPLY_LAG_MAX
             && !self.readiness.is_lagging();
-        FolderState {
+        DataDirState {
             counts: is_sound && is_current && status.space == Space::Ample,
             damage: self.state.verifier().verdict().damage(),
             excess_index: self.node.writer.excess_index.load(Acquire),
@@ -228,27 +229,27 @@ impl Cluster {
                 .map(drop)
                 .map_err(|refusal| Error::Unavailable(refusal.to_string()));
         }
-        self.have_leader_do(&Call::Change(change)).await
+        self.call_leader(&Call::Change(change)).await
     }
 
     /// Transfers leadership to a member.
     ///
     /// # Errors
     /// As [`Cluster::remove_member`].
-    pub async fn make_leader(&self, id: u64) -> Result<()> {
+    pub async fn transfer_leadership(&self, id: u64) -> Result<()> {
         let to = Some(NodeId(id));
         if self.log.consensus().status().leads() {
             let handed = self
                 .log
                 .consensus()
-                .transfer(to, clock::now() + CHANGE_WITHIN)
+                .transfer(to, clock::now() + MEMBERSHIP_CHANGE_TIMEOUT)
                 .await;
             return handed.map_err(|refusal| Error::Unavailable(refusal.to_string()));
         }
-        self.have_leader_do(&Call::Transfer(to)).await
+        self.call_leader(&Call::Transfer(to)).await
     }
 
-    async fn have_leader_do(&self, call: &Call) -> Result<()> {
+    async fn call_leader(&self, call: &Call) -> Result<()> {
         let status = self.log.consensus().status();
         let leader = status
             .raft
@@ -256,7 +257,7 @@ impl Cluster {
             .and_then(|leader| status.raft.configuration.members.get(&leader));
         let leader: &Member =
             leader.ok_or_else(|| Error::Unavailable("the cluster has no leader".to_owned()))?;
-        match call_member(&self.others.credentials, leader, call, CHANGE_WITHIN).await {
+        match call_member(&self.others.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
             Some(CallReply::Done(_)) => Ok(()),
             Some(CallReply::Refused(refused)) => Err(Error::Invalid(refused.sentence)),
             _ => Err(Error::Unavailable(
@@ -279,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn role_and_space_are_words_and_an_unknown_one_is_empty() {
+    fn role_and_space_serialize_as_names_and_unknown_as_empty() {
         for (sent, shown) in [(["leader", "low"], ["leader", "low"]), (["", "new"], ["", ""])] {
             let sent = serde_json::json!({"role": sent[0], "space": sent[1]});
             let member: MemberState = serde_json::from_value(sent).expect("readable");

@@ -1,8 +1,8 @@
-//! The addresses at which clients reach the members, for SDKs that ask an `endpoint` for their servers.
+//! The addresses at which clients reach the members, for SDKs that fetch their server list from an `endpoint`.
 //!
-//! The list follows the membership, not the health: one that shrank during an election would move all SDKs to one node.
-//! Each node knows its own address from its settings, and asks the others for theirs. They also tell what they know of third
-//! members, so that a node which has just started lists a member that is down.
+//! The list reflects membership, not health: a list that shrank during an election would move all SDKs to one node.
+//! Each node reads its own address from its settings, and queries its peers for theirs. Peers also report the addresses
+//! that they know of other members, so that a freshly started node can list a member that is down.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,18 +12,20 @@ use raft::Member;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use crate::service::questions::Question;
+use crate::service::peer_queries::PeerQuery;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Interval at which this node looks whether it must ask.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Interval of the questions while nothing changes. A node may have restarted with another address, too quickly to be missed.
-const ASK_EVERY: Duration = Duration::from_secs(30);
-/// A member that has just connected may still be starting. It is asked again for this time until it answers.
-const INSIST_FOR: Duration = Duration::from_secs(5);
+/// Interval at which this node checks whether a query is due.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Query interval while nothing changes. A node may have restarted with a new address too quickly for the restart to be
+/// noticed.
+const QUERY_INTERVAL: Duration = Duration::from_secs(30);
+/// A member that has just connected may still be starting. The query is retried for this long until the member
+/// responds.
+const RETRY_PERIOD: Duration = Duration::from_secs(5);
 
-/// What a node knows about the addresses for clients.
+/// The client-facing addresses known to this node.
 #[derive(Debug)]
 pub struct ServerList {
     /// `host:port` of this node; `None` if it has none, and then serves no list.
@@ -32,14 +34,14 @@ pub struct ServerList {
     others: Mutex<Vec<ClientAddress>>,
 }
 
-/// What a member has said about its address.
+/// The client-facing address that a member has reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::service) struct ClientAddress {
     node: u64,
-    /// A new node may get the id of a removed one.
+    /// A new node may reuse the ID of a removed one.
     incarnation: u64,
-    /// `None` if it has none.
+    /// `None` if the member has no client-facing address.
     address: Option<String>,
 }
 
@@ -58,8 +60,9 @@ impl ServerList {
         }
     }
 
-    /// Takes the answer of a member. What it says of itself replaces what was known; what it says of others only fills gaps.
-    fn learn(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
+    /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
+    /// gaps.
+    fn merge_response(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
         let mut known = self.others();
         known.retain(|old| others.iter().any(|member| old.is_of(member)));
         for new in answer {
@@ -81,7 +84,8 @@ impl ServerList {
 }
 
 impl Cluster {
-    /// `host:port` of each member whose address is known, sorted by id. `None` if this node has no address for clients.
+    /// `host:port` of each member whose address is known, sorted by ID. `None` if this node has no client-facing
+    /// address.
     ///
     /// # Errors
     /// The addresses of a majority are not known. SDKs then keep their list.
@@ -114,8 +118,8 @@ impl Cluster {
         known
     }
 
-    /// Asks members for their addresses when they connect, and from time to time. Ends with its task.
-    pub async fn learn_client_addresses(&self) {
+    /// Queries members for their addresses when they connect, and periodically. Runs until its task is cancelled.
+    pub async fn poll_client_addresses(&self) {
         if self.server_list.own.is_none() {
             return;
         }
@@ -135,24 +139,24 @@ impl Cluster {
                 (connected, changed_at, asks_all_at) = (living, now, now);
             }
             if asks_all_at <= now {
-                (waited_for, asks_all_at) = (connected.clone(), now + ASK_EVERY);
-            } else if changed_at + INSIST_FOR <= now {
+                (waited_for, asks_all_at) = (connected.clone(), now + QUERY_INTERVAL);
+            } else if changed_at + RETRY_PERIOD <= now {
                 waited_for.clear();
             }
             if !waited_for.is_empty() {
                 let is_asked = |member: &Member| waited_for.contains(&member.id.0);
                 let answers = self
                     .others
-                    .ask_those(&Question::ClientAddresses {}, is_asked)
+                    .query_selected(&PeerQuery::ClientAddresses {}, is_asked)
                     .await;
                 for (member, answer) in answers {
                     if let Some(answer) = answer {
                         waited_for.remove(&member.id.0);
-                        self.server_list.learn(&member, answer, &others);
+                        self.server_list.merge_response(&member, answer, &others);
                     }
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Configs;
 use crate::service::search::SearchText;
-use domain::access::Visible;
+use domain::access::VisibilityFilter;
 use domain::ai::owner::is_storage;
 use domain::config::{Entry, Query, has_searchable_content};
 use domain::model::{NamespaceId, Page, PageRequest};
@@ -16,23 +16,24 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const LINE_MAX: usize = 160;
 
-/// Results are thinned out when there are twice as many as this, or as the page and those before it hold.
-const KEPT_MIN: usize = 64;
+/// Results are pruned when there are more than twice as many as this, or as the requested page and those before it
+/// contain.
+const PRUNE_THRESHOLD_MIN: usize = 64;
 
-/// Search criteria. Empty texts match all configs.
+/// Search criteria. Empty strings match all configs.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// Part of the data id, the group or the application.
+    /// Substring of the Data ID, the group or the application.
     pub name: SearchText,
-    /// Part of the content.
+    /// Substring of the content.
     pub content: SearchText,
-    /// The complete group.
+    /// Exact group name.
     pub group: String,
     /// One of the tags.
     pub tag: String,
-    /// Names of types, of which the config must have one; empty for no condition.
+    /// Config types to include; empty for all.
     pub kinds: Vec<String>,
-    /// Whether the configs that store MCP servers and agents are left out.
+    /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
     /// Order of the results.
     pub order: Order,
@@ -41,10 +42,10 @@ pub struct Search {
 /// Order of search results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// Last changed first.
+    /// Most recently changed first.
     #[default]
     Changed,
-    /// By namespace, group and data id.
+    /// By namespace, group and Data ID.
     Name,
 }
 
@@ -66,11 +67,11 @@ pub struct Hit {
     pub user: String,
     /// The first line that contains the search text.
     pub line: Option<Line>,
-    /// Number of variants that only some clients see.
+    /// Number of gray versions.
     pub variants: usize,
 }
 
-/// A line of a text, or the part of a long one around a match.
+/// A line of content, or the part of a long line around a match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Line {
     number: usize,
@@ -78,14 +79,15 @@ pub struct Line {
 }
 
 impl Search {
-    fn finds(&self, entry: &Entry) -> bool {
+    fn matches(&self, entry: &Entry) -> bool {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
-        names.iter().any(|name| self.name.finds(name))
+        names.iter().any(|name| self.name.matches(name))
             && !(self.without_ai && is_storage(key.group(), &entry.attributes))
             && (self.group.is_empty() || key.group() == self.group)
             && (self.tag.is_empty() || entry.attributes.tags.iter().any(|tag| **tag == *self.tag))
-            && (self.content.is_blank() || has_searchable_content(key) && self.content.finds(&entry.content))
+            && (self.content.is_blank()
+                || has_searchable_content(key) && self.content.matches(&entry.content))
     }
 }
 
@@ -100,7 +102,7 @@ impl Configs {
         namespaces: &[NamespaceId],
         search: &Search,
         page: PageRequest,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> Result<Page<Hit>> {
         let order = |one: &Arc<Entry>, other: &Arc<Entry>| search.order.compare(one, other);
         let wanted = page.offset().saturating_add(page.size);
@@ -111,13 +113,13 @@ impl Configs {
                 ..Query::all(namespace.clone())
             };
             self.state.for_each(&query, visible, |entry| {
-                if !search.finds(&entry) {
+                if !search.matches(&entry) {
                     return;
                 }
                 total += 1;
                 found.push(entry);
-                // Configs that cannot be on the page are dropped early, while the processor has them cached.
-                if found.len() / 2 > wanted.max(KEPT_MIN) {
+                // Configs that cannot be on the page are dropped early, while they are still in the CPU cache.
+                if found.len() / 2 > wanted.max(PRUNE_THRESHOLD_MIN) {
                     found.select_nth_unstable_by(wanted, order);
                     found.truncate(wanted);
                 }
@@ -132,7 +134,7 @@ impl Configs {
     fn hit(&self, entry: Arc<Entry>, looked_for: &SearchText) -> Result<Hit> {
         let detail = self.detail(&entry.key)?;
         Ok(Hit {
-            line: line_with(&entry.content, looked_for),
+            line: first_matching_line(&entry.content, looked_for),
             variants: self.state.grays(&entry.key).as_slice().len(),
             entry,
             user: detail.map(|detail| detail.user).unwrap_or_default(),
@@ -140,7 +142,7 @@ impl Configs {
     }
 }
 
-fn line_with(content: &[u8], looked_for: &SearchText) -> Option<Line> {
+fn first_matching_line(content: &[u8], looked_for: &SearchText) -> Option<Line> {
     let content = String::from_utf8_lossy(content);
     let found = looked_for.first_in(&content)?.start;
     let before = content.get(..found)?;
@@ -149,7 +151,7 @@ fn line_with(content: &[u8], looked_for: &SearchText) -> Option<Line> {
         before.matches('\n').count(),
         content.get(begin..)?.lines().next()?,
     );
-    // Of a long line, only the part around the match is shown.
+    // For a long line, only the part around the match is shown.
     let at = found - begin;
     let from = line.floor_char_boundary(at.saturating_sub(LINE_MAX / 2));
     let cut: String = line.get(from..)?.chars().take(LINE_MAX).collect();
@@ -164,15 +166,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_match_is_shown_with_its_line() {
+    fn match_is_shown_with_its_line() {
         let content = format!(
             "a: 1\n  url: 10.2.0.9\n{}needle{}",
             "x".repeat(500),
             "y".repeat(500)
         );
         let line_with = |text: &str| {
-            let text = SearchText::part(text).expect("a short text");
-            line_with(content.as_bytes(), &text)
+            let text = SearchText::substring(text).expect("a short text");
+            first_matching_line(content.as_bytes(), &text)
         };
         let url = line_with("URL: 10.2").expect("a match");
         assert_eq!((url.number, &*url.text), (2, "url: 10.2.0.9"));

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::service::outcome::unreadable;
+use crate::service::base::outcome::unreadable;
 use domain::config::{ConfigId, History, HistoryId};
 use domain::model::{ConfigKey, Page, PageRequest};
 use domain::state::Reader;
 use engine::error::Result;
 
 /// Number of history rows that are read at a time.
-const HISTORY_AT_ONCE: usize = 100;
+const HISTORY_BATCH_SIZE: usize = 100;
 
 /// Earlier versions of configs.
 #[derive(Debug)]
@@ -26,14 +26,14 @@ impl Histories {
         self.state.history(key, page).map_err(unreadable)
     }
 
-    /// The history row before the one with this id; `None` if either does not exist.
+    /// The history row before the one with this ID; `None` if either does not exist.
     ///
     /// # Errors
     /// The tables cannot be read.
     pub fn before(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
         let page = |number| PageRequest {
             number,
-            size: HISTORY_AT_ONCE,
+            size: HISTORY_BATCH_SIZE,
         };
         let mut is_next = false;
         for number in 1.. {
@@ -44,14 +44,14 @@ impl Histories {
                 }
                 is_next = row.id == id;
             }
-            if rows.items.len() < HISTORY_AT_ONCE {
+            if rows.items.len() < HISTORY_BATCH_SIZE {
                 break;
             }
         }
         Ok(None)
     }
 
-    /// A history row of a config by id. Reads the tables.
+    /// A history row of a config by ID. Reads the tables.
     ///
     /// # Errors
     /// The tables cannot be read.

@@ -1,10 +1,10 @@
-//! Publish requests as clients send them, and the checks that need nothing else.
+//! Publish requests as clients send them, and their stateless validation.
 
 use std::borrow::Cow;
 
-use crate::service::bugs;
-use domain::config::{GrayRule, RULE_VERSION, RuleKind, Variant};
-use domain::model::validate::{self, Invalid};
+use crate::service::base::bugs;
+use domain::config::{GrayRule, RULE_VERSION, RuleKind, VersionSelector};
+use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
@@ -48,7 +48,7 @@ impl<'a> Name<'a> {
     /// # Errors
     /// A part contains characters that are not allowed, or is too long.
     pub fn check_characters(&self) -> Result<()> {
-        let illegal = |invalid: Invalid| Error::Illegal(invalid.to_string());
+        let illegal = |invalid: ValidationError| Error::Illegal(invalid.to_string());
         self.namespace
             .map_or(Ok(()), validate::namespace_id)
             .map_err(illegal)?;
@@ -64,13 +64,13 @@ pub struct NewConfig<'a> {
     pub name: Name<'a>,
     /// Content of the config.
     pub content: Option<Cow<'a, str>>,
-    /// Publishes a variant for clients with this tag.
+    /// Publishes a gray version for clients with this tag.
     pub tag: Option<&'a str>,
-    /// Publishes a beta variant for these addresses; takes precedence over `tag`.
+    /// Publishes a beta version for these addresses; takes precedence over `tag`.
     pub beta_ips: Option<&'a str>,
-    /// Publishes a variant with a name and a rule; takes precedence over both.
+    /// Publishes a gray version with a name and a rule; takes precedence over both.
     pub gray: Option<NewGray<'a>>,
-    /// MD5 that the stored content must have, if there is one. A text that is not an MD5 matches no stored content.
+    /// MD5 that the stored content must have, if there is one. A value that is not an MD5 matches no stored content.
     pub cas_md5: Option<&'a str>,
     /// Name of the application; `None` keeps the stored one.
     pub app_name: Option<&'a str>,
@@ -92,7 +92,8 @@ pub struct NewConfig<'a> {
     pub source_user: Option<&'a str>,
     /// Reason for the change, stored in the history.
     pub message: Option<&'a str>,
-    /// Whether the attributes were read from a config, so that they may be longer than those that a person gives.
+    /// Whether the attributes were copied from a config, in which case they may exceed the length limits for user
+    /// input.
     pub is_copy: bool,
 }
 
@@ -137,48 +138,48 @@ impl<'a> NewConfig<'a> {
             encrypted_data_key: self.encrypted_data_key.unwrap_or_default(),
         };
         let limits = if self.is_copy {
-            &validate::COPIED
+            &validate::COPY_LIMITS
         } else {
-            &validate::PUBLISHED
+            &validate::PUBLISH_LIMITS
         };
         validate::attributes(&attributes, limits).map_err(invalid)
     }
 
     /// The version that the request publishes.
-    pub(super) fn variant(&self) -> Variant {
+    pub(super) fn variant(&self) -> VersionSelector {
         let given = |text: Option<&'a str>| text.filter(|text| !text.trim().is_empty());
         match (self.gray, given(self.beta_ips), given(self.tag)) {
             (Some(gray), ..) => gray.variant(),
-            (None, Some(ips), _) => Variant::beta(ips),
-            (None, None, Some(tag)) => Variant::tag(tag),
-            (None, None, None) => Variant::Formal,
+            (None, Some(ips), _) => VersionSelector::beta(ips),
+            (None, None, Some(tag)) => VersionSelector::tag(tag),
+            (None, None, None) => VersionSelector::Formal,
         }
     }
 }
 
-/// A variant as sent by a client.
+/// A gray version as sent by a client.
 #[derive(Clone, Copy, Debug)]
 pub struct NewGray<'a> {
-    /// Name of the variant, unique within the config.
+    /// Name of the gray version, unique within the config.
     pub name: &'a str,
     /// `beta`, `tag`, `label` or `tagv2`.
     pub kind: &'a str,
-    /// Version of the rule's format, for `tagv2`. The other kinds have one.
+    /// Version of the rule format, for `tagv2`. The other kinds have only one version.
     pub version: &'a str,
-    /// Rule that decides which clients see the variant; its format depends on the kind.
+    /// Rule that determines which clients see the gray version; its format depends on the kind.
     pub expression: &'a str,
-    /// If several variants match a client, it sees the one with the highest priority.
+    /// If several gray versions match a client, it sees the one with the highest priority.
     pub priority: i32,
 }
 
 impl NewGray<'_> {
-    pub(super) fn variant(&self) -> Variant {
+    pub(super) fn variant(&self) -> VersionSelector {
         let kind = RuleKind::from_name(self.kind);
         let version = match kind {
             RuleKind::LabelTerms => self.version,
             _ => RULE_VERSION,
         };
-        Variant::Gray {
+        VersionSelector::Gray {
             name: self.name.into(),
             rule: GrayRule {
                 kind,
@@ -190,7 +191,7 @@ impl NewGray<'_> {
     }
 }
 
-pub(super) fn invalid(invalid: Invalid) -> Error {
+pub(super) fn invalid(invalid: ValidationError) -> Error {
     Error::Invalid(invalid.to_string())
 }
 
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_checked_in_the_order_of_the_java_server() {
+    fn names_are_validated_in_java_server_order() {
         let wrong = |name: Name<'_>| name.key().unwrap_err();
         // Illegal characters are reported first, even if another part is missing.
         assert!(matches!(wrong(name(None, None, Some("a b"))), Error::Illegal(_)));

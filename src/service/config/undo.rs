@@ -1,4 +1,4 @@
-//! Plans the release that takes back another one: its texts, attributes, variants and removals.
+//! Plans the release that reverts another one: its contents, attributes, gray versions and removals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -7,56 +7,57 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::{Configs, Name, NewConfig};
-use crate::service::caller::Caller;
-use crate::service::outcome::unreadable;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unreadable;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::ai::owner::owner;
 use domain::ai::{Object, mcp};
-use domain::config::batch::{Expected, StepRefusal};
-use domain::config::{Entry, History, HistoryId, Operation, Variant, has_reason};
+use domain::config::batch::{BatchStepError, Expected};
+use domain::config::{Entry, History, HistoryId, Operation, VersionSelector, has_reason};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
 
-/// Maximum time between releases with the same reason and author that count as one, ms. Scripts publish one config after the
-/// other.
-const PAUSE_MS: i64 = 2_000;
+/// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
+/// publish configs one at a time.
+const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
-/// Changes with one reason, by log index: the id of the release, its time and its author.
-pub(in crate::service) type Uses = BTreeMap<u64, (u64, i64, String)>;
+/// Changes with the same reason, by log index: the release ID, its time and its author.
+pub(in crate::service) type ReasonUses = BTreeMap<u64, (u64, i64, String)>;
 
-/// A version of a config that the release has changed, or a prompt or a skill.
+/// A config version, prompt or skill that the release changed.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct TakenBack {
+pub struct UndoItem {
     pub(in crate::service) namespace_id: String,
     /// Group of the config, or `prompt` or `skill`.
     pub(in crate::service) group_name: String,
     pub(in crate::service) data_id: String,
-    /// Empty for the version that all other clients get.
+    /// Empty for the stable version.
     pub(in crate::service) gray_name: String,
     /// Whether it is a prompt or a skill.
     pub(in crate::service) is_resource: bool,
-    pub(in crate::service) action: Effect,
+    pub(in crate::service) action: UndoEffect,
 }
 
 /// What the undo does to a version.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::service) enum Effect {
+pub(in crate::service) enum UndoEffect {
     Create,
     Change,
     Remove,
-    /// It was changed since the release, and stays as it is.
+    /// Left unchanged, because it was modified after the release.
     Keep,
-    /// Nothing is kept that could bring it back: a deleted version of a prompt or a skill, its draft, labels or settings.
+    /// Cannot be reverted, because no history is kept: a deleted version of a prompt or a skill, its draft, labels or
+    /// settings.
     Final,
 }
 
 /// The changes that a release has made to one version of a config.
-struct Changed {
-    /// The first one. It has the text before the release, unless it has created the version.
+struct VersionChanges {
+    /// The first change. It contains the content before the release, unless it created the version.
     first: Option<History>,
     /// The change of another release that follows the row that is read next.
     next: Option<History>,
@@ -67,13 +68,13 @@ struct Changed {
 }
 
 impl Configs {
-    /// The release that takes back what these have done to configs, in one namespace or in all. Blocks.
+    /// The release that reverts the config changes of these releases, in one namespace or in all. Blocks the thread.
     pub(in crate::service) fn plan_undo(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<(Release, Vec<TakenBack>)> {
+    ) -> Result<(Release, Vec<UndoItem>)> {
         let mut all = self.changed_by(namespace, ids)?;
         all.retain(|_, changed| {
             let first = changed.first.as_ref();
@@ -87,8 +88,8 @@ impl Configs {
                 Release::of_ai(namespace, name)
             });
         let mut changes = Vec::new();
-        // The configs of an MCP server or an agent refer to each other, so none of them goes back without the others.
-        let is_of_ai = |key: &ConfigKey| StoredKind::is_of_ai(key.group());
+        // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
+        let is_of_ai = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
         let keeps_ai = all
             .iter()
             .any(|((key, _), changed)| changed.is_superseded && is_of_ai(key));
@@ -99,11 +100,11 @@ impl Configs {
                     .allow(caller, Resource::config(&key), Action::Read)?;
             }
             let action = match changed.is_superseded || keeps_ai && is_of_ai(&key) {
-                true => Effect::Keep,
-                false => self.take_back(caller, &first, &mut release)?,
+                true => UndoEffect::Keep,
+                false => self.add_revert_step(caller, &first, &mut release)?,
             };
             self.check_unchanged(&key, changed.newest)?;
-            changes.push(TakenBack {
+            changes.push(UndoItem {
                 namespace_id: key.public_namespace().to_owned(),
                 group_name: key.group().to_owned(),
                 data_id: key.data_id().to_owned(),
@@ -115,7 +116,8 @@ impl Configs {
         Ok((release, changes))
     }
 
-    /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows to take them back.
+    /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows reverting
+    /// them.
     fn subject_of<'a>(
         &self,
         caller: &Caller,
@@ -140,7 +142,7 @@ impl Configs {
         })
     }
 
-    /// Whether the caller has a permission for each service of others that the restored version of an MCP server refers to.
+    /// Whether the caller has permission for each foreign service that the restored version of an MCP server refers to.
     fn may_refer(&self, caller: &Caller, change: &History, name: &str) -> bool {
         let is_restored = change.key.group() == mcp::SERVERS && change.operation != Operation::Insert;
         let server = is_restored.then(|| serde_json::from_slice::<Object>(&change.content).ok());
@@ -157,26 +159,26 @@ impl Configs {
         })
     }
 
-    /// The releases that had this reason when it was last used for a change. Those that the caller may revert are preferred:
-    /// several teams may use one reason. `times` has the releases of prompts and skills.
+    /// The most recent releases with this reason. Those that the caller may revert are preferred, because several teams
+    /// may use the same reason. `times` contains the releases of prompts and skills.
     pub(in crate::service) fn last_with_reason(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         reason: &str,
-        mut times: Uses,
+        mut times: ReasonUses,
     ) -> Result<BTreeSet<u64>> {
-        let (mut of_others, mut newer) = (Uses::new(), Vec::<History>::new());
+        let (mut of_others, mut newer) = (ReasonUses::new(), Vec::<History>::new());
         let read = self.state.for_each_change(namespace, |row| {
             newer.retain(|next| next.key == row.key);
             let next = newer
                 .extract_if(.., |next| next.variant.gray_name() == row.variant.gray_name())
                 .last();
-            if !has_reason(&row.message, reason) || self.is_repetition(&row, next.as_ref()) {
+            if !has_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
                 newer.push(row);
                 return ControlFlow::Continue(());
             }
-            let is_own = StoredKind::is_of_ai(row.key.group())
+            let is_own = StoredKind::is_ai_group(row.key.group())
                 || self
                     .releases
                     .allow(caller, Resource::config(&row.key), caller.routing.action())
@@ -196,7 +198,7 @@ impl Configs {
             .rev()
             .filter(|(.., user)| Some(user) == author.as_ref())
         {
-            if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > PAUSE_MS) {
+            if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > RELEASE_GAP_MAX_MS) {
                 break;
             }
             ids.insert(release);
@@ -205,19 +207,19 @@ impl Configs {
         Ok(ids)
     }
 
-    /// The versions that were changed since the releases began, by config and name of the variant.
+    /// The versions that were changed since the releases began, by config and gray name.
     fn changed_by(
         &self,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<BTreeMap<(ConfigKey, String), Changed>> {
+    ) -> Result<BTreeMap<(ConfigKey, String), VersionChanges>> {
         let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
         let read = self.state.for_each_change(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.index() < *oldest) {
                 return ControlFlow::Break(());
             }
             let version = (row.key.clone(), row.variant.gray_name().to_owned());
-            let changed = found.entry(version).or_insert(Changed {
+            let changed = found.entry(version).or_insert(VersionChanges {
                 first: None,
                 next: None,
                 is_superseded: false,
@@ -225,7 +227,7 @@ impl Configs {
             });
             if ids.contains(&row.release) {
                 if let Some(next) = changed.next.take() {
-                    // Later changes do not count if they were taken back.
+                    // Later changes are ignored if they were reverted.
                     changed.is_superseded = changed.first.is_some() || !self.is_as_before(&next);
                 }
                 changed.first = Some(row);
@@ -238,23 +240,23 @@ impl Configs {
         Ok(found)
     }
 
-    /// Whether a row records a publish of what was there already. `next` is the following row of its version, if there is one.
-    fn is_repetition(&self, row: &History, next: Option<&History>) -> bool {
+    /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
+    fn is_noop_publish(&self, row: &History, next: Option<&History>) -> bool {
         let is_same = |next: &History| {
             (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
         };
         row.operation == Operation::Update && next.map_or_else(|| self.is_as_before(row), is_same)
     }
 
-    /// Whether a version is now what it was before this change.
+    /// Whether a version is currently the same as before this change.
     fn is_as_before(&self, change: &History) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
         let is_same = match &change.variant {
-            Variant::Formal => self
+            VersionSelector::Formal => self
                 .state
                 .get(key)
                 .map(|now| (now.md5, &now.attributes) == before),
-            Variant::Gray { name, rule } => {
+            VersionSelector::Gray { name, rule } => {
                 let now = self.state.gray(key, name);
                 now.map(|now| (now.md5, &now.attributes) == before && now.rule == *rule)
             }
@@ -265,7 +267,8 @@ impl Configs {
         }
     }
 
-    /// The steps expect the texts that were there after the history was read. Those must be the texts that the history told of.
+    /// The steps expect the contents that were read after the history. Checks that these are the contents that the
+    /// history recorded.
     fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
         let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
         if newest.items.first().is_some_and(|row| row.id == seen) {
@@ -275,22 +278,27 @@ impl Configs {
             "{}/{}: {}; nothing was changed",
             key.group(),
             key.data_id(),
-            StepRefusal::Unexpected
+            BatchStepError::Unexpected
         )))
     }
 
-    /// Adds the step that restores what was there before this change.
-    fn take_back(&self, caller: &Caller, change: &History, release: &mut Release) -> Result<Effect> {
+    /// Adds the step that restores the state before this change.
+    fn add_revert_step(
+        &self,
+        caller: &Caller,
+        change: &History,
+        release: &mut Release,
+    ) -> Result<UndoEffect> {
         let key = &change.key;
         let now = match &change.variant {
-            Variant::Formal => self.state.get(key).map(|entry| entry.md5),
-            Variant::Gray { name, .. } => self.state.gray(key, name).map(|gray| gray.md5),
+            VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
+            VersionSelector::Gray { name, .. } => self.state.gray(key, name).map(|gray| gray.md5),
         };
         let expected = now.map_or(Expected::Nothing, Expected::Content);
         if change.operation == Operation::Insert {
             let removal = self.removal(key.clone(), &change.variant, caller);
             release.remove(removal, expected);
-            return Ok(Effect::Remove);
+            return Ok(UndoEffect::Remove);
         }
         let content = String::from_utf8_lossy(&change.content);
         let mut publication = self.publication(
@@ -301,9 +309,9 @@ impl Configs {
         publication.publish.variant = change.variant.clone();
         release.publish(publication, expected);
         Ok(if now.is_some() {
-            Effect::Change
+            UndoEffect::Change
         } else {
-            Effect::Create
+            UndoEffect::Create
         })
     }
 }

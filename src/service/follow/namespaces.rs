@@ -1,20 +1,20 @@
-//! Which namespaces are followed. One that is new on either side is created on the other. None is ever deleted: that
+//! Syncs namespaces. A namespace that is new on either side is created on the other. None is ever deleted, because that
 //! would remove its rules and permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::{FollowError, Result, of_one};
+use super::error::{FollowError, Result, isolate_failure};
 use super::follower::Follower;
-use super::memory::Topic;
-use crate::service::caller::Caller;
+use super::sync_state::FailureCategory;
+use crate::service::base::caller::Caller;
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 use engine::error::Error;
 
 impl Follower {
-    /// The namespaces to follow, sorted. One stays among them when it is deleted or empty: its contents outlast it.
+    /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
     pub(super) async fn namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
-        // Several loops ask. One must not create what another has just seen deleted.
+        // Several loops call this. One must not create a namespace that another has just seen deleted.
         let _alone = self.comparing_namespaces.lock().await;
         let listed = client.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
@@ -32,7 +32,7 @@ impl Follower {
             let done = match (theirs.get(id), ours.get(id)) {
                 (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
                 (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
-                (Some(there), None) => self.create_here(client, id, there).await,
+                (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.add_namespace(id.as_str(), &here.name, &here.description);
                     made.await.map_err(FollowError::from)
@@ -43,7 +43,7 @@ impl Follower {
                 on_both.insert(id.as_str().to_owned());
             }
             failures.extend(
-                of_one(done)?
+                isolate_failure(done)?
                     .err()
                     .map(|error| format!("namespace {id}: {error}")),
             );
@@ -58,17 +58,18 @@ impl Follower {
         let listed = theirs.into_keys().chain([NamespaceId::default()]).collect();
         let mut others = created;
         others.extend(
-            self.used_here()
+            self.local_namespaces_in_use()
                 .into_iter()
                 .chain(self.task.namespaces.iter().cloned()),
         );
         self.add_namespaces(client, listed, others, &mut failures).await?;
         let mut memory = self.memory();
-        memory.name_failures(Topic::Namespaces, failures);
+        memory.set_failures(FailureCategory::Namespaces, failures);
         Ok(memory.namespaces.iter().cloned().collect())
     }
 
-    /// Follows these namespaces from now on: those that are `listed` there, and the `others` if it can have them.
+    /// Adds namespaces to the sync: those that are `listed` in the remote registry, and the `others` if it accepts
+    /// their IDs.
     pub(super) async fn add_namespaces(
         &self,
         client: &mut Client,
@@ -83,7 +84,7 @@ impl Follower {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
-                // Nacos refuses every request for some ids.
+                // Nacos rejects every request for some IDs.
                 Err(ClientError::Refused(why)) => failures.push(format!("namespace {id}: {why}")),
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.memory().namespaces.extend([id]),
@@ -92,7 +93,7 @@ impl Follower {
         Ok(())
     }
 
-    async fn create_here(
+    async fn create_local_namespace(
         &self,
         client: &mut Client,
         id: &NamespaceId,
@@ -106,27 +107,28 @@ impl Follower {
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
         {
-            // An operator may have been quicker.
+            // An operator may have created it concurrently.
             Ok(()) | Err(Error::NamespaceTaken { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// The namespaces with configs or services here. Applications can use one that nobody has created.
-    pub(super) fn used_here(&self) -> Vec<NamespaceId> {
+    /// The namespaces with local configs or services. Applications can use an implicit namespace, which was never
+    /// created.
+    pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
         let mut used = self.parts.configs.state.config_namespaces();
         let discovery = &self.parts.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));
         used
     }
 
-    /// Looks for such namespaces there. This takes many requests, so it is done seldom.
-    pub(super) async fn find_uncreated(&self, client: &mut Client) -> Result<()> {
+    /// Searches the remote registry for implicit namespaces. This takes many requests, so it runs infrequently.
+    pub(super) async fn find_implicit_namespaces(&self, client: &mut Client) -> Result<()> {
         if !self.task.namespaces.is_empty() {
             return Ok(());
         }
         let created = client.namespaces().await?;
-        let found = client.uncreated_namespaces(&created).await?;
+        let found = client.implicit_namespaces(&created).await?;
         let mut memory = self.memory();
         memory
             .namespaces
@@ -134,7 +136,7 @@ impl Follower {
         let gap = found
             .gap
             .map(|why| format!("namespaces that are in use but were never created: {why}"));
-        memory.name_failures(Topic::Uncreated, Vec::from_iter(gap));
+        memory.set_failures(FailureCategory::Uncreated, Vec::from_iter(gap));
         Ok(())
     }
 }

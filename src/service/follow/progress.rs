@@ -1,4 +1,4 @@
-//! Whether the follower's loops get on, and the report that tells all nodes.
+//! Tracks the progress of the sync loops, and reports it to all nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,48 +8,49 @@ use tokio::time::{Instant, sleep};
 use super::error::{FollowError, Result};
 use super::follower::Follower;
 use super::report::NAMES_MAX;
-use super::{Edit, Report};
-use crate::service::caller::Caller;
-use crate::service::failure_log::FailureLog;
+use super::{Report, SyncEdit};
+use crate::service::base::caller::Caller;
+use crate::service::base::failure_log::FailureLog;
 use engine::clock;
 
-/// Time without progress after which a loop stands still.
-const STANDSTILL: Duration = Duration::from_secs(5);
+/// Time without progress after which a loop counts as stalled.
+const STALL_THRESHOLD: Duration = Duration::from_secs(5);
 /// Interval of the reports.
-const REPORT_EVERY: Duration = Duration::from_secs(10);
-/// The same while somebody waits for the first comparison, and when a problem comes or goes.
-const URGENT_EVERY: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// Report interval before the first comparison has finished, and when a problem appears or clears.
+const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A loop of the follower.
+/// Identifies a sync loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum SyncLoopKind {
     Instances,
     Configs,
     Beats,
     Ending,
 }
 
-/// How the loops get on.
+/// Progress of the sync loops.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    /// When each loop that copies last got on. The first lists may take long, so a loop is missing until they are read.
-    moved: BTreeMap<Part, Instant>,
-    errors: BTreeMap<Part, FollowError>,
+    /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
+    /// complete.
+    moved: BTreeMap<SyncLoopKind, Instant>,
+    errors: BTreeMap<SyncLoopKind, FollowError>,
 }
 
 impl Progress {
-    /// Forgets the error of a loop that has nothing to do.
-    pub(super) fn forget(&mut self, part: Part) {
+    /// Clears the error of an idle loop.
+    pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
         self.errors.remove(&part);
     }
 }
 
 impl Follower {
-    /// Records that the other registry has answered, and that a loop has done what there was to do.
-    pub(super) fn got_on(&self, part: Part) {
+    /// Records that the remote registry has responded, and that a loop has completed its pending work.
+    pub(super) fn record_progress(&self, part: SyncLoopKind) {
         self.report().heard_ms = clock::wall_ms();
         let mut progress = self.progress();
-        if matches!(part, Part::Instances | Part::Configs) {
+        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.moved.insert(part, clock::now());
         }
         if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
@@ -57,10 +58,10 @@ impl Follower {
         }
     }
 
-    /// Records why a loop cannot go on at the moment.
-    pub(super) fn failed(&self, part: Part, error: &FollowError) {
+    /// Records why a loop currently cannot continue.
+    pub(super) fn record_failure(&self, part: SyncLoopKind, error: &FollowError) {
         let mut progress = self.progress();
-        if matches!(part, Part::Instances | Part::Configs) {
+        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.moved.entry(part).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
@@ -69,15 +70,17 @@ impl Follower {
         progress.errors.insert(part, error.clone());
     }
 
-    /// Reports to all nodes how far this one is, again and again.
-    pub(super) async fn keep_reporting(&self) {
+    /// Periodically reports the progress of this node to all nodes.
+    pub(super) async fn report_periodically(&self) {
         let failures = FailureLog::new("storing the sync progress");
         let mut stored: Option<(Report, Instant)> = None;
         loop {
             let reporting = self.reporting.lock().await;
             let report = self.current_report();
             let is_known = |(before, at): &(Report, Instant)| {
-                at.elapsed() < REPORT_EVERY && before.lag_ms(0).is_some() && before.has_problems_of(&report)
+                at.elapsed() < REPORT_INTERVAL
+                    && before.lag_ms(0).is_some()
+                    && before.has_same_problems(&report)
             };
             if !stored.as_ref().is_some_and(is_known) {
                 if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
@@ -88,16 +91,16 @@ impl Follower {
                 }
             }
             drop(reporting);
-            sleep(URGENT_EVERY).await;
+            sleep(URGENT_REPORT_INTERVAL).await;
         }
     }
 
-    /// The report with all that is known now.
+    /// Builds an up-to-date report.
     pub(super) fn current_report(&self) -> Report {
         let mut report = self.report().clone();
         {
             let memory = self.memory();
-            report.copies_there = memory.copies_there().count() as u64;
+            report.copies_there = memory.remote_copies().count() as u64;
             report.failures = memory.failures(NAMES_MAX);
         }
         let progress = self.progress();
@@ -107,13 +110,15 @@ impl Follower {
         let error = worst.or(progress.errors.values().next());
         report.error = error.map(ToString::to_string).unwrap_or_default();
         let longest = progress.moved.values().map(Instant::elapsed).max();
-        let standstill = longest.filter(|time| *time >= STANDSTILL).unwrap_or_default();
+        let standstill = longest
+            .filter(|time| *time >= STALL_THRESHOLD)
+            .unwrap_or_default();
         report.standstill_ms = u64::try_from(standstill.as_millis()).unwrap_or(u64::MAX);
         report
     }
 
     pub(super) async fn store_report(&self, report: &Report) -> Result<()> {
-        let edit = Edit::Report(report.to_stored().into());
+        let edit = SyncEdit::Report(report.to_stored().into());
         Ok(self.parts.follow.edit(edit, &Caller::follower()).await?)
     }
 }

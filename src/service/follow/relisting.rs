@@ -1,5 +1,4 @@
-//! When complete lists of the other registry are read again. They are read beside everything else, so that no change waits
-//! for them.
+//! Schedules full listings of the remote registry. They run in the background, so that no change waits for them.
 
 use std::time::Duration;
 
@@ -8,36 +7,36 @@ use tokio::time::sleep;
 
 use domain::follow::pause;
 
-/// Shortest and longest pause between complete lists while notifications tell of all changes in between. Listing takes a
-/// hundredth of the time, or at most a tenth if the lists are very long.
+/// Minimum and maximum delay between full listings while notifications cover all changes in between. Listing takes 1%
+/// of the time, or at most 10% if the lists are very long.
 const NOTIFIED_PAUSE_MIN: Duration = Duration::from_secs(5);
 const NOTIFIED_PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Time after which removals need another list.
-pub(super) const LISTED_AGAIN: Duration = Duration::from_secs(30);
+/// Time after which removals need another listing.
+pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 
-/// The pauses between complete lists without notifications.
+/// The delays between full listings when there are no notifications.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pauses {
-    /// A pause is this many times as long as the last list took.
+pub(super) struct RelistDelays {
+    /// The delay as a multiple of the duration of the last listing.
     pub(super) factor: u32,
-    /// Longest pause.
+    /// Maximum delay.
     pub(super) max: Duration,
 }
 
-/// The plan for complete lists of one kind.
+/// The schedule of full listings for one kind of resource.
 #[derive(Debug, Default)]
 pub(super) struct Relisting {
     wanted: Notify,
 }
 
 impl Relisting {
-    /// Asks for a list as soon as possible.
-    pub(super) fn want(&self) {
+    /// Requests a listing as soon as possible.
+    pub(super) fn request(&self) {
         self.wanted.notify_one();
     }
 
-    /// Waits until the next list must be read. The last one took this time.
-    pub(super) async fn rest(&self, took: Duration, pauses: Pauses, is_notified: bool) {
+    /// Waits until the next listing is due. `took` is the duration of the last one.
+    pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
         let pause = match is_notified {
             true => (took * 99)
                 .clamp(NOTIFIED_PAUSE_MIN, NOTIFIED_PAUSE_MAX)
@@ -45,7 +44,7 @@ impl Relisting {
             false => pause(took, Duration::ZERO, pauses.factor, pauses.max),
         };
         let wanted = async {
-            // Lists never take more than half of the time.
+            // Listing never takes more than half of the time.
             sleep(took.min(pause)).await;
             self.wanted.notified().await;
         };
@@ -63,14 +62,14 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn lists_are_rare_while_there_are_notifications() {
+    async fn listings_are_infrequent_with_notifications() {
         let relisting = Relisting::default();
         let rested = async |took: u64, is_notified| {
             let began = Instant::now();
             relisting
-                .rest(
+                .wait_until_due(
                     Duration::from_millis(took),
-                    Pauses {
+                    RelistDelays {
                         factor: 9,
                         max: Duration::from_secs(30),
                     },
@@ -95,7 +94,7 @@ mod tests {
             ),
             (5_000, 60_000, 81_000)
         );
-        relisting.want();
+        relisting.request();
         assert_eq!(
             (rested(2_000, true).await, rested(2_000, true).await),
             (2_000, 60_000)

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::super::services::Services;
-use super::PROOF_REST;
-use crate::service::config::listen::Truth;
-use crate::service::freshness::Moment;
+use super::READ_INDEX_BACKOFF;
+use crate::service::base::freshness::Moment;
+use crate::service::config::listen::ConfigStateSource;
 use domain::access::Resource;
 use domain::model::{ConfigKey, Named, ServiceKey};
 use domain::naming::Registry;
@@ -16,21 +16,21 @@ use engine::error::Result;
 use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_MAX};
 
 /// Number of services that are visited under one lock; this takes about 20 µs.
-const LOOKED_AT: usize = 256;
+const SCAN_BATCH_SIZE: usize = 256;
 
 /// A kind of name that patterns can match, and how this node finds such names.
 pub trait Watchable: Named {
     /// The watches of patterns on this node.
     fn push(services: &Services) -> &Arc<FuzzyPush<Self>>;
 
-    /// The name in permissions.
+    /// The resource that permissions are checked against.
     fn resource(&self) -> Resource<'_>;
 
     /// True if the name exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
-    /// The names that match a pattern; if there are more than allowed, one more than allowed. It may take long and must
-    /// be called where blocking is allowed.
+    /// The names that match a pattern, up to one more than the limit. This may take long and must be called where
+    /// blocking is allowed.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
     /// Waits until this node knows at least what a client could know at that moment.
@@ -65,7 +65,7 @@ impl Watchable for ConfigKey {
     }
 
     async fn caught_up(services: &Services, asked: Moment, deadline: Instant) -> Result<()> {
-        Ok(Truth::caught_up(&*services.configs, asked, deadline).await?)
+        Ok(ConfigStateSource::caught_up(&*services.configs, asked, deadline).await?)
     }
 }
 
@@ -91,7 +91,7 @@ impl Watchable for ServiceKey {
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();
         loop {
-            let look = |registry: &Registry, _| registry.populated_after(&after, LOOKED_AT);
+            let look = |registry: &Registry, _| registry.populated_after(&after, SCAN_BATCH_SIZE);
             let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));
@@ -106,7 +106,7 @@ impl Watchable for ServiceKey {
     async fn caught_up(services: &Services, _: Moment, deadline: Instant) -> Result<()> {
         loop {
             match services.naming.registry.is_ready() {
-                Err(_) if clock::now() < deadline => tokio::time::sleep(PROOF_REST).await,
+                Err(_) if clock::now() < deadline => tokio::time::sleep(READ_INDEX_BACKOFF).await,
                 ready => return ready,
             }
         }

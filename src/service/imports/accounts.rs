@@ -1,22 +1,22 @@
-//! Users, roles and permissions of other registries.
+//! Imports users, roles and permissions.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use migration::item::{Permission, Role, User};
 
-use super::{ImportOptions, Imported, Outcome, Step};
+use super::{ImportOptions, ItemImportResult, Outcome, Step};
 use crate::service::access::Access;
 use crate::service::access::accounts::check_name;
-use domain::access::{Actions, DirectoryRefusal, Edit, PasswordHash};
+use domain::access::{Actions, DirectoryError, Edit, PasswordHash};
 use engine::error::{Error, Result};
 
-/// Begin of the names of users that Nacos creates when somebody logs in over LDAP.
+/// Prefix of the names of users that Nacos creates for LDAP logins.
 const LDAP_PREFIX: &str = "LDAP_";
 
-/// Users and roles that do not exist only because the import is a dry run.
+/// Users and roles that a dry run would have created.
 #[derive(Debug, Default)]
-pub struct Foreseen {
+pub struct DryRunAccounts {
     users: Mutex<HashSet<String>>,
     roles: Mutex<HashSet<String>>,
 }
@@ -26,8 +26,8 @@ fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
 }
 
 impl Access {
-    /// Takes over a user with the hash of the password.
-    pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<Imported> {
+    /// Imports a user with the password hash.
+    pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
             let why = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
@@ -39,8 +39,11 @@ impl Access {
         let here = directory.user(&it.user);
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
-            // Whoever imports could not log in any more.
-            return Ok(Imported::new(Outcome::Equal, "your own password is not changed"));
+            // Otherwise the importing user could no longer log in.
+            return Ok(ItemImportResult::new(
+                Outcome::Equal,
+                "your own password is not changed",
+            ));
         }
         let differences = here.map(|_| match is_other {
             true => "the local password is kept".to_owned(),
@@ -70,21 +73,21 @@ impl Access {
             lock(&options.foreseen.users).insert(it.user.clone());
         }
         if is_guessable.unwrap_or(false) {
-            // So are the first users of older versions of Nacos and r-nacos.
+            // This is the case for the default users of older Nacos and r-nacos versions.
             "the password is the same as the username: change it".clone_into(&mut done.why);
         }
         Ok(done)
     }
 
-    /// Gives a user a role that the user has elsewhere.
-    pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<Imported> {
+    /// Imports a role binding.
+    pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("role", &it.role)?;
         let directory = self.directory();
-        if directory.is_given(&it.user, &it.role) {
+        if directory.has_binding(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
         if directory.user(&it.user).is_none() && !lock(&options.foreseen.users).contains(&it.user) {
-            return Err(Error::Invalid(DirectoryRefusal::NoUser.to_string()));
+            return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
         }
         if options.caller.routing.is_dry_run {
             lock(&options.foreseen.roles).insert(it.role.clone());
@@ -97,16 +100,16 @@ impl Access {
         options.write(Outcome::Created, write).await
     }
 
-    /// Gives a role a permission that it has elsewhere.
+    /// Imports a permission of a role.
     pub(super) async fn import_permission(
         &self,
         it: &Permission,
         options: &ImportOptions,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         check_name("resource", &it.resource)?;
         let actions = Actions::parse(&it.action)
             .ok_or_else(|| Error::Invalid(format!("invalid action '{}': expected r, w or rw", it.action)))?;
-        // Older versions of Nacos write the default namespace as an empty text.
+        // Older versions of Nacos write the default namespace as an empty string.
         let resource = match it.resource.strip_prefix(':') {
             Some(rest) => format!("public:{rest}"),
             None => it.resource.clone(),
@@ -119,7 +122,7 @@ impl Access {
         }
         let has_users = self.directory().users_of(&it.role).next().is_some();
         if !has_users && !lock(&options.foreseen.roles).contains(&it.role) {
-            return Err(Error::Invalid(DirectoryRefusal::NoRole.to_string()));
+            return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
         let edit = Edit::Grant {
             role: it.role.as_str().into(),

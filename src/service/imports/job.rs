@@ -1,10 +1,11 @@
-//! An import that this node carries out by itself: it reads the other registry for an administrator who uses the web
-//! console. There is one at a time. The newest one can be read until the next one begins, also after a restart: its report is
-//! kept in the data folder.
+//! Server-side import jobs: this node reads the source registry on behalf of an administrator who uses the web console.
+//! Only one job runs at a time. The latest job can be queried until the next one starts, even after a restart, because
+//! its report is stored in the data directory.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -15,49 +16,49 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::sleep;
 
 use super::source::Source;
-use super::{ImportOptions, Imported, Importer};
-use crate::service::node::ThisNode;
-use crate::service::questions::{OtherNodes, Question};
-use crate::service::shared::Shared;
+use super::{ImportOptions, Importer, ItemImportResult};
+use crate::service::base::node::ThisNode;
+use crate::service::base::shared::Shared;
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
-use migration::intake::{Batch, Intake, Wanted};
-use migration::item::{Found, Item};
+use migration::batcher::{Batch, ImportBatcher, ImportFilter};
+use migration::item::{Item, SourceEvent};
 use migration::report::Report;
 use migration::source::SourceError;
 
-/// Number of items that the source is ahead.
-const AHEAD: usize = 64;
+/// Number of items that are read ahead from the source.
+const READ_AHEAD_ITEMS: usize = 64;
 /// Maximum number of items. An import that finds more ends with a message.
 const ITEMS_MAX: usize = 1_000_000;
-/// Maximum number of items that the report names for each outcome.
+/// Maximum number of items that the report lists for each outcome.
 const NAMES_MAX: usize = 1_000;
 /// Number of attempts for a batch. A new leader is elected within two seconds.
 const ATTEMPTS: u32 = 5;
 
-/// File in the data folder with the status of the newest job that has ended.
-const FILE: &str = "import";
+/// File in the data directory with the status of the last finished job.
+const STATUS_FILE: &str = "import";
 
-/// The newest job of this node.
+/// The import jobs of this node. Only the latest is kept.
 #[derive(Debug)]
 pub struct Jobs {
     importer: Arc<Importer>,
     node: Arc<ThisNode>,
-    others: OtherNodes,
+    others: PeerQuerier,
     stopping: Shutdown,
     newest: Mutex<Option<Arc<Job>>>,
-    /// The newest job before this process began.
+    /// The latest job from before this process started.
     earlier: Option<JobStatus>,
 }
 
-/// An import, and how far it is.
+/// An import and its progress.
 #[derive(Debug)]
 struct Job {
     source: String,
     dry_run: bool,
     started_ms: i64,
-    /// Given when somebody cancels the job.
+    /// Signalled when the job is cancelled.
     cancelled: Shutdown,
     progress: Mutex<Progress>,
 }
@@ -65,19 +66,19 @@ struct Job {
 #[derive(Debug)]
 struct Progress {
     state: State,
-    intake: Intake,
-    /// Number of configs that have another text here afterwards.
+    intake: ImportBatcher,
+    /// Number of configs whose local content differs from the source after the import.
     differing: usize,
-    /// When it ended, ms since 1970; 0: not yet.
+    /// End time, as Unix time in milliseconds; 0 while the job is running.
     ended_ms: i64,
 }
 
-/// How far a job is.
+/// State of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum State {
     Running,
-    /// It has ended by itself.
+    /// The job ran to completion.
     Done,
     Cancelled,
 }
@@ -86,29 +87,29 @@ enum State {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct JobStatus {
-    /// The node that carries it out.
+    /// The node that runs the job.
     node: u64,
     state: State,
-    /// Address of the other registry, or that it is a file.
+    /// Address of the source registry, or a label for a file.
     source: String,
     started_ms: i64,
     ended_ms: i64,
-    /// Number of items that the source has handed over.
+    /// Number of items that were received from the source.
     taken: usize,
-    /// The configs among them.
+    /// Number of configs among those items.
     configs: usize,
-    /// Number of configs that the source has announced; 0: it does not say.
+    /// Number of configs that the source has announced; 0 if unknown.
     configs_expected: usize,
-    /// Number of items and kinds of items that are not taken over. `report` may name fewer.
+    /// Number of items and kinds of items that are not imported. `report` may list fewer.
     left_out: usize,
-    /// Number of configs that have another text here afterwards. `report` may name fewer.
+    /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
     /// The same as the report of `rnacos import`. While the job runs, it has only counts.
     report: Value,
 }
 
 impl Jobs {
-    /// Reads the report of the newest job. A file that cannot be read counts as none.
+    /// Loads the report of the latest job. An unreadable file is ignored.
     pub fn new(shared: &Shared, importer: Arc<Importer>) -> Jobs {
         Jobs {
             importer,
@@ -116,7 +117,7 @@ impl Jobs {
             others: shared.others.clone(),
             stopping: shared.stopping.clone(),
             newest: Mutex::default(),
-            earlier: stored(shared.node.folder()),
+            earlier: stored(shared.node.data_dir()),
         }
     }
 
@@ -128,41 +129,41 @@ impl Jobs {
     fn replace(&self, job: &Arc<Job>) -> Result<()> {
         let mut newest = self.newest();
         if newest.as_ref().is_some_and(|before| before.is_running()) {
-            return Err(already());
+            return Err(already_running_error());
         }
         *newest = Some(Arc::clone(job));
         Ok(())
     }
 
     /// Cancels the job of this node. Returns whether one was running.
-    pub(in crate::service) fn cancel_here(&self) -> bool {
+    pub(in crate::service) fn cancel_local(&self) -> bool {
         let newest = self.newest();
         let running = newest.as_ref().filter(|job| job.is_running());
         running.inspect(|job| job.cancelled.begin()).is_some()
     }
 }
 
-fn already() -> Error {
+fn already_running_error() -> Error {
     Error::Invalid("an import is already running: wait for it to finish, or cancel it".to_owned())
 }
 
 impl Jobs {
-    /// Begins to import what is wanted.
+    /// Starts importing the selected items.
     ///
     /// # Errors
     /// An import is running already, on this node or on another one.
-    pub async fn begin(&self, source: Source, wanted: Wanted, options: ImportOptions) -> Result<()> {
+    pub async fn begin(&self, source: Source, wanted: ImportFilter, options: ImportOptions) -> Result<()> {
         if self.status().await.is_some_and(|job| job.state == State::Running) {
-            return Err(already());
+            return Err(already_running_error());
         }
         let job = Arc::new(Job {
             source: source.to_string(),
             dry_run: options.caller.routing.is_dry_run,
             started_ms: clock::wall_ms(),
-            cancelled: self.stopping.part(),
+            cancelled: self.stopping.child(),
             progress: Mutex::new(Progress {
                 state: State::Running,
-                intake: Intake::new(wanted.clone(), Report::brief(NAMES_MAX)),
+                intake: ImportBatcher::new(wanted.clone(), Report::brief(NAMES_MAX)),
                 differing: 0,
                 ended_ms: 0,
             }),
@@ -175,7 +176,7 @@ impl Jobs {
             "import started"
         );
         let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
-        // The signal to stop cancels the job, and its report is still stored.
+        // A shutdown cancels the job, but its report is still stored.
         drop(self.stopping.spawn(async move {
             let done = tokio::select! {
                 () = job.cancelled.begun() => None,
@@ -183,7 +184,7 @@ impl Jobs {
             };
             job.end(done);
             let status = job.status(node.id());
-            let written = tokio::task::spawn_blocking(move || store(node.folder(), &status));
+            let written = tokio::task::spawn_blocking(move || store(node.data_dir(), &status));
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
                 tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
             }
@@ -192,31 +193,31 @@ impl Jobs {
     }
 
     /// The job of this node, as other nodes see it.
-    pub(in crate::service) fn status_here(&self) -> Option<JobStatus> {
+    pub(in crate::service) fn local_status(&self) -> Option<JobStatus> {
         match self.newest().clone() {
             Some(job) => Some(job.status(self.node.id())),
             None => self.earlier.clone(),
         }
     }
 
-    /// The running job of the cluster, otherwise the newest one. A browser may reach another node with each request.
+    /// The running job of the cluster, or else the latest one. Each request of a browser may reach a different node.
     pub async fn status(&self) -> Option<JobStatus> {
-        let here = self.status_here();
+        let here = self.local_status();
         if here.as_ref().is_some_and(|job| job.state == State::Running) {
             return here;
         }
         let there = self
             .others
-            .ask_connected::<Option<JobStatus>>(&Question::ImportJob {})
+            .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
         all.max_by_key(|job| (job.state == State::Running, job.started_ms))
     }
 
-    /// Cancels the running job, on whichever node it is. What it has written stays.
+    /// Cancels the running job on any node. Items that were already written are kept.
     pub async fn cancel(&self) {
-        if !self.cancel_here() {
-            let _were_running: Vec<bool> = self.others.ask_connected(&Question::CancelImport {}).await;
+        if !self.cancel_local() {
+            let _were_running: Vec<bool> = self.others.query_connected(&PeerQuery::CancelImport {}).await;
         }
     }
 }
@@ -230,16 +231,16 @@ impl Job {
         self.progress().state == State::Running
     }
 
-    /// Reads the source and writes what comes, then compares the configs.
+    /// Reads the source and writes its items, then compares the configs.
     async fn work(
         &self,
         importer: &Arc<Importer>,
         node: &ThisNode,
         source: Source,
-        wanted: &Wanted,
+        wanted: &ImportFilter,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
-        let (sender, receiver) = mpsc::channel(AHEAD);
+        let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         let is_running = source.is_running();
         let base = importer
             .follow
@@ -247,11 +248,15 @@ impl Job {
             .await
             .map_err(|error| error.to_string())?;
         let reading = Box::pin(source.read(wanted, node, sender));
-        let taking = Box::pin(self.take(importer, receiver, options));
+        let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
-        self.progress().intake.report.notices.remove(&importer.met());
+        self.progress()
+            .intake
+            .report
+            .notices
+            .remove(&importer.satisfied_topics());
         if is_running && read.is_ok() && taken.is_ok() {
-            self.name_surplus(importer).await?;
+            self.report_local_only_configs(importer).await?;
         }
         if !self.dry_run {
             self.compare(importer).await?;
@@ -260,7 +265,7 @@ impl Job {
             .registry
             .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
         {
-            let aliases = migration::base::aliases(&base, &self.progress().intake.report.md5s);
+            let aliases = migration::sync_base::aliases(&base, &self.progress().intake.report.md5s);
             importer
                 .follow
                 .merge_bases(&aliases, registry)
@@ -274,8 +279,8 @@ impl Job {
         }
     }
 
-    /// Names the configs that only this server has, in the namespaces in which the source has some.
-    async fn name_surplus(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+    /// Reports the configs that exist only on this server, in the namespaces in which the source has configs.
+    async fn report_local_only_configs(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let ids: BTreeSet<_> = {
             let progress = self.progress();
@@ -294,7 +299,7 @@ impl Job {
         Ok(())
     }
 
-    /// Compares the texts of all configs that the source has with those that are here now.
+    /// Compares the content of all source configs with the current local content.
     async fn compare(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let mut report = self.progress().intake.report.for_comparison();
@@ -310,10 +315,10 @@ impl Job {
         Ok(())
     }
 
-    async fn take(
+    async fn receive_items(
         &self,
         importer: &Importer,
-        mut found: Receiver<Found>,
+        mut found: Receiver<SourceEvent>,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         while let Some(found) = found.recv().await {
@@ -346,11 +351,11 @@ impl Job {
         let (items, shown) = batch.into_parts();
         let results = write(importer, items, options).await;
         let results = results.map_err(|error| error.to_string())?;
-        self.progress().intake.note(shown, results);
+        self.progress().intake.record_results(shown, results);
         Ok(())
     }
 
-    /// Notes the end; `None`: it was cancelled.
+    /// Records the end of the job; `None` means that it was cancelled.
     fn end(&self, done: Option<std::result::Result<(), String>>) {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();
@@ -382,7 +387,7 @@ impl Job {
             taken: intake.taken,
             configs: intake.report.md5s.len(),
             configs_expected: intake.expected,
-            left_out: intake.report.left_count(),
+            left_out: intake.report.skipped_count(),
             differing: progress.differing,
             report,
         }
@@ -391,7 +396,7 @@ impl Job {
 
 /// The status that [`store`] has written; `None` if there is none, or if it cannot be read.
 fn stored(folder: &Path) -> Option<JobStatus> {
-    let path = folder.join(FILE);
+    let path = folder.join(STATUS_FILE);
     let read = match fs::read(&path) {
         Ok(file) => serde_json::from_slice(&file).map_err(std::io::Error::from),
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
@@ -403,18 +408,22 @@ fn stored(folder: &Path) -> Option<JobStatus> {
     .ok()
 }
 
-/// Replaces the file at once, so that a crash leaves the one before.
+/// Replaces the file atomically, so that a crash leaves the previous one intact.
 fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
-    let unfinished = folder.join(format!("{FILE}.tmp"));
-    fs::write(&unfinished, serde_json::to_vec(status)?)?;
-    fs::rename(unfinished, folder.join(FILE))
+    engine::atomic_file::replace(&folder.join(STATUS_FILE), fs::File::options(), |file| {
+        file.write_all(&serde_json::to_vec(status)?)
+    })
 }
 
-async fn write(importer: &Importer, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
+async fn write(
+    importer: &Importer,
+    items: Vec<Item>,
+    options: &ImportOptions,
+) -> Result<Vec<ItemImportResult>> {
     let mut attempt = 1;
     loop {
         match importer.import(items.clone(), options).await {
-            // What was written before is equal now.
+            // Items that an earlier attempt has written now compare as equal.
             Err(_) if attempt < ATTEMPTS => sleep(Duration::from_secs(1)).await,
             done => return done,
         }

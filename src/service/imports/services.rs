@@ -1,12 +1,12 @@
-//! Services and persistent instances of other registries.
+//! Imports services and persistent instances.
 
 use std::collections::BTreeMap;
 
 use client::{ClusterSettings, ServiceSettings};
 use migration::item::{Instance, Name, Service};
 
-use super::{ImportOptions, Imported, Outcome, Step};
-use crate::service::naming::lists::{Described, unset_cluster};
+use super::{ImportOptions, ItemImportResult, Outcome, Step};
+use crate::service::naming::lists::{ServiceDescription, default_cluster_metadata};
 use crate::service::naming::{
     NewInstance, ServiceName, ServiceRegistry, admin, check_cluster, check_metadata,
 };
@@ -27,7 +27,7 @@ fn metadata(pairs: BTreeMap<String, String>) -> Metadata {
     pairs.into_iter().collect()
 }
 
-/// The same settings as they are after an import, in which servers do not differ in the way they write JSON.
+/// Normalizes cluster settings as an import does, so that differences in JSON formatting between servers are ignored.
 fn comparable(cluster: &ClusterMetadata) -> ClusterMetadata {
     let checker = serde_json::from_str(&cluster.checker).unwrap_or_default();
     ClusterMetadata {
@@ -42,12 +42,12 @@ struct Settings {
     protect_threshold: f64,
     selector: String,
     metadata: Metadata,
-    /// Only those that are not the default ones.
+    /// Only the clusters with non-default settings.
     clusters: BTreeMap<String, ClusterMetadata>,
 }
 
 impl Settings {
-    fn of(here: Described) -> Settings {
+    fn of(here: ServiceDescription) -> Settings {
         let clusters = here
             .clusters
             .iter()
@@ -57,24 +57,27 @@ impl Settings {
             selector: ServiceSettings::selector_of(
                 &serde_json::from_str(&here.set.selector).unwrap_or_default(),
             ),
-            clusters: clusters.filter(|(_, set)| *set != unset_cluster()).collect(),
+            clusters: clusters
+                .filter(|(_, set)| *set != default_cluster_metadata())
+                .collect(),
             metadata: here.set.metadata,
         }
     }
 }
 
 impl ServiceRegistry {
-    /// Takes over the settings of a service and its clusters. With `may_await`, they stay until it has had an instance.
+    /// Imports the settings of a service and its clusters. With `may_await`, they are retained until the service has
+    /// had an instance.
     pub(super) async fn import_service(
         &self,
         it: Service,
         may_await: bool,
         options: &ImportOptions,
-    ) -> Result<Imported> {
+    ) -> Result<ItemImportResult> {
         let (service, ephemeral) = (key(&it.name)?, it.ephemeral);
         let (mut wanted, mut notes) = self.wanted_settings(it)?;
         let here = self.describe(&service).map(Settings::of);
-        // A service that exists through its instances has no settings that could be overwritten.
+        // A service that exists only through its instances has no settings that could be overwritten.
         let set = here
             .as_ref()
             .filter(|here| **here != Settings::default() || **here == wanted);
@@ -92,7 +95,7 @@ impl ServiceRegistry {
                 "below feature level 4, its settings are removed after a minute without instances".to_owned(),
             );
         }
-        let done = Imported::new(outcome, notes.join("; "));
+        let done = ItemImportResult::new(outcome, notes.join("; "));
         if outcome == Outcome::Equal || options.caller.routing.is_dry_run {
             return Ok(done);
         }
@@ -108,7 +111,10 @@ impl ServiceRegistry {
             Some(here) => {
                 self.update_service(service.clone(), set, &options.caller).await?;
                 for name in here.clusters.into_keys() {
-                    wanted.clusters.entry(name).or_insert_with(unset_cluster);
+                    wanted
+                        .clusters
+                        .entry(name)
+                        .or_insert_with(default_cluster_metadata);
                 }
             }
         }
@@ -119,7 +125,7 @@ impl ServiceRegistry {
         Ok(done)
     }
 
-    /// The settings that this server can hold, and a note for each part that it cannot.
+    /// The settings that this server supports, and a note for each unsupported part.
     fn wanted_settings(&self, it: Service) -> Result<(Settings, Vec<String>)> {
         let mut notes = Vec::new();
         let mut wanted = Settings {
@@ -153,7 +159,11 @@ impl ServiceRegistry {
         Ok(comparable(&set))
     }
 
-    pub(super) async fn import_instance(&self, it: Instance, options: &ImportOptions) -> Result<Imported> {
+    pub(super) async fn import_instance(
+        &self,
+        it: Instance,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
         let service = key(&it.name)?;
         let new = NewInstance {
             ip: it.ip.into(),

@@ -1,32 +1,31 @@
-//! Where the items of a job come from.
+//! Sources from which an import job reads its items.
 
 use std::fmt;
 use std::io::{BufReader, Read, Seek as _};
 
 use tokio::sync::mpsc::Sender;
 
+use crate::service::base::node::ThisNode;
 use crate::service::follow::is_cluster;
-use crate::service::node::ThisNode;
 use client::http::Route;
-use client::{Client, ClientError, Login, Transport};
-use domain::model::without_login;
-use migration::intake::Wanted;
-use migration::item::Found;
+use client::{Client, ClientError, Credentials, Transport};
+use domain::model::without_credentials;
+use migration::batcher::ImportFilter;
+use migration::item::SourceEvent;
+use migration::live_server::{self, Kind};
 use migration::r_nacos::{fetch_backup, read_transfer};
-use migration::running::{self, Kind};
 use migration::source::{Result, SourceError, read_blocking};
 
-/// Sizes for which the disk must have room before a backup of r-nacos is fetched, bytes. It may have the largest one that
-/// fits.
+/// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
 const BACKUP_BYTES: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
 
-/// Another registry, or a file from there.
+/// A source registry, or a file exported from one.
 pub struct Source(From);
 
 enum From {
     /// A running server.
-    Running(Box<Route>, Login, Kind),
-    /// A running r-nacos that gives a transfer file for this token.
+    Running(Box<Route>, Credentials, Kind),
+    /// A running r-nacos that returns a transfer file for this token.
     Backup(Box<Route>, String),
     /// A transfer file of r-nacos.
     File(Box<dyn Read + Send>),
@@ -36,7 +35,7 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             From::Running(route, ..) | From::Backup(route, _) => {
-                f.write_str(&without_login(&format!("{:?}", route.url)))
+                f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             From::File(_) => f.write_str("a transfer file"),
         }
@@ -44,16 +43,16 @@ impl fmt::Display for Source {
 }
 
 impl Source {
-    /// A running server, which is asked with the limits for all outgoing requests.
+    /// A running server, which is queried with the limits that apply to all outgoing requests.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
-    pub fn running(url: &str, login: Login, kind: Kind) -> std::result::Result<Source, ClientError> {
+    pub fn running(url: &str, login: Credentials, kind: Kind) -> std::result::Result<Source, ClientError> {
         let route = Route::to(client::nacos_url(url)?);
         Ok(Source(From::Running(Box::new(route), login, kind)))
     }
 
-    /// A running r-nacos with its `RNACOS_BACKUP_TOKEN`, which also tells descriptions, history and users.
+    /// A running r-nacos with its `RNACOS_BACKUP_TOKEN`, which also provides descriptions, history and users.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
@@ -72,18 +71,23 @@ impl Source {
         matches!(self.0, From::Running(..))
     }
 
-    /// Hands over what is wanted, until nobody listens any more.
-    pub(super) async fn read(self, wanted: &Wanted, node: &ThisNode, out: Sender<Found>) -> Result<()> {
+    /// Sends the selected items to `out`, until the receiver is dropped.
+    pub(super) async fn read(
+        self,
+        wanted: &ImportFilter,
+        node: &ThisNode,
+        out: Sender<SourceEvent>,
+    ) -> Result<()> {
         match self.0 {
             From::Running(route, login, kind) => {
-                let address = without_login(&format!("{:?}", route.url));
-                let mut client = Client::new(Transport::by(*route, login)?);
+                let address = without_credentials(&format!("{:?}", route.url));
+                let mut client = Client::new(Transport::with_route(*route, login)?);
                 if is_cluster(&mut client, node.cluster_id()).await {
                     return Err(SourceError::Unreadable(format!(
                         "{address} is an address of this cluster"
                     )));
                 }
-                running::read(&mut client, kind, wanted, &out).await
+                live_server::read(&mut client, kind, wanted, &out).await
             }
             From::Backup(route, token) => {
                 let unstored = |why: &dyn fmt::Display| {
@@ -91,7 +95,7 @@ impl Source {
                 };
                 let mut room = BACKUP_BYTES.iter();
                 let room =
-                    room.find_map(|bytes| Some((*bytes, node.room_for_file(*bytes as u64)?.to_owned())));
+                    room.find_map(|bytes| Some((*bytes, node.temp_dir_for(*bytes as u64)?.to_owned())));
                 let (bytes_max, folder) = room.ok_or_else(|| unstored(&"the disk is almost full"))?;
                 let file = tokio::task::spawn_blocking(|| tempfile::tempfile_in(folder)).await;
                 let file = file.map_err(|error| unstored(&error))?;

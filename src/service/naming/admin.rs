@@ -2,24 +2,24 @@
 //! (nacos-protocol.md, "Services over HTTP").
 //!
 //! Whether a service has instances is looked up in the registry of this node, because the replicated state does not
-//! know ephemeral ones. The state checks its own part again when the command is applied. Two requests at the same time
-//! can still interleave. In the worst case, a service is deleted while its first ephemeral instance registers; the
-//! instance then stays.
+//! contain ephemeral ones. The state machine checks its own part again when the command is applied. Two concurrent
+//! requests can still interleave. In the worst case, a service is deleted while its first ephemeral instance registers;
+//! the instance then stays.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{ServiceRegistry, wrong_kind};
-use crate::service::bugs;
-use crate::service::caller::Caller;
-use crate::service::outcome::unexpected;
+use crate::service::base::bugs;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unexpected;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Persistent, Registry,
-    ServiceMetadata, ServiceRefusal,
+    Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,
+    ServiceMetadata, ServiceRejection, StoredInstance,
 };
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome};
-use engine::error::{Error, NamingRefusal, Result};
+use engine::error::{Error, NamingRejection, Result};
 use engine::settings::HealthChecks;
 
 /// Maximum length of the JSON of a selector or a health checker, in bytes.
@@ -30,7 +30,7 @@ const JSON_BYTES_MAX: usize = 4_096;
 /// # Errors
 /// The type of the selector is unknown.
 pub fn selector(json: &str) -> Result<Box<str>> {
-    let unknown = || refused(NamingRefusal::Selector, "not match any type of selector!");
+    let unknown = || rejection(NamingRejection::Selector, "not match any type of selector!");
     let json = json.trim();
     if json.is_empty() {
         return Ok(Box::default());
@@ -61,7 +61,7 @@ pub fn checker(json: &str) -> Result<Box<str>> {
 
 /// A selection of instances of a service.
 #[derive(Clone, Debug, Default)]
-pub struct Chosen {
+pub struct InstanceSelection {
     /// Only instances of this kind; `None`: both.
     pub kind: Option<Kind>,
     /// Only these instances; `None`: all.
@@ -69,10 +69,11 @@ pub struct Chosen {
 }
 
 impl ServiceRegistry {
-    /// Registers or updates a persistent instance. After success this node shows it. It stays until it is deregistered.
+    /// Registers or updates a persistent instance. On success it is visible on this node, and stays until it is
+    /// deregistered.
     ///
     /// # Errors
-    /// The service holds ephemeral instances; otherwise as for any write.
+    /// The service has ephemeral instances; otherwise as for any write.
     pub async fn register_persistent(
         &self,
         service: ServiceKey,
@@ -85,16 +86,16 @@ impl ServiceRegistry {
         if self.kind(&service) == Some(Kind::Ephemeral) {
             return Err(wrong_kind(&named, Kind::Ephemeral));
         }
-        let persistent = Persistent {
+        let persistent = StoredInstance {
             instance: Arc::new(instance),
             healthy,
         };
         if bugs::persistent(&self.discovery, &service, &endpoint, &persistent) {
             return Ok(());
         }
-        // An address has one instance in a service (nacos-protocol.md, "Data"). Its previous one in another cluster is
-        // removed only after this, so that readers never see the service without it.
-        let before = |registry: &Registry, _| registry.persistent_elsewhere(&service, &endpoint);
+        // An address has one instance per service (nacos-protocol.md, "Data"). Its previous instance in another cluster
+        // is removed only afterwards, so that consumers never see the service without it.
+        let before = |registry: &Registry, _| registry.persistent_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
             service: service.clone(),
@@ -108,12 +109,12 @@ impl ServiceRegistry {
                 }
                 Ok(())
             }
-            Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Ephemeral)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Ephemeral)),
             other => Err(unexpected(other)),
         }
     }
 
-    /// Deregisters a persistent instance, even if it is not known here.
+    /// Deregisters a persistent instance, even if this node does not know it.
     ///
     /// # Errors
     /// As for any write.
@@ -142,8 +143,8 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         check_threshold(&set)?;
-        let exists = refused(
-            NamingRefusal::ServiceExists,
+        let exists = rejection(
+            NamingRejection::ServiceExists,
             format!("specified service {} already exists!", service.grouped()),
         );
         if self.kind(&service).is_some() {
@@ -158,7 +159,7 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::Exists) => Err(exists),
+            Outcome::NamingRefused(ServiceRejection::Exists) => Err(exists),
             other => Err(unexpected(other)),
         }
     }
@@ -176,7 +177,7 @@ impl ServiceRegistry {
         check_threshold(&set)?;
         let named = service.grouped().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
-            return Err(no_service(&service));
+            return Err(service_not_found(&service));
         };
         set.ephemeral = kind == Kind::Ephemeral;
         match self
@@ -188,7 +189,7 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
             other => Err(unexpected(other)),
         }
     }
@@ -198,9 +199,9 @@ impl ServiceRegistry {
     /// # Errors
     /// The service does not exist or has instances; otherwise as for any write.
     pub async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
-        let missing = no_service(&service);
-        let not_empty = refused(
-            NamingRefusal::ServiceNotEmpty,
+        let missing = service_not_found(&service);
+        let not_empty = rejection(
+            NamingRejection::ServiceNotEmpty,
             format!(
                 "Service {} is not empty, can't be delete. Please unregister instance first",
                 service.grouped()
@@ -209,12 +210,15 @@ impl ServiceRegistry {
         let Some(kind) = self.listed_kind(&service) else {
             return Err(missing);
         };
-        if !self.all_of(&service, &Chosen::default()).is_empty() {
+        if !self
+            .selected_instances(&service, &InstanceSelection::default())
+            .is_empty()
+        {
             return Err(not_empty);
         }
         if self.kind(&service).is_none() {
-            // The service was created by registrations, so the log does not know it. It is first created there, so that
-            // its deletion reaches every node.
+            // The service was created implicitly by registrations, so it is not in the log. Create it there first, so
+            // that its deletion reaches every node.
             let set = ServiceMetadata {
                 ephemeral: kind == Kind::Ephemeral,
                 ..ServiceMetadata::default()
@@ -229,7 +233,7 @@ impl ServiceRegistry {
                 .await?
             {
                 // Another request may have created it in the meantime.
-                Outcome::NamingDone | Outcome::NamingRefused(ServiceRefusal::Exists) => {}
+                Outcome::NamingDone | Outcome::NamingRefused(ServiceRejection::Exists) => {}
                 other => return Err(unexpected(other)),
             }
         }
@@ -239,8 +243,8 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::Missing) => Err(missing),
-            Outcome::NamingRefused(ServiceRefusal::NotEmpty) => Err(not_empty),
+            Outcome::NamingRefused(ServiceRejection::Missing) => Err(missing),
+            Outcome::NamingRefused(ServiceRejection::NotEmpty) => Err(not_empty),
             other => Err(unexpected(other)),
         }
     }
@@ -259,8 +263,8 @@ impl ServiceRegistry {
     ) -> Result<()> {
         let named = service.grouped().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
-            return Err(refused(
-                NamingRefusal::Other,
+            return Err(rejection(
+                NamingRejection::Other,
                 format!("service not found:{named}"),
             ));
         };
@@ -272,7 +276,7 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
             other => Err(unexpected(other)),
         }
     }
@@ -299,8 +303,8 @@ impl ServiceRegistry {
         if kind.is_none() {
             let namespace = service.namespace_id();
             // The text is recorded from Nacos, including the fields of a Java class.
-            return Err(refused(
-                NamingRefusal::Instance,
+            return Err(rejection(
+                NamingRejection::Instance,
                 format!(
                     "service not found, namespace: {0}, service: Service{{namespace='{0}', group='{1}', name='{2}', \
                      ephemeral=true, revision=0}}",
@@ -341,8 +345,8 @@ impl ServiceRegistry {
         self.put_override(&service, endpoint, patch, caller).await
     }
 
-    /// Changes an instance so that readers see the values of `patch`. Enabling one that was taken out only ends that. If its
-    /// application has disabled it too, a second change overrides the application.
+    /// Changes an instance so that consumers see the values of `patch`. Enabling an instance that was taken offline
+    /// only removes that override. If its application has disabled it too, a second change overrides the application.
     async fn put_override(
         &self,
         service: &ServiceKey,
@@ -371,11 +375,11 @@ impl ServiceRegistry {
     pub async fn batch_metadata(
         &self,
         service: ServiceKey,
-        chosen: Chosen,
+        chosen: InstanceSelection,
         metadata: MetadataPatch,
         caller: &Caller,
     ) -> Result<Vec<(Endpoint, Kind)>> {
-        let updated = self.all_of(&service, &chosen);
+        let updated = self.selected_instances(&service, &chosen);
         let patch = OverridePatch {
             metadata,
             ..OverridePatch::default()
@@ -400,7 +404,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
-            let place = registry.place_of(&service, &endpoint);
+            let place = registry.find_endpoint(&service, &endpoint);
             // As recorded from Nacos, a cluster named in the request decides whether there are checks, even if the
             // instance is in another one.
             let is_named = &*endpoint.cluster != Endpoint::DEFAULT_CLUSTER;
@@ -416,11 +420,11 @@ impl ServiceRegistry {
         });
         let kind = self.kind(&service);
         let is_ephemeral = kind == Some(Kind::Ephemeral);
-        // Beats count as a health check as well. Nacos gives the same answer for an unknown service.
+        // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
-            return Err(refused(
-                NamingRefusal::Checked,
+            return Err(rejection(
+                NamingRejection::Checked,
                 format!(
                     "health check is still working, service: {}, cluster: {cluster}",
                     service.grouped(),
@@ -429,8 +433,8 @@ impl ServiceRegistry {
         }
         if is_ephemeral {
             let named = service.grouped();
-            return Err(refused(
-                NamingRefusal::Checked,
+            return Err(rejection(
+                NamingRejection::Checked,
                 format!(
                     "{named} has ephemeral instances: their health depends on their clients and cannot be set \
                      manually"
@@ -451,9 +455,9 @@ impl ServiceRegistry {
         patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
-        // What operators set for copies of ephemeral instances counts only here.
+        // Operator overrides for copies of ephemeral instances apply only locally.
         if self.kind(service) == Some(Kind::Persistent) {
-            self.log.check_owned_here(caller, &service.namespace_id())?;
+            self.log.check_locally_owned(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),
@@ -462,8 +466,8 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(refusal @ ServiceRefusal::TooLarge) => {
-                Err(refused(NamingRefusal::Instance, refusal.to_string()))
+            Outcome::NamingRefused(refusal @ ServiceRejection::TooLarge) => {
+                Err(rejection(NamingRejection::Instance, refusal.to_string()))
             }
             other => Err(unexpected(other)),
         }
@@ -472,7 +476,7 @@ impl ServiceRegistry {
     /// As [`Registry::place_of`].
     fn place_of(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
-            .with_registry(|registry, _| registry.place_of(service, there))
+            .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
 
     /// As [`Registry::listed_kind`].
@@ -486,7 +490,7 @@ impl ServiceRegistry {
         self.discovery.with_registry(|registry, _| registry.kind(service))
     }
 
-    fn all_of(&self, service: &ServiceKey, chosen: &Chosen) -> Vec<(Endpoint, Kind)> {
+    fn selected_instances(&self, service: &ServiceKey, chosen: &InstanceSelection) -> Vec<(Endpoint, Kind)> {
         let everything = Filter {
             with_disabled: true,
             ..Filter::default()
@@ -508,16 +512,16 @@ impl ServiceRegistry {
     }
 }
 
-fn refused(refusal: NamingRefusal, text: impl Into<String>) -> Error {
+fn rejection(refusal: NamingRejection, text: impl Into<String>) -> Error {
     Error::Naming {
         refusal,
         text: text.into(),
     }
 }
 
-fn no_service(service: &ServiceKey) -> Error {
-    refused(
-        NamingRefusal::NoService,
+fn service_not_found(service: &ServiceKey) -> Error {
+    rejection(
+        NamingRejection::NoService,
         format!("service {} not found!", service.grouped()),
     )
 }
@@ -536,7 +540,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selectors_have_a_type_that_is_known() {
+    fn selector_type_must_be_known() {
         assert_eq!(selector(" "), Ok(Box::default()));
         assert_eq!(selector("{\"type\":\"none\"}"), Ok("{\"type\":\"none\"}".into()));
         assert!(selector("{\"type\":\"label\",\"expression\":\"\"}").is_ok());
@@ -546,13 +550,13 @@ mod tests {
             };
             assert_eq!(
                 (refusal, text.as_str()),
-                (NamingRefusal::Selector, "not match any type of selector!")
+                (NamingRejection::Selector, "not match any type of selector!")
             );
         }
     }
 
     #[test]
-    fn checkers_are_those_that_can_run() {
+    fn only_runnable_checkers_are_accepted() {
         assert!(checker("{\"type\":\"TCP\"}").is_ok());
         assert!(matches!(checker("{\"type\":\"NOSUCH\"}"), Err(Error::Invalid(_))));
         let long = format!(

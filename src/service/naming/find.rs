@@ -3,88 +3,90 @@
 use std::fmt::Write as _;
 
 use super::ServiceRegistry;
-use domain::access::{Resource, Visible};
+use domain::access::{Resource, VisibilityFilter};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use domain::naming::{InstanceView, Registry};
 use engine::error::{Error, Result};
 
-use super::lists::{Listed, ServiceFilter, ServiceState, Window};
+use super::lists::{ListedService, ServiceFilter, ServiceState, Window};
 
-/// Maximum number of instances that are found by a part of an address. More are refused, since nobody reads them.
+/// Maximum number of instances that a partial address may match. A search with more results is rejected, since the list
+/// would be too long to read.
 const INSTANCES_MAX: usize = 1_000;
 
 /// An instance of a machine.
 #[derive(Clone, Debug)]
-pub struct OfMachine {
+pub struct MachineInstance {
     /// The service.
     pub service: ServiceKey,
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
-    /// The instance as readers see it.
+    /// The instance as consumers see it.
     pub seen: InstanceView,
-    /// Number of instances of the service that can get traffic and do not belong to the machine.
+    /// Number of the service's instances on other machines that can receive traffic.
     pub others: usize,
-    /// Time at which the instance is enabled again automatically, ms since 1970.
+    /// Time at which the instance is re-enabled automatically, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
-    /// Whether an operator has disabled it, as opposed to its application.
+    /// Whether the instance was disabled by an operator rather than by its application.
     pub is_taken_out: bool,
 }
 
-/// The services that a search finds.
+/// Result of a service search.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FoundServices {
-    /// A section of them. Those without a healthy instance come first, then those with failing instances.
-    pub listed: Vec<Listed>,
-    /// Number of all of them.
+    /// The requested range of results. Services without a healthy instance come first, then those with failing
+    /// instances.
+    pub listed: Vec<ListedService>,
+    /// Total number of matching services.
     pub count: usize,
-    /// Number of those with problems, which come first.
+    /// Number of matching services with problems, which are listed first.
     pub troubled: usize,
-    /// Number of their instances.
+    /// Number of instances in the matching services.
     pub instances: usize,
-    /// Number of instances that were taken out of service.
+    /// Number of instances that were taken offline.
     pub out: usize,
 }
 
-/// Describes a machine or several of them. As in DNS, capital and small letters of a host name are the same.
+/// Selects one or more machines. Host names are case-insensitive, as in DNS.
 #[derive(Clone, Copy, Debug)]
-pub struct Machines<'a> {
+pub struct MachineFilter<'a> {
     text: &'a str,
-    /// Whether the text is a whole address. `10.0.0.1` must not stand for `10.0.0.12`.
+    /// Whether the address must match exactly. `10.0.0.1` must not match `10.0.0.12`.
     is_whole: bool,
-    /// If true, only instances that were taken out of service.
+    /// If true, selects only instances that were taken offline.
     only_out: bool,
 }
 
-impl<'a> Machines<'a> {
+impl<'a> MachineFilter<'a> {
     /// The machine with this IP address or host name, or the instance with this `address:port`.
-    pub fn whole(text: &'a str) -> Machines<'a> {
-        Machines {
+    pub fn exact(text: &'a str) -> MachineFilter<'a> {
+        MachineFilter {
             text,
             is_whole: true,
             only_out: false,
         }
     }
 
-    /// As [`Machines::whole`] if the text is an IP address, with or without a port. Otherwise all whose `address:port`
-    /// contains the text.
-    pub fn searched(text: &'a str) -> Machines<'a> {
+    /// Like [`MachineFilter::exact`] if the text is an IP address, with or without a port. Otherwise selects all whose
+    /// `address:port` contains the text.
+    pub fn from_search(text: &'a str) -> MachineFilter<'a> {
         let is_whole = address::ip(address::split(text).0).is_some();
-        Machines {
+        MachineFilter {
             text,
             is_whole,
             only_out: false,
         }
     }
 
-    /// Only the instances that were taken out of service.
-    pub fn taken_out(self) -> Machines<'a> {
-        Machines {
+    /// Restricts the selection to instances that were taken offline.
+    pub fn only_offline(self) -> MachineFilter<'a> {
+        MachineFilter {
             only_out: true,
             ..self
         }
     }
 
-    fn include(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
+    fn matches(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
         if self.is_whole {
             let (host, port) = address::split(self.text);
             return port.is_none_or(|port| port == endpoint.port) && address::same_host(&endpoint.ip, host);
@@ -101,12 +103,12 @@ impl<'a> Machines<'a> {
 
 impl ServiceRegistry {
     /// Services that match and that the client may see. Visits all services of the namespaces.
-    pub fn services_found(
+    pub fn search_services(
         &self,
         namespaces: &[NamespaceId],
         wanted: &ServiceFilter,
         window: Window,
-        visible: &Visible,
+        visible: &VisibilityFilter,
     ) -> FoundServices {
         let everything = Window {
             skip: 0,
@@ -129,8 +131,12 @@ impl ServiceRegistry {
     /// Instances of machines in all services that the client may see.
     ///
     /// # Errors
-    /// There are more than `INSTANCES_MAX` instances, and the text is not a whole address.
-    pub fn instances_at(&self, machines: Machines<'_>, visible: &Visible) -> Result<Vec<OfMachine>> {
+    /// There are more than `INSTANCES_MAX` instances, and the text is not a complete address.
+    pub fn instances_at(
+        &self,
+        machines: MachineFilter<'_>,
+        visible: &VisibilityFilter,
+    ) -> Result<Vec<MachineInstance>> {
         let most = if machines.is_whole {
             usize::MAX
         } else {
@@ -138,7 +144,7 @@ impl ServiceRegistry {
         };
         let mut found = Vec::new();
         let mut buffer = String::new();
-        let mut matches = |endpoint: &Endpoint| machines.include(endpoint, &mut buffer);
+        let mut matches = |endpoint: &Endpoint| machines.matches(endpoint, &mut buffer);
         self.scan_all(|registry: &Registry, service| {
             // Nearly all services have no such instance, so this comes first.
             if found.len() > most
@@ -160,7 +166,7 @@ impl ServiceRegistry {
                 if is_meant(&seen) && matches(endpoint) {
                     let set = registry.overlay(service);
                     let set = set.and_then(|set| set.instances.get(endpoint));
-                    found.push(OfMachine {
+                    found.push(MachineInstance {
                         until_ms: set.and_then(|set| set.until_ms),
                         is_taken_out: set.is_some_and(|set| set.enabled == Some(false)),
                         service: service.clone(),

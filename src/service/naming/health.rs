@@ -1,7 +1,7 @@
-//! Why instances fail: their last beat, their last health check, and how long they have had their present health.
+//! Health details of instances: the last heartbeat, the last health check, and the time since the last health change.
 //!
-//! Beats and checks are known only to the node that receives or makes them, so the others are asked. What no node knows
-//! is left out.
+//! Heartbeats and checks are known only to the node that receives or runs them, so peers are queried. Details that no
+//! node knows are omitted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,31 +9,31 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::questions::{InstanceName, OtherNodes, Question};
-use crate::service::shared::Shared;
+use crate::service::base::shared::Shared;
+use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
 use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, Probes};
 
-/// Maximum number of instances, and of bytes in their names, that other nodes are asked about. Of further ones, only
-/// what this node knows is shown.
-const ASKED_MAX: usize = 1_000;
-const ASKED_BYTES_MAX: usize = 512 << 10;
+/// Maximum number of instances, and total bytes of their names, in a peer query. For additional instances, only local
+/// details are shown.
+const QUERIED_INSTANCES_MAX: usize = 1_000;
+const QUERY_BYTES_MAX: usize = 512 << 10;
 /// Number of instances that are looked up under one lock of the registry.
-const LOOK_AT_ONCE: usize = 1_000;
+const LOOKUP_BATCH_SIZE: usize = 1_000;
 
 /// What is known about the health of an instance. Times are given as ages, because clocks of nodes differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HealthReport {
-    /// True if the instance may get traffic.
+    /// True if the instance may receive traffic.
     pub healthy: bool,
-    /// Time since the last beat, ms.
+    /// Time since the last heartbeat, in milliseconds.
     pub beat_age_ms: Option<u64>,
-    /// Time since the instance got its present health, ms.
+    /// Time since the last health change, in milliseconds.
     pub health_age_ms: Option<u64>,
     /// The last health check.
     pub check: Option<CheckReport>,
-    /// True if its connection through a proxy has ended, and it is kept until its client returns.
+    /// True if the instance's connection through a proxy has closed, and it is kept until its client reconnects.
     pub is_kept: bool,
 }
 
@@ -41,11 +41,11 @@ pub struct HealthReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CheckReport {
-    /// Time since the check, ms.
+    /// Time since the check, in milliseconds.
     pub age_ms: u64,
-    /// Why it has failed; `None` if it has passed.
+    /// The reason why the check failed; `None` if it passed.
     pub error: Option<String>,
-    /// Number of failed checks in a row.
+    /// Number of consecutive failed checks.
     pub failures: u32,
 }
 
@@ -63,19 +63,19 @@ impl HealthReport {
     }
 }
 
-/// Time for which a list waits for what other nodes know.
-const OTHERS_WITHIN: Duration = Duration::from_secs(1);
+/// Timeout for the reports of peers.
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reports about the health of instances, for operators.
 #[derive(Debug)]
 pub struct HealthReports {
     registry: Arc<ServiceRegistry>,
     probes: Arc<Probes>,
-    others: OtherNodes,
+    others: PeerQuerier,
 }
 
 impl HealthReports {
-    /// `probes` makes the checks of this node.
+    /// `probes` runs the health checks of this node.
     pub fn new(shared: &Shared, registry: Arc<ServiceRegistry>, probes: Arc<Probes>) -> HealthReports {
         HealthReports {
             registry,
@@ -84,31 +84,31 @@ impl HealthReports {
         }
     }
 
-    /// What the nodes know about these instances, in the same order.
+    /// The health reports of these instances from all nodes, in the same order.
     pub async fn of(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
-        let mut reports = self.here(instances);
+        let mut reports = self.local_reports(instances);
         if instances.is_empty() {
             return reports;
         }
         let mut bytes = 0;
         let asked = instances
             .iter()
-            .take(ASKED_MAX)
+            .take(QUERIED_INSTANCES_MAX)
             .map(|(service, endpoint)| InstanceName::of(service, endpoint));
         let asked = asked.take_while(|name| {
             bytes += name.bytes();
-            bytes <= ASKED_BYTES_MAX
+            bytes <= QUERY_BYTES_MAX
         });
-        let question = Question::Health {
+        let question = PeerQuery::Health {
             instances: asked.collect(),
         };
-        // A lost member would only delay the answer.
-        let connected = self.registry.discovery.living();
+        // An unreachable member would only delay the response.
+        let connected = self.registry.discovery.reachable_members();
         let ask = self
             .others
-            .ask_those::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
+            .query_selected::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
         // A list without the reports of other nodes is better than a late one.
-        let others = tokio::time::timeout(OTHERS_WITHIN, ask).await.unwrap_or_default();
+        let others = tokio::time::timeout(PEER_TIMEOUT, ask).await.unwrap_or_default();
         for (_, answer) in others {
             for (report, other) in reports.iter_mut().zip(answer.unwrap_or_default()) {
                 report.merge(other);
@@ -124,18 +124,18 @@ impl HealthReports {
             .with_registry(|registry, _| registry.instance(service, endpoint).is_some())
     }
 
-    /// Answers another node.
-    pub(in crate::service) fn answer(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
+    /// Handles the query of a peer.
+    pub(in crate::service) fn handle_query(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
         let instances: Vec<_> = instances.iter().map(InstanceName::key).collect();
-        self.here(&instances)
+        self.local_reports(&instances)
     }
 
-    fn here(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
+    fn local_reports(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
         let mut reports = Vec::with_capacity(instances.len());
-        for some in instances.chunks(LOOK_AT_ONCE) {
+        for some in instances.chunks(LOOKUP_BATCH_SIZE) {
             self.registry.discovery.with_registry(|registry, now_ms| {
                 reports.extend(some.iter().map(|(service, endpoint)| {
-                    let facts = registry.health_facts(service, endpoint);
+                    let facts = registry.health_details(service, endpoint);
                     let age = |at_ms: u64| now_ms.saturating_sub(at_ms);
                     facts.map_or_else(HealthReport::default, |facts| HealthReport {
                         healthy: facts.healthy,
@@ -170,7 +170,7 @@ mod tests {
     use domain::model::NamespaceId;
 
     #[test]
-    fn the_newest_is_told_and_an_age_belongs_to_the_health_shown_here() {
+    fn merge_keeps_newest_and_ignores_age_of_different_health() {
         let check = |age_ms| CheckReport {
             age_ms,
             ..CheckReport::default()
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn names_lead_to_their_instances() {
+    fn instance_names_round_trip() {
         let service = ServiceKey::new(&NamespaceId::new("dev"), "g", "s");
         let key = (service, Endpoint::new("10.0.0.1", 80, "c"));
         assert_eq!(InstanceName::of(&key.0, &key.1).key(), key);

@@ -1,10 +1,10 @@
-//! Services whose last instance has gone without being deregistered: their application has died, or cannot reach the
-//! cluster. Lists of what exists cannot show them.
+//! Services whose last instance disappeared without being deregistered: the application has crashed, or cannot reach
+//! the cluster. Such services do not appear in the regular lists.
 //!
-//! Each node keeps its own list in memory. All nodes know why an instance has gone, because a deregistration is
-//! replicated, so their lists are alike. Nodes that were restarted since then have shorter ones. A service that somebody
-//! dismisses is removed on all connected nodes. A second list has the services that came back or were dismissed, for
-//! those who ask later what happened.
+//! Each node keeps its own list in memory. Deregistrations are replicated, so all nodes know why an instance
+//! disappeared and their lists are similar; nodes that have restarted since have shorter ones. A service that an
+//! operator dismisses is removed on all connected nodes. A second list keeps the services that recovered or were
+//! dismissed, for later investigation.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,8 +14,8 @@ use tokio::sync::Notify;
 
 use super::subscribers::Subscribers;
 use crate::service::clients::Clients;
-use crate::service::questions::{NamedService, Question};
-use domain::access::{Resource, Visible};
+use crate::service::peer_queries::{NamedService, PeerQuery};
+use domain::access::{Resource, VisibilityFilter};
 use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
 use engine::clock;
@@ -23,17 +23,17 @@ use engine::clock;
 /// Maximum number of services in the list; the oldest are dropped.
 const SERVICES_MAX: usize = 1_000;
 
-/// Time for which a service is in the list, ms.
-const KEPT_MS: i64 = 24 * 3_600_000;
+/// Time for which a service stays in the list, in milliseconds.
+const RETENTION_MS: i64 = 24 * 3_600_000;
 
-/// Clients that reconnect, for example after a restart of a proxy, register their instances again within this time. A
-/// service is shown only after it.
-const RETURN_WITHIN: Duration = Duration::from_secs(30);
+/// Clients that reconnect, for example after a proxy restart, re-register their instances within this time. A service
+/// is only shown afterwards.
+const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 
 /// Maximum number of services that are shown, and whose subscribers are counted.
 const SHOWN_MAX: usize = 20;
 
-/// Maximum number of losses that are listed at once.
+/// Maximum number of losses in one listing.
 const LOSSES_MAX: usize = 500;
 
 /// A service that has lost its last instance.
@@ -41,38 +41,38 @@ const LOSSES_MAX: usize = 500;
 pub struct LostService {
     /// The service.
     pub service: ServiceKey,
-    /// When that happened, ms since 1970.
+    /// Time of the loss, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Number of clients that subscribed to it at that time, on all nodes; `None` until they are counted.
     pub subscribers: Option<usize>,
     /// Address of its last instance.
     pub last: Endpoint,
-    /// The configs that the process of that instance has read, once the subscribers are counted.
+    /// The configs that the process of that instance read. Filled in when the subscribers are counted.
     pub configs: Vec<ConfigKey>,
 }
 
 /// How a loss ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum LossResolution {
     /// The service has an instance again.
     Returned,
-    /// Somebody has dismissed it.
+    /// An operator dismissed the loss.
     Dismissed,
 }
 
-/// A service that was lost, perhaps only for a while.
+/// A service that was lost, possibly only temporarily.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     /// The service, and when it was lost.
     pub lost: LostService,
-    /// When and how that ended, ms since 1970; `None` if it is still lost.
-    pub end: Option<(i64, End)>,
+    /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
+    pub end: Option<(i64, LossResolution)>,
 }
 
-/// The list as a plain value.
+/// The list of lost services, without locking or I/O.
 #[derive(Debug, Default)]
 struct LostList {
-    /// Number of services that were ever added.
+    /// Total number of services ever added.
     added: u64,
     /// The services by number, so that the oldest is the first.
     services: BTreeMap<u64, LostService>,
@@ -84,7 +84,7 @@ struct LostList {
 impl LostList {
     fn add(&mut self, service: ServiceKey, last: Endpoint, now_ms: i64) {
         self.remove(&service);
-        let is_old = |lost: &LostService| lost.at_ms <= now_ms - KEPT_MS;
+        let is_old = |lost: &LostService| lost.at_ms <= now_ms - RETENTION_MS;
         while let Some(first) = self.services.first_entry()
             && (self.numbers.len() >= SERVICES_MAX || is_old(first.get()))
         {
@@ -108,11 +108,11 @@ impl LostList {
         }
     }
 
-    /// Removes a service because its loss has ended. Whatever comes back at once was never shown as lost.
-    fn end(&mut self, service: &ServiceKey, now_ms: i64, how: End) {
+    /// Removes a service because its loss has ended. A service that recovers immediately was never shown as lost.
+    fn end(&mut self, service: &ServiceKey, now_ms: i64, how: LossResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
-        let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RETURN_WITHIN.as_millis() as i64;
+        let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
         let Some(lost) = lost.filter(was_shown) else {
             return;
         };
@@ -123,27 +123,27 @@ impl LostList {
         self.ended.push_back(Loss { lost, end });
     }
 
-    /// Losses since a moment of the last day, also those that have ended, latest first.
+    /// Losses since a time within the last day, including those that have ended, newest first.
     fn since(&self, from_ms: i64, now_ms: i64) -> Vec<Loss> {
         let open = self.still_lost(now_ms).map(|lost| Loss {
             lost: lost.clone(),
             end: None,
         });
-        let from_ms = from_ms.max(now_ms - KEPT_MS);
+        let from_ms = from_ms.max(now_ms - RETENTION_MS);
         let mut all: Vec<_> = open.chain(self.ended.iter().cloned()).collect();
         all.retain(|loss| loss.lost.at_ms >= from_ms);
         all.sort_by_key(|loss| std::cmp::Reverse(loss.lost.at_ms));
         all
     }
 
-    /// Services that were lost a while ago and have not come back, latest first.
+    /// Services that were lost longer ago than the grace period and have not recovered, newest first.
     fn still_lost(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
-        let shown = now_ms - KEPT_MS + 1..=now_ms - RETURN_WITHIN.as_millis() as i64;
+        let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
         let latest_first = self.services.values().rev();
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
     }
 
-    fn explain(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
+    fn set_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
         let number = self.numbers.get(service);
         if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
             (lost.subscribers, lost.configs) = (Some(count), configs);
@@ -151,7 +151,7 @@ impl LostList {
     }
 }
 
-/// The list of this node.
+/// The lost services known to this node.
 #[derive(Debug, Default)]
 pub struct LostServices {
     list: Mutex<LostList>,
@@ -173,17 +173,19 @@ impl LostServices {
                     self.changed.notify_one();
                 }
                 RegistryEvent::Appeared(service) => {
-                    self.lock().end(service, clock::wall_ms(), End::Returned);
+                    self.lock()
+                        .end(service, clock::wall_ms(), LossResolution::Returned);
                 }
                 _ => {}
             }
         }
     }
 
-    /// The latest lost services of these namespaces that a caller looks for and may see, and the number of all of them.
-    pub fn seen_by(
+    /// The most recently lost services in these namespaces that match the search and that the caller may see, and their
+    /// total number.
+    pub fn list_visible(
         &self,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         namespaces: &[NamespaceId],
         is_named: impl Fn(&ServiceKey) -> bool,
     ) -> (Vec<LostService>, usize) {
@@ -198,16 +200,16 @@ impl LostServices {
         (latest, count)
     }
 
-    /// Losses since a moment that a caller may see, latest first, also those that have ended. At most a day and
-    /// `LOSSES_MAX`.
-    pub fn since(&self, from_ms: i64, visible: &Visible) -> Vec<Loss> {
+    /// Losses since a given time that the caller may see, newest first, including those that have ended. Limited to one
+    /// day and `LOSSES_MAX`.
+    pub fn since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<Loss> {
         let mut all = self.lock().since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.shows(&Resource::service(&loss.lost.service)));
         all.truncate(LOSSES_MAX);
         all
     }
 
-    /// The lost services that have not come back.
+    /// The lost services that have not recovered.
     pub fn names(&self) -> Vec<ServiceKey> {
         let list = self.lock();
         let lost = list.still_lost(clock::wall_ms());
@@ -216,7 +218,8 @@ impl LostServices {
 
     /// Removes a service from the list of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
-        self.lock().end(service, clock::wall_ms(), End::Dismissed);
+        self.lock()
+            .end(service, clock::wall_ms(), LossResolution::Dismissed);
     }
 
     fn lock(&self) -> MutexGuard<'_, LostList> {
@@ -225,11 +228,11 @@ impl LostServices {
 }
 
 impl Subscribers {
-    /// Removes a service from the lists of lost ones.
+    /// Dismisses a lost service on all nodes.
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.others
-            .broadcast(&Question::DismissLost(NamedService::of(service)))
+            .broadcast(&PeerQuery::DismissLost(NamedService::of(service)))
             .await;
     }
 
@@ -237,14 +240,16 @@ impl Subscribers {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn explain_losses(&self, clients: &Clients) {
+    pub async fn collect_loss_details(&self, clients: &Clients) {
         loop {
             self.lost.changed.notified().await;
-            tokio::time::sleep(RETURN_WITHIN + Duration::from_secs(1)).await;
+            tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
             while let Some(lost) = self.uncounted() {
-                let count = self.watchers_everywhere(&lost.service, 0).await.count;
-                let configs = clients.last_read(&lost.service, &lost.last.ip, lost.at_ms).await;
-                self.lost.lock().explain(&lost.service, count, configs);
+                let count = self.cluster_subscribers(&lost.service, 0).await.count;
+                let configs = clients
+                    .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
+                    .await;
+                self.lost.lock().set_details(&lost.service, count, configs);
             }
         }
     }
@@ -260,7 +265,7 @@ impl Subscribers {
 mod tests {
     use super::*;
 
-    const RETURN_MS: i64 = RETURN_WITHIN.as_millis() as i64;
+    const RECONNECT_GRACE_MS: i64 = RECONNECT_GRACE.as_millis() as i64;
 
     fn service(name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", name)
@@ -277,44 +282,51 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_service_is_shown_until_it_comes_back_or_a_day_is_over() {
+    fn lost_service_is_shown_until_recovery_or_one_day() {
         let mut list = LostList::default();
         list.add(service("a"), last(), 0);
-        assert_eq!(names(&list, RETURN_MS - 1), [""; 0], "it may come back at once");
+        assert_eq!(
+            names(&list, RECONNECT_GRACE_MS - 1),
+            [""; 0],
+            "it may come back at once"
+        );
         list.add(service("b"), last(), 10);
         list.add(service("c"), last(), 20);
-        assert_eq!(names(&list, 20 + RETURN_MS), ["c", "b", "a"]);
+        assert_eq!(names(&list, 20 + RECONNECT_GRACE_MS), ["c", "b", "a"]);
         list.remove(&service("b"));
         list.add(service("a"), last(), 30);
-        assert_eq!(names(&list, 30 + RETURN_MS), ["a", "c"], "lost again");
-        assert_eq!(names(&list, 20 + KEPT_MS), ["a"]);
-        list.add(service("d"), last(), 30 + KEPT_MS);
+        assert_eq!(names(&list, 30 + RECONNECT_GRACE_MS), ["a", "c"], "lost again");
+        assert_eq!(names(&list, 20 + RETENTION_MS), ["a"]);
+        list.add(service("d"), last(), 30 + RETENTION_MS);
         assert_eq!((list.services.len(), list.numbers.len()), (1, 1));
     }
 
     #[test]
-    fn losses_that_have_ended_are_remembered_for_a_day() {
+    fn ended_losses_are_kept_for_one_day() {
         let mut list = LostList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last(), at_ms);
         }
-        list.end(&service("quick"), 21, End::Returned);
-        list.end(&service("a"), RETURN_MS, End::Returned);
-        list.end(&service("b"), 10 + RETURN_MS, End::Dismissed);
+        list.end(&service("quick"), 21, LossResolution::Returned);
+        list.end(&service("a"), RECONNECT_GRACE_MS, LossResolution::Returned);
+        list.end(&service("b"), 10 + RECONNECT_GRACE_MS, LossResolution::Dismissed);
         let told = |from_ms, now_ms| -> Vec<_> {
             let all = list.since(from_ms, now_ms).into_iter();
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
                 .collect()
         };
-        let (b, d) = (("b".to_owned(), Some(End::Dismissed)), ("d".to_owned(), None));
-        let a = ("a".to_owned(), Some(End::Returned));
-        assert_eq!(told(0, 30 + RETURN_MS), [d.clone(), b.clone(), a]);
-        assert_eq!(told(5, 30 + RETURN_MS), [d.clone(), b]);
-        assert_eq!(told(0, 20 + KEPT_MS), [d]);
+        let (b, d) = (
+            ("b".to_owned(), Some(LossResolution::Dismissed)),
+            ("d".to_owned(), None),
+        );
+        let a = ("a".to_owned(), Some(LossResolution::Returned));
+        assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
+        assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
+        assert_eq!(told(0, 20 + RETENTION_MS), [d]);
     }
 
     #[test]
-    fn the_list_is_bounded() {
+    fn list_is_bounded() {
         let mut list = LostList::default();
         for number in 0..SERVICES_MAX + 2 {
             list.add(service(&number.to_string()), last(), 0);
@@ -323,17 +335,20 @@ mod tests {
             (list.services.len(), list.numbers.len()),
             (SERVICES_MAX, SERVICES_MAX)
         );
-        assert_eq!(names(&list, RETURN_MS).last().map(String::as_str), Some("2"));
+        assert_eq!(
+            names(&list, RECONNECT_GRACE_MS).last().map(String::as_str),
+            Some("2")
+        );
     }
 
     #[test]
     fn subscribers_are_counted_once_for_each_loss() {
         let mut list = LostList::default();
         list.add(service("a"), last(), 0);
-        list.explain(&service("a"), 12, Vec::new());
-        list.explain(&service("gone"), 1, Vec::new());
+        list.set_details(&service("a"), 12, Vec::new());
+        list.set_details(&service("gone"), 1, Vec::new());
         let counts = |list: &LostList| -> Vec<_> {
-            let shown = list.still_lost(RETURN_MS);
+            let shown = list.still_lost(RECONNECT_GRACE_MS);
             shown.map(|lost| lost.subscribers).collect()
         };
         assert_eq!(counts(&list), [Some(12)]);
@@ -342,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_ends_without_a_deregistration_is_lost() {
+    fn deregistered_service_is_not_lost() {
         let lost = LostServices::default();
         let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
             service: service(name),
@@ -358,17 +373,24 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_are_shown_and_all_are_counted() {
+    fn latest_losses_are_shown_and_all_are_counted() {
         let lost = LostServices::default();
-        let longer_ago = clock::wall_ms() - RETURN_MS;
+        let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
         for number in 0..SHOWN_MAX + 3 {
             lost.lock().add(service(&number.to_string()), last(), longer_ago);
         }
-        let (latest, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], |_| true);
+        let (latest, count) =
+            lost.list_visible(&VisibilityFilter::everything(), &[NamespaceId::default()], |_| {
+                true
+            });
         assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));
         assert_eq!(latest[0].service, service("22"));
         let is_oldest = |name: &ServiceKey| *name == service("0");
-        let (found, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], is_oldest);
+        let (found, count) = lost.list_visible(
+            &VisibilityFilter::everything(),
+            &[NamespaceId::default()],
+            is_oldest,
+        );
         assert_eq!(
             (found.len(), count),
             (1, 1),

@@ -1,16 +1,17 @@
-//! Disables many instances at once, permanently or for some time, and enables them again.
+//! Disables instances in bulk, permanently or temporarily, and re-enables them.
 
 use std::collections::BTreeMap;
 
 use super::ServiceRegistry;
-use crate::service::caller::Caller;
+use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::OverridePatch;
-use domain::state::{ACCESS_LEVEL, NAMING_BATCH_MAX};
+use domain::state::{Feature, NAMING_BATCH_MAX};
 use engine::error::Result;
 
 impl ServiceRegistry {
-    /// Enables or disables instances, until `until_ms` (ms since 1970) if it is given. Returns how many of them exist.
+    /// Enables or disables instances, until `until_ms` (Unix time in milliseconds) if given. Returns how many of them
+    /// exist.
     ///
     /// # Errors
     /// As for any write; some instances may have been changed.
@@ -22,13 +23,15 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<usize> {
         if until_ms.is_some() {
-            self.log
-                .needs_level(ACCESS_LEVEL, "taking instances offline for a limited time needs")?;
+            self.log.require(
+                Feature::TimedMaintenance,
+                "taking instances offline for a limited time needs",
+            )?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
         self.discovery.with_registry(|registry, _| {
             for (service, endpoint) in chosen {
-                let place = registry.place_of(&service, &endpoint);
+                let place = registry.find_endpoint(&service, &endpoint);
                 if registry.instance(&service, &place).is_some() {
                     services.entry(service).or_default().push(place);
                 }
@@ -49,8 +52,8 @@ impl ServiceRegistry {
         Ok(count)
     }
 
-    /// Times at which these instances are enabled again automatically, ms since 1970.
-    pub fn put_back_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
+    /// Times at which these instances are re-enabled automatically, as Unix time in milliseconds.
+    pub fn reenable_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
         self.discovery.with_registry(|registry, _| {
             let set = registry.overlay(service);
             let until = |place: &&Endpoint| set?.instances.get(*place)?.until_ms;

@@ -6,12 +6,12 @@
 //!
 //! | switch | effect |
 //! |---|---|
-//! | `check` | `false`: instances without beats are not removed |
-//! | `clientBeatInterval` | beat interval for clients whose instances ask for none |
-//! | `defaultInstanceEphemeral` | kind of an instance if its registration does not say |
-//! | `lightBeatEnabled` | `false`: clients send full beats |
-//! | `limitedUrlMap` | requests whose target has this prefix are answered with this status |
-//! | `overriddenServerStatus` | the status that this node reports; requests are refused accordingly |
+//! | `check` | `false`: instances without heartbeats are not removed |
+//! | `clientBeatInterval` | heartbeat interval for instances that do not specify one |
+//! | `defaultInstanceEphemeral` | kind of an instance if its registration does not specify one |
+//! | `lightBeatEnabled` | `false`: clients send full heartbeats |
+//! | `limitedUrlMap` | requests whose target has this prefix get this status |
+//! | `overriddenServerStatus` | the status that this node reports; requests are rejected accordingly |
 //! | `pushEnabled` | `false`: subscribers of services are not notified of changes |
 //! | `pushVersion` | lowest versions of SDKs that are notified over UDP |
 
@@ -22,16 +22,16 @@ use arc_swap::ArcSwap;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::caller::Caller;
-use crate::service::outcome::unexpected;
+use crate::service::base::caller::Caller;
+use crate::service::base::outcome::unexpected;
 use domain::kinds::StoredKind;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Shortest beat interval that can be set, ms. All clients would use it, so a very short one would overload the
-/// servers.
-const BEAT_INTERVAL_MIN_MS: u64 = 1_000;
+/// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short one would
+/// overload the servers.
+const HEARTBEAT_INTERVAL_MIN_MS: u64 = 1_000;
 /// Maximum number of prefixes in `limitedUrlMap`. Every request is compared with all of them.
 const LIMITED_URLS_MAX: usize = 100;
 
@@ -42,11 +42,11 @@ pub struct Switches {
     masters: Option<Vec<String>>,
     ad_weight_map: BTreeMap<String, i32>,
     default_push_cache_millis: u64,
-    /// Beat interval for clients, ms.
+    /// Heartbeat interval for clients, in milliseconds.
     pub client_beat_interval: u64,
     default_cache_millis: u64,
     distro_threshold: f64,
-    /// If true, instances without beats become unhealthy and are removed.
+    /// If true, instances without heartbeats become unhealthy and are removed.
     pub health_check_enabled: bool,
     auto_change_health_check_enabled: bool,
     distro_enabled: bool,
@@ -63,9 +63,9 @@ pub struct Switches {
     #[serde(rename = "disableAddIP")]
     disable_add_ip: bool,
     send_beat_only: bool,
-    /// If true, clients may send beats without a description of the instance.
+    /// If true, clients may send heartbeats without a description of the instance.
     pub light_beat_enabled: bool,
-    /// Prefixes of request targets, and the status with which such requests are answered.
+    /// Prefixes of request targets, and the status code that is returned for them.
     pub limited_url_map: BTreeMap<String, u16>,
     distro_server_expired_millis: u64,
     push_go_version: String,
@@ -77,7 +77,7 @@ pub struct Switches {
     enable_authentication: bool,
     /// Status that this node reports regardless of its real one.
     pub overridden_server_status: Option<ServerStatus>,
-    /// Kind of an instance if its registration does not say.
+    /// Kind of an instance if its registration does not specify one.
     pub default_instance_ephemeral: bool,
     health_check_white_list: Vec<String>,
     name: &'static str,
@@ -201,7 +201,9 @@ impl Switches {
     pub(in crate::service) fn set(&mut self, entry: &str, value: &str) -> Result<()> {
         match entry {
             "distroThreshold" => self.distro_threshold = positive(entry, value)?,
-            "clientBeatInterval" => self.client_beat_interval = at_least(entry, value, BEAT_INTERVAL_MIN_MS)?,
+            "clientBeatInterval" => {
+                self.client_beat_interval = at_least(entry, value, HEARTBEAT_INTERVAL_MIN_MS)?
+            }
             "pushVersion" => self.set_push_version(value)?,
             "pushCacheMillis" => self.default_push_cache_millis = at_least(entry, value, 10_000)?,
             "defaultCacheMillis" => self.default_cache_millis = at_least(entry, value, 1_000)?,
@@ -252,9 +254,9 @@ impl Switches {
     }
 }
 
-/// The present switches of this node and where their values come from.
+/// The current switches of this node and the origin of their values.
 #[derive(Debug)]
-pub struct Board {
+pub struct SwitchStore {
     current: ArcSwap<Switches>,
     values: Mutex<SetValues>,
     /// Applies some of the switches.
@@ -287,13 +289,13 @@ impl SetValues {
     }
 }
 
-impl Board {
-    /// Reads the switches from the replicated state. Blocks.
+impl SwitchStore {
+    /// Reads the switches from the replicated state. Blocks the thread.
     ///
     /// # Errors
     /// The state cannot be read.
-    pub fn open(state: Arc<Reader>, discovery: Arc<Discovery>) -> Result<Arc<Board>> {
-        let board = Board {
+    pub fn open(state: Arc<Reader>, discovery: Arc<Discovery>) -> Result<Arc<SwitchStore>> {
+        let board = SwitchStore {
             current: ArcSwap::default(),
             values: Mutex::default(),
             discovery,
@@ -303,7 +305,7 @@ impl Board {
         Ok(Arc::new(board))
     }
 
-    /// The present switches.
+    /// The current switches.
     pub fn current(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.current.load()
     }
@@ -321,7 +323,7 @@ impl Board {
                         value = &**value,
                         "changed a naming switch on all nodes"
                     );
-                    self.show(&values);
+                    self.publish(&values);
                 }
                 Event::Reloaded { .. } => {
                     if let Err(error) = self.reload() {
@@ -338,19 +340,19 @@ impl Board {
         let read = read.map_err(|error| Error::Internal(error.to_string()))?;
         let mut values = self.lock();
         values.everywhere = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
-        self.show(&values);
+        self.publish(&values);
         Ok(())
     }
 
-    fn set_here(&self, name: Box<str>, value: &str) {
+    fn set_local(&self, name: Box<str>, value: &str) {
         tracing::warn!(name = &*name, value, "changed a naming switch on this node");
         let mut values = self.lock();
         values.here.insert(name, value.into());
-        self.show(&values);
+        self.publish(&values);
     }
 
-    /// IMPORTANT: must be called under the lock, so that the newest values are shown last.
-    fn show(&self, values: &SetValues) {
+    /// IMPORTANT: must be called under the lock, so that the newest values are published last.
+    fn publish(&self, values: &SetValues) {
         let switches = values.switches();
         self.discovery.set_expiry(switches.health_check_enabled);
         self.current.store(Arc::new(switches));
@@ -363,7 +365,7 @@ impl Board {
 }
 
 impl ServiceRegistry {
-    /// The present switches.
+    /// The current switches.
     pub fn switches(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.board.current()
     }
@@ -381,7 +383,7 @@ impl ServiceRegistry {
         }
         let name = name_of(entry, value);
         if here {
-            self.board.set_here(name, value);
+            self.board.set_local(name, value);
             return Ok(());
         }
         let value = value.into();
@@ -403,7 +405,7 @@ impl ServiceRegistry {
     }
 }
 
-/// False for the other kinds that share the table of switches.
+/// False for the other kinds of entries that share the switch table.
 fn is_switch(name: &str) -> bool {
     StoredKind::of_switch(name) == StoredKind::Switch
 }
@@ -438,7 +440,7 @@ pub fn version_parts(version: &str) -> Option<[u32; 3]> {
     Some([part()?, part()?, part()?])
 }
 
-/// True for the texts that the Java server accepts as true.
+/// True for the strings that the Java server accepts as true.
 pub fn flag(text: &str) -> bool {
     ["true", "on", "yes", "y", "t", "1"]
         .iter()
@@ -515,7 +517,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn switches_take_what_they_can_have_and_stay_otherwise() {
+    fn switches_accept_valid_values_and_reject_others() {
         let mut switches = Switches::default();
         for (entry, value) in [
             ("check", "false"),
@@ -561,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_set_here_counts_before_what_the_log_says() {
+    fn local_value_overrides_replicated_value() {
         let mut values = SetValues::default();
         let entries = [
             ("check", "false"),
@@ -582,7 +584,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_of_the_java_server() {
+    fn values_parse_as_in_java_server() {
         let refusal = |entry, value| Switches::default().set(entry, value).unwrap_err().to_string();
         assert_eq!(
             refusal("distroThreshold", "-1"),
@@ -593,7 +595,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_numbers() {
+    fn versions_parse_as_numbers() {
         assert_eq!(version_parts("1.0.12"), Some([1, 0, 12]));
         assert_eq!(version_parts("1.4.2-SNAPSHOT"), Some([1, 4, 2]));
         assert_eq!(version_parts("1.4"), None);

@@ -1,13 +1,13 @@
 //! Notifies SDKs of Nacos 1.x of changes over UDP (nacos-protocol.md, "Services over HTTP").
 //!
-//! A client is notified if it has asked for a list, has named a port, and identifies itself as an SDK that supports
-//! this.
+//! A client is notified if it has requested an instance list, has specified a port, and identifies itself as an SDK
+//! that supports this.
 //!
-//! NOTE: datagrams are only sent to the address from which the TCP request came. Otherwise anyone could make this
-//! server send data to a third party. A client that names a different address, because it is behind an address
-//! translator or because it is malicious, is not notified and relies on asking every ten seconds. Only trusted proxies
-//! (RNACOS_TRUSTED_PROXIES) may name the address of a client. A client gets at most one datagram per service every half
-//! second, and only while it keeps asking.
+//! NOTE: datagrams are only sent to the source address of the TCP request. Otherwise any client could make this server
+//! send data to a third party. A client that reports a different address, because it is behind NAT or because it is
+//! malicious, is not notified and relies on polling every ten seconds. Only trusted proxies (RNACOS_TRUSTED_PROXIES)
+//! may specify the address of a client. A client gets at most one datagram per service every half second, and only
+//! while it keeps polling.
 
 use std::collections::HashMap;
 use std::io::Write;
@@ -24,41 +24,41 @@ use tokio::time::{Instant, sleep_until};
 
 use super::subscribers::Subscribers;
 use super::switches::{Sdk, Switches, version_parts};
-use crate::service::failure_log::FailureLog;
+use crate::service::base::failure_log::FailureLog;
 use crate::service::naming;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use engine::clock;
-use engine::discovery::Form;
-use engine::push::{UdpDue, UdpTarget, UdpWho};
+use engine::discovery::ResponseFormat;
+use engine::push::{UdpClientInfo, UdpNotification, UdpTarget};
 
 /// Maximum number of datagrams sent before other events are handled.
-const AT_ONCE: usize = 64;
+const SEND_BATCH_SIZE: usize = 64;
 /// Datagrams of at least this size are compressed with gzip, which clients detect by its header.
 const COMPRESSED_FROM_BYTES: usize = 1_024;
-/// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must ask.
+/// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must poll for them.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
 /// Above this size, a list cannot fit into a datagram even when compressed.
 const JSON_BYTES_MAX: usize = 2 << 20;
-/// From this size on, a list is compressed on a thread that may block.
+/// Lists of at least this size are compressed on the blocking thread pool.
 const LARGE_BYTES: usize = 64 << 10;
 /// Maximum size of an acknowledgement. Real ones have less than a hundred bytes.
 const ACK_BYTES_MAX: usize = 1_024;
 /// Interval at which expired subscriptions are removed.
-const SWEEP: Duration = Duration::from_secs(5);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The part of a list request that concerns notifications.
+/// The UDP subscription parameters of a list request.
 #[derive(Clone, Copy, Debug)]
-pub struct UdpWish<'a> {
+pub struct UdpSubscribeRequest<'a> {
     /// The service.
     pub service: &'a ServiceKey,
-    /// Clusters and health that the client asks for.
+    /// The cluster and health filter of the client.
     pub filter: &'a Filter,
-    /// UDP port of the client; 0: no notifications.
+    /// UDP port of the client; 0 disables notifications.
     pub port: u16,
-    /// The address that the client reports; empty: that of the connection.
+    /// The address that the client reports; empty means the address of the connection.
     pub claimed_ip: &'a str,
-    /// Remote address of the connection, or the address named by a trusted proxy.
+    /// Remote address of the connection, or the address reported by a trusted proxy.
     pub peer: IpAddr,
     /// Name and version of the SDK.
     pub agent: &'a str,
@@ -68,7 +68,7 @@ pub struct UdpWish<'a> {
 
 impl Subscribers {
     /// Subscribes a client to notifications if it can receive them.
-    pub fn subscribe_udp(&self, wish: &UdpWish<'_>) {
+    pub fn subscribe_udp(&self, wish: &UdpSubscribeRequest<'_>) {
         if wish.port == 0 {
             return;
         }
@@ -77,7 +77,7 @@ impl Subscribers {
         let is_own =
             wish.claimed_ip.trim().is_empty() || reported.is_some_and(|ip| ip.to_canonical() == peer);
         let switches = self.registry.switches();
-        if !is_own || !switches.push_enabled || !listens(&switches, wish.agent) {
+        if !is_own || !switches.push_enabled || !supports_udp_push(&switches, wish.agent) {
             return;
         }
         let target = UdpTarget {
@@ -85,7 +85,7 @@ impl Subscribers {
             clusters: wish.filter.clusters.clone(),
         };
         let short = |text: &str| text.chars().take(128).collect::<String>().into_boxed_str();
-        let who = UdpWho {
+        let who = UdpClientInfo {
             agent: short(wish.agent),
             app: short(wish.app),
         };
@@ -98,7 +98,7 @@ impl Subscribers {
     /// Sends datagrams and receives acknowledgements; never returns.
     ///
     /// # Cancel safety
-    /// Datagrams that were not sent are lost; clients find the changes when they ask.
+    /// Unsent datagrams are lost; clients get the changes at their next poll.
     pub async fn serve_udp(self: Arc<Self>, socket: UdpSocket) {
         let mut sender = Sender {
             subscribers: self,
@@ -107,7 +107,7 @@ impl Subscribers {
             // because the Node SDK reads the number as a floating-point value and sends it back.
             reference: u64::try_from(clock::wall_ms()).unwrap_or_default() * 1_000,
         };
-        let mut sweeps_at = clock::now() + SWEEP;
+        let mut sweeps_at = clock::now() + SWEEP_INTERVAL;
         let mut buffer = [0; ACK_BYTES_MAX];
         let failures = FailureLog::new("receiving acknowledgements over UDP");
         loop {
@@ -116,8 +116,8 @@ impl Subscribers {
             tokio::select! {
                 received = sender.socket.recv_from(&mut buffer) => match failures.check(received) {
                     Some((length, from)) => sender.on_ack(buffer.get(..length).unwrap_or_default(), from),
-                    // The error does not belong to a particular datagram. The pause prevents a broken socket from
-                    // keeping a processor busy.
+                    // The error does not belong to a particular datagram. The pause prevents a busy loop on a broken
+                    // socket.
                     None => tokio::time::sleep(Duration::from_millis(10)).await,
                 },
                 () = push.changed() => {}
@@ -125,7 +125,7 @@ impl Subscribers {
             }
             let now = clock::now();
             if now >= sweeps_at {
-                sweeps_at = now + SWEEP;
+                sweeps_at = now + SWEEP_INTERVAL;
                 push.sweep(now);
             }
             sender.send_due(now).await;
@@ -143,25 +143,25 @@ struct Sender {
 
 impl Sender {
     fn on_ack(&self, datagram: &[u8], from: SocketAddr) {
-        let Some(reference) = acknowledged(datagram) else {
+        let Some(reference) = parse_ack(datagram) else {
             return;
         };
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let subscribers = &self.subscribers;
         if let Some(cost) = subscribers.udp_push.acknowledged(clock::now(), from, reference) {
-            subscribers.naming_push.metrics.acknowledged(cost);
+            subscribers.naming_push.metrics.record_ack(cost);
         }
     }
 
     async fn send_due(&mut self, now: Instant) {
         loop {
-            let (due, given_up) = self.subscribers.udp_push.take(now, AT_ONCE);
+            let (due, given_up) = self.subscribers.udp_push.take(now, SEND_BATCH_SIZE);
             let failed = &self.subscribers.naming_push.metrics.failed;
             failed.fetch_add(given_up, std::sync::atomic::Ordering::Relaxed);
             if due.is_empty() {
                 return;
             }
-            // While this node does not know all instances, lists could be incomplete and are not sent.
+            // Until this node has loaded all instances, lists could be incomplete and are not sent.
             if self.subscribers.registry.switches().push_enabled
                 && self.subscribers.registry.is_ready().is_ok()
             {
@@ -171,8 +171,8 @@ impl Sender {
         }
     }
 
-    /// Sends the present list of each service. Subscribers with the same clusters get the same bytes.
-    async fn send(&mut self, due: Vec<UdpDue>) {
+    /// Sends the current list of each service. Subscribers with the same clusters get the same bytes.
+    async fn send(&mut self, due: Vec<UdpNotification>) {
         let mut made: HashMap<(ServiceKey, Box<str>), (u64, Option<Bytes>)> = HashMap::new();
         for due in due {
             let (service, target) = &due;
@@ -181,25 +181,25 @@ impl Sender {
                 Some(made) => made.clone(),
                 None => {
                     self.reference += 1;
-                    let datagram = self.make(service, &target.clusters).await;
+                    let datagram = self.build_datagram(service, &target.clusters).await;
                     let entry = (self.reference, datagram);
                     made.insert(key, entry.clone());
                     entry
                 }
             };
             let Some(datagram) = datagram else { continue };
-            // If the buffer of the socket is full, the datagram is lost and is repeated like any other.
+            // If the socket buffer is full, the datagram is dropped and retried like any other lost one.
             let _sent = self.socket.try_send_to(&datagram, target.address);
             self.subscribers.udp_push.sent(clock::now(), &due, reference);
         }
     }
 
-    async fn make(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
+    async fn build_datagram(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
         let filter = naming::filter(clusters, false).ok()?;
         let json = self
             .subscribers
             .registry
-            .query(service, &filter, Form::Http)
+            .query(service, &filter, ResponseFormat::Http)
             .ok()?;
         let reference = self.reference;
         if json.len() < LARGE_BYTES {
@@ -211,7 +211,7 @@ impl Sender {
 }
 
 /// True for an SDK that can receive datagrams, in a version that understands them.
-fn listens(switches: &Switches, agent: &str) -> bool {
+fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
     const SDKS: [(&str, Sdk); 6] = [
         ("Nacos-Java-Client", Sdk::Java),
         ("Nacos-DNS", Sdk::Java),
@@ -250,7 +250,7 @@ fn datagram(service_json: &[u8], reference: u64) -> Option<Bytes> {
 }
 
 /// The reference in an acknowledgement, where it may be a string or a number; `None` for any other datagram.
-fn acknowledged(datagram: &[u8]) -> Option<u64> {
+fn parse_ack(datagram: &[u8]) -> Option<u64> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Ack<'a> {
@@ -277,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sdks_that_listen() {
+    fn udp_capable_sdks_are_recognized() {
         let switches = Switches::default();
         for agent in [
             "Nacos-Java-Client:v1.4.2",
@@ -287,7 +287,7 @@ mod tests {
             "Nacos-DNS:v0.9.9-SNAPSHOT",
             "Nacos-CSharp-Client:v0.9.0",
         ] {
-            assert!(listens(&switches, agent), "{agent}");
+            assert!(supports_udp_push(&switches, agent), "{agent}");
         }
         for agent in [
             "",
@@ -298,12 +298,12 @@ mod tests {
             "Nacos-Python-Client:1.0.0",
             "Nacos-Server:v2.0.0",
         ] {
-            assert!(!listens(&switches, agent), "{agent}");
+            assert!(!supports_udp_push(&switches, agent), "{agent}");
         }
     }
 
     #[test]
-    fn datagrams_are_compressed_when_they_are_large_and_never_too_large() {
+    fn large_datagrams_are_compressed_and_size_limited() {
         let small = datagram(br#"{"name":"g@@s"}"#, 7).unwrap();
         let text = r#"{"type":"dom","data":"{\"name\":\"g@@s\"}","lastRefTime":7}"#;
         assert_eq!(small, text.as_bytes());
@@ -326,8 +326,8 @@ mod tests {
     }
 
     #[test]
-    fn acknowledgements_are_read_and_nothing_else_is() {
-        let ack = |text: &str| acknowledged(text.as_bytes());
+    fn only_acknowledgements_are_parsed() {
+        let ack = |text: &str| parse_ack(text.as_bytes());
         let text = r#"{"type": "push-ack", "lastRefTime":"1795342252852000000", "data":""}"#;
         assert_eq!(ack(text), Some(1_795_342_252_852_000_000));
         assert_eq!(ack(r#"{"type":"push-ack","lastRefTime":12}"#), Some(12));
@@ -343,6 +343,6 @@ mod tests {
         ] {
             assert_eq!(ack(other), None, "{other}");
         }
-        assert_eq!(acknowledged(b"\xff\xfe"), None);
+        assert_eq!(parse_ack(b"\xff\xfe"), None);
     }
 }

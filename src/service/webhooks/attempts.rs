@@ -1,4 +1,4 @@
-//! The latest messages that this node has sent to each webhook. They are kept in memory.
+//! The latest delivery attempts of this node for each webhook, kept in memory.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -6,48 +6,48 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::{HOOKS_MAX, Webhooks};
-use crate::service::questions::Question;
+use crate::service::peer_queries::PeerQuery;
 use engine::error::Result;
 
-/// Maximum number of attempts that are kept of a webhook.
-const KEPT_MAX: usize = 50;
+/// Maximum number of attempts that are kept per webhook.
+const ATTEMPTS_PER_HOOK_MAX: usize = 50;
 
 /// An attempt to send a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Attempt {
-    /// When it began, ms since 1970.
+    /// Start time, as Unix time in milliseconds.
     pub(super) at_ms: i64,
     pub(super) took_ms: i64,
     /// Number of changes in the message.
     pub(super) changes: usize,
-    /// Number of troubles in the message.
+    /// Number of alerts in the message.
     pub(super) troubles: usize,
     pub(super) is_accepted: bool,
-    /// Status of the answer; `None`: there was none.
+    /// HTTP status of the response; `None` if there was no response.
     pub(super) status: Option<u16>,
     pub(super) error: String,
 }
 
-/// For each number, the id of the webhook that has it, and its attempts, oldest first.
+/// For each hook number, the ID of the webhook that has it, and its attempts, oldest first.
 #[derive(Debug, Default)]
 pub(in crate::service) struct Attempts(Mutex<[(String, VecDeque<Attempt>); HOOKS_MAX as usize]>);
 
 impl Attempts {
-    pub(super) fn note(&self, number: u32, hook: &str, attempt: Attempt) {
+    pub(super) fn record(&self, number: u32, hook: &str, attempt: Attempt) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (id, kept) = &mut all[(number % HOOKS_MAX) as usize];
         if id != hook {
             hook.clone_into(id);
             kept.clear();
         }
-        if kept.len() == KEPT_MAX {
+        if kept.len() == ATTEMPTS_PER_HOOK_MAX {
             kept.pop_front();
         }
         kept.push_back(attempt);
     }
 
-    /// The answer to [`Question::Deliveries`].
+    /// Handles [`PeerQuery::Deliveries`].
     pub(in crate::service) fn of(&self, hook: &str) -> Vec<Attempt> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.iter().filter(|(id, _)| id == hook);
@@ -56,20 +56,20 @@ impl Attempts {
 }
 
 impl Webhooks {
-    /// The latest attempts of all nodes to send to a webhook, newest first.
+    /// The latest delivery attempts for a webhook on all nodes, newest first.
     ///
     /// # Errors
-    /// There is none with this number.
+    /// There is no hook with this number.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<Attempt>> {
-        let id = self.known(number)?.id;
+        let id = self.require_hook(number)?.id;
         let mut all = self.attempts.of(&id);
         let others = self
             .others
-            .ask_connected::<Vec<Attempt>>(&Question::Deliveries(id))
+            .query_connected::<Vec<Attempt>>(&PeerQuery::Deliveries(id))
             .await;
         all.extend(others.into_iter().flatten());
         all.sort_by_key(|attempt| std::cmp::Reverse(attempt.at_ms));
-        all.truncate(KEPT_MAX);
+        all.truncate(ATTEMPTS_PER_HOOK_MAX);
         Ok(all)
     }
 }

@@ -1,7 +1,7 @@
 //! Delivers the messages of one hook.
 //!
-//! Each hook has a task on every node, and that of the leader works. A node that is cut off may believe for some seconds that
-//! it leads; a change may then be sent twice, which receivers must expect anyway.
+//! Each hook has a task on every node, but only the leader's task sends. A partitioned node may believe for a few
+//! seconds that it is still the leader; a change may then be sent twice, which receivers must expect anyway.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,58 +9,59 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
+use super::alerts::{Findings, HookAlerts};
 use super::attempts::Attempt;
 use super::filter::Filter;
 use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
-use super::sender::{ReceiverAnswer, Sender};
-use super::troubles::{Findings, Troubles};
-use crate::service::caller::Caller;
-use crate::service::documents;
-use crate::service::failure_log::FailureLog;
-use crate::service::outcome::unreadable;
+use super::sender::{ReceiverResponse, Sender};
+use crate::service::base::caller::Caller;
+use crate::service::base::documents;
+use crate::service::base::failure_log::FailureLog;
+use crate::service::base::outcome::unreadable;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Interval in which new rows are read.
-const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// Changes are gathered until there was none for [`CHECK_EVERY`], but no longer than this.
-const GATHER_MAX: Duration = Duration::from_secs(30);
-/// Pauses after failed attempts; the last one is repeated.
-const AGAIN_AFTER: [Duration; 3] = [
+/// Interval at which new rows are read.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Changes are batched until there was none for [`POLL_INTERVAL`], but no longer than this.
+const BATCH_DELAY_MAX: Duration = Duration::from_secs(30);
+/// Backoff delays after failed attempts; the last one is repeated.
+const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(5),
     Duration::from_secs(30),
     Duration::from_mins(10),
 ];
-/// The server gives up after failing for this time.
+/// The server stops retrying after failing for this long.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 /// The position is written to the log at most this often.
-const STORE_EVERY: Duration = Duration::from_secs(10);
-/// Interval in which the position is written although nothing was sent.
-const STORE_IDLE_EVERY: Duration = Duration::from_mins(10);
-/// Longest pause that a receiver can ask for. The shortest is the first of [`AGAIN_AFTER`].
-const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
-/// Status by which a receiver asks for no more messages.
+const STORE_INTERVAL: Duration = Duration::from_secs(10);
+/// Interval at which the position is written even if nothing was sent.
+const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
+/// Maximum retry delay that a receiver can request. The minimum is the first of [`RETRY_DELAYS`].
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
+/// Status with which a receiver requests no more messages.
 const GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
 const TOO_LARGE: u16 = 413;
 /// Number of rows that are read at a time.
 const ROWS_MAX: usize = 2_000;
-/// A restored cluster numbers its rows from where the backup ended, so receivers may know these numbers. Its messages add the
-/// time of the restore in ms, times this factor. No cluster makes so many changes in a millisecond, and the sum stays below
-/// 2^53, which any reader of JSON can hold.
+/// A restored cluster numbers its rows from where the backup ended, so receivers may have seen these numbers. Its
+/// messages therefore add the restore time in milliseconds, multiplied by this factor. No cluster makes this many
+/// changes in a millisecond, and the sum stays below 2^53, which any JSON parser can represent.
 const NUMBERS_PER_MS: u64 = 1_000;
 
-/// Delivers the messages of the hook with this number whenever this node leads. Ends with its own task.
+/// Delivers the messages of the hook with this number whenever this node is the leader. Runs until its task is
+/// cancelled.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
     let mut delivery: Option<Delivery> = None;
     let failures = FailureLog::new("reading or storing the changes for a webhook");
     loop {
-        webhooks.until(|webhooks| webhooks.is_on(number)).await;
-        sleep(CHECK_EVERY).await;
+        webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
+        sleep(POLL_INTERVAL).await;
         let stepped = async {
             delivery = Delivery::current(&webhooks, number, delivery.take())?;
             match &mut delivery {
@@ -82,7 +83,7 @@ fn selected_rows(
     filter: &Filter,
     rows: Vec<(u64, Record)>,
 ) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
-    // A proposal that has ended long ago has no configs.
+    // A proposal that ended long ago has no configs.
     let proposed = |id| {
         Ok(state
             .proposal(id)?
@@ -101,38 +102,39 @@ struct Delivery {
     hook: Hook,
     sender: Sender,
     progress: Progress,
-    /// What the log has.
+    /// The position that is stored in the log.
     stored: Progress,
     stored_at: Instant,
-    gathered: Gathered,
+    gathered: PendingBatch,
     /// Number of the first row that was not read.
     read: u64,
-    /// Maximum number of changes, and of troubles, in a message. Halved when the receiver says that a message is too large.
+    /// Maximum number of changes, and of alerts, in a message. Halved when the receiver reports that a message is too
+    /// large.
     changes_max: usize,
     /// Number of failed attempts since the last message that was accepted.
     attempts: usize,
-    /// No attempt is made before.
+    /// Earliest time of the next attempt.
     due: Instant,
     /// Time of the last attempt.
     sent_at: Option<Instant>,
 }
 
-/// What waits for the next message.
-struct Gathered {
+/// The batch for the next message.
+struct PendingBatch {
     /// Rows of the audit log with their numbers.
     changes: Vec<(u64, Record)>,
     /// Added to the numbers of rows in messages.
     offset: u64,
-    troubles: Troubles,
-    /// The newest findings that `troubles` has heard of.
+    troubles: HookAlerts,
+    /// The latest findings that `troubles` has processed.
     noted: Option<Arc<Findings>>,
     /// When the first of the changes was read.
     since: Instant,
 }
 
 impl Delivery {
-    /// The delivery that runs now: the one from before, unless the hook was changed or resumed. `None` if the hook is off, or
-    /// another node leads.
+    /// The current delivery: the previous one, unless the hook was changed or resumed. `None` if the hook is disabled,
+    /// or another node is the leader.
     fn current(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
@@ -155,10 +157,10 @@ impl Delivery {
             read: progress.next,
             stored: progress.clone(),
             stored_at: now,
-            gathered: Gathered {
+            gathered: PendingBatch {
                 changes: Vec::new(),
                 offset: 0,
-                troubles: Troubles::new(progress.troubles.clone()),
+                troubles: HookAlerts::new(progress.troubles.clone()),
                 noted: None,
                 since: now,
             },
@@ -174,42 +176,43 @@ impl Delivery {
         if self.progress.is_stopped {
             return self.store(webhooks).await;
         }
-        self.note_troubles(webhooks, registry);
+        self.queue_alerts(webhooks, registry);
         let now = clock::now();
         if now < self.due {
             return self.store(webhooks).await;
         }
-        let is_quiet = self.gather(webhooks).await?;
-        let is_late = now >= self.gathered.since + GATHER_MAX || self.gathered.changes.len() >= CHANGES_MAX;
+        let is_quiet = self.read_changes(webhooks).await?;
+        let is_late =
+            now >= self.gathered.since + BATCH_DELAY_MAX || self.gathered.changes.len() >= CHANGES_MAX;
         let has_troubles = !self.gathered.troubles.waiting.is_empty();
         if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
         } else if (is_quiet || is_late || has_troubles) && webhooks.pace.admit(&self.hook, now) {
             self.send(webhooks).await;
-            if self.keep_troubles() || self.progress.is_stopped {
-                // At once, so that a new leader seldom repeats a message.
+            if self.update_stored_alerts() || self.progress.is_stopped {
+                // Store immediately, so that a new leader rarely repeats a message.
                 return self.store_now(webhooks).await;
             }
         }
         self.store(webhooks).await
     }
 
-    /// Notes what is wrong since the leader's last look, or not any more.
-    fn note_troubles(&mut self, webhooks: &Webhooks, registry: &Discovery) {
-        let Gathered { troubles, noted, .. } = &mut self.gathered;
+    /// Queues the alerts that were raised or resolved since the leader's last check.
+    fn queue_alerts(&mut self, webhooks: &Webhooks, registry: &Discovery) {
+        let PendingBatch { troubles, noted, .. } = &mut self.gathered;
         let is_new = |found: &Arc<Findings>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
         let Some(found) = webhooks.findings.load_full().filter(is_new) else {
             return;
         };
         let has_instances =
             |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
-        self.progress.missed += troubles.note(&self.hook.filter, &found, has_instances);
+        self.progress.missed += troubles.update(&self.hook.filter, &found, has_instances);
         *noted = Some(found);
-        self.keep_troubles();
+        self.update_stored_alerts();
     }
 
-    /// Puts the troubles that the receiver knows into the position. True if they differ from those there.
-    fn keep_troubles(&mut self) -> bool {
+    /// Copies the alerts that the receiver knows into the position. Returns true if they changed.
+    fn update_stored_alerts(&mut self) -> bool {
         let known = self.gathered.troubles.to_store();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
             return false;
@@ -218,8 +221,8 @@ impl Delivery {
         true
     }
 
-    /// Reads the next rows. True if none of them is for this hook.
-    async fn gather(&mut self, webhooks: &Webhooks) -> Result<bool> {
+    /// Reads the next rows. Returns true if none of them is for this hook.
+    async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.gathered.changes.len();
         while self.gathered.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
@@ -233,7 +236,7 @@ impl Delivery {
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
             let (rows, count, restored_ms) = rows.map_err(unreadable)?;
             self.gathered.offset = restored_ms * NUMBERS_PER_MS;
-            // Trimmed before they were read.
+            // These rows were trimmed before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
             if count == 0 {
@@ -271,7 +274,7 @@ impl Delivery {
             status: answered.status,
             error: answered.error.clone(),
         };
-        webhooks.attempts.note(self.number, &self.hook.id, attempt);
+        webhooks.attempts.record(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
             self.gathered.changes.drain(..count);
             self.progress = Progress {
@@ -292,18 +295,18 @@ impl Delivery {
             self.changes_max = count.max(notices) / 2;
             return;
         }
-        self.note_failure(webhooks, answered, now_ms);
+        self.record_failure(webhooks, answered, now_ms);
     }
 
-    /// Decides when the message is sent again, if at all.
-    fn note_failure(&mut self, webhooks: &Webhooks, answered: ReceiverAnswer, now_ms: i64) {
+    /// Decides when to retry the message, if at all.
+    fn record_failure(&mut self, webhooks: &Webhooks, answered: ReceiverResponse, now_ms: i64) {
         let now = clock::now();
         if let Some(asked) = answered.retry_after {
-            let pause = asked.clamp(AGAIN_AFTER[0], ASKED_PAUSE_MAX);
+            let pause = asked.clamp(RETRY_DELAYS[0], RETRY_AFTER_MAX);
             webhooks.pace.pause(&self.hook, now, pause);
             self.due = now + pause;
         } else {
-            let pause = AGAIN_AFTER.get(self.attempts).or(AGAIN_AFTER.last());
+            let pause = RETRY_DELAYS.get(self.attempts).or(RETRY_DELAYS.last());
             self.due = now + pause.copied().unwrap_or_default();
             self.attempts += 1;
         }
@@ -314,10 +317,10 @@ impl Delivery {
         self.progress.error = answered.error;
     }
 
-    /// Writes the position to the log if it is time.
+    /// Writes the position to the log if that is due.
     async fn store(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
-        if self.progress == self.stored || now < self.stored_at + STORE_EVERY {
+        if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {
             return Ok(());
         }
         let is_idle = Progress {
@@ -325,16 +328,16 @@ impl Delivery {
             ..self.progress.clone()
         } == self.stored;
         let has_sent = self.sent_at.is_some_and(|sent| sent >= self.stored_at);
-        if is_idle && !has_sent && now < self.stored_at + STORE_IDLE_EVERY {
+        if is_idle && !has_sent && now < self.stored_at + IDLE_STORE_INTERVAL {
             return Ok(());
         }
         self.store_now(webhooks).await
     }
 
-    /// Stores nothing if somebody has resumed the hook meanwhile: the next delivery begins where that says.
+    /// Stores nothing if the hook was resumed in the meantime; the next delivery starts from the resumed position.
     async fn store_now(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
-        let seen = webhooks.documents.seen::<Progress>(&self.number);
+        let seen = webhooks.documents.current::<Progress>(&self.number);
         let resumed = documents::value::<Progress>(&seen)?.unwrap_or_default().resumed;
         if resumed == self.progress.resumed
             && webhooks

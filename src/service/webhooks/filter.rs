@@ -1,15 +1,15 @@
-//! Which changes a hook is told of.
+//! Selects the changes that a hook is notified of.
 
 use serde::{Deserialize, Serialize};
 
 use domain::access::Resource;
 use domain::ai::mcp;
 use domain::config::Pattern;
-use domain::kinds::{Action, StoredKind, Subject, Topic};
-use domain::proposal::Proposed;
+use domain::kinds::{Action, AuditSubject, StoredKind, Topic};
+use domain::proposal::ProposedChange;
 use domain::state::{ReadError, Record};
 
-/// A kind of change.
+/// A kind of event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -19,45 +19,46 @@ pub enum Kind {
     Proposal,
     /// Administrators change users, permissions, namespaces, services and switches.
     Administration,
-    /// Services lose their last instance, and get one again.
+    /// Services lose their last instance, and recover.
     Service,
-    /// Nodes do not answer, and are back.
+    /// Nodes become unreachable, and recover.
     Node,
-    /// Logins from an address are refused because of many wrong passwords.
+    /// Logins from an address are blocked because of too many failed attempts.
     Login,
     /// Backups fail, and succeed again.
     Backup,
-    /// A proxy fails, and the instances behind it are kept. Hooks for `Service` are told of it.
+    /// A proxy fails, and the instances behind it are kept. Sent to hooks that subscribe to `Service`.
     Proxy,
 }
 
-/// What a hook is told. Empty texts and lists mean everything; in texts `*` stands for any characters.
+/// The events that a hook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Filter {
-    /// Kinds of changes.
+    /// Kinds of events.
     pub kinds: Vec<Kind>,
-    /// Namespace of whatever belongs to one.
+    /// Namespace, for events that belong to one.
     pub namespace_id: String,
     /// Group of configs and services.
     pub group_name: String,
-    /// Data id of configs, and name of services.
+    /// Data ID of configs, and name of services.
     pub data_id: String,
 }
 
 impl Filter {
-    /// A row of the audit log as the hook is told of it; `None` if it is not. `proposed` returns the configs of a proposal.
+    /// An audit row as it is sent to the hook; `None` if the filter excludes it. `proposed` returns the configs of a
+    /// proposal.
     pub(super) fn select(
         &self,
         mut record: Record,
-        proposed: impl FnOnce(u64) -> Result<Vec<Proposed>, ReadError>,
+        proposed: impl FnOnce(u64) -> Result<Vec<ProposedChange>, ReadError>,
     ) -> Result<Option<Record>, ReadError> {
         let Some(action) = Action::from_name(&record.action) else {
-            // Nothing shows which namespace the row is about.
+            // The namespace of the row cannot be determined.
             let is_told = self.has_kind(Kind::Administration) && self.namespace_id.is_empty();
             return Ok(is_told.then_some(record));
         };
-        let subject = Subject::of(action, &record.target);
+        let subject = AuditSubject::of(action, &record.target);
         let kind = match subject.kind.topic() {
             Some(Topic::Config) => Kind::Config,
             Some(Topic::Proposal) => Kind::Proposal,
@@ -69,8 +70,10 @@ impl Filter {
         if self.covers(subject) {
             return Ok(Some(record));
         }
-        // The row of a proposal names only its first config. The hook gets the first one that it may hear of.
-        let Some((id, rest)) = Record::proposal_in(&record.target).filter(|_| kind == Kind::Proposal) else {
+        // The row of a proposal names only its first config. The hook gets the first one that matches its filter.
+        let Some((id, rest)) =
+            Record::parse_proposal_number(&record.target).filter(|_| kind == Kind::Proposal)
+        else {
             return Ok(None);
         };
         let configs = proposed(id)?;
@@ -88,20 +91,20 @@ impl Filter {
         self.kinds.is_empty() || self.kinds.contains(&kind)
     }
 
-    /// Whether the patterns match a text of the form `namespace:group:type/name`.
+    /// Whether the patterns match a string of the form `namespace:group:type/name`.
     pub(super) fn covers_resource(&self, kind: StoredKind, text: &str) -> bool {
-        Subject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
+        AuditSubject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
     }
 
-    /// Whether the patterns match as much as a subject has of namespace, group and name.
-    fn covers(&self, subject: Subject<'_>) -> bool {
+    /// Whether the patterns match the namespace, group and name of a subject, as far as it has them.
+    fn covers(&self, subject: AuditSubject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
-            // That of a permission is a pattern itself.
+            // The namespace of a permission is itself a pattern.
             matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
         });
         let has_item = subject.item.is_none_or(|(group, name)| {
-            // These configs describe tools with their credentials. No hook is told of them.
+            // These configs describe tools with their credentials, so they are never sent to a hook.
             group != mcp::TOOLS && matches(&self.group_name, group) && matches(&self.data_id, name)
         });
         has_namespace && has_item
@@ -113,7 +116,7 @@ mod tests {
     use super::*;
 
     /// The target that a hook for the namespace `dev` gets. Every proposal has a config in `prod` and one in `dev`.
-    fn told(action: Action, target: &str) -> Option<String> {
+    fn delivered_target(action: Action, target: &str) -> Option<String> {
         let filter = Filter {
             namespace_id: "dev".to_owned(),
             ..Filter::default()
@@ -123,11 +126,11 @@ mod tests {
             target: target.to_owned(),
             ..Record::default()
         };
-        let config = |namespace: &str| Proposed {
+        let config = |namespace: &str| ProposedChange {
             namespace_id: namespace.to_owned(),
             group_name: "g".to_owned(),
             data_id: "a".to_owned(),
-            ..Proposed::default()
+            ..ProposedChange::default()
         };
         let proposed = |id| {
             Ok(if id == 7 {
@@ -143,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hook_for_a_namespace_hears_of_no_other() {
+    fn namespace_filter_excludes_other_namespaces() {
         for (action, target) in [
             (Action::ConfigRemove, "NS:g:config/a variant beta"),
             (Action::ServiceCreate, "NS:g:naming/vault"),
@@ -161,12 +164,16 @@ mod tests {
             (Action::PermissionGrant, "team NS:*:* rw"),
         ] {
             let own = target.replace("NS", "dev");
-            assert_eq!(told(action, &own), Some(own.clone()));
-            assert_eq!(told(action, &target.replace("NS", "prod")), None, "{target}");
+            assert_eq!(delivered_target(action, &own), Some(own.clone()));
+            assert_eq!(
+                delivered_target(action, &target.replace("NS", "prod")),
+                None,
+                "{target}"
+            );
         }
-        assert!(told(Action::PermissionGrant, "team *:*:* r").is_some());
-        assert!(told(Action::UserCreate, "ann").is_some());
-        let shared = told(Action::ProposalOpen, "prod:g:config/a proposal 7 and 1 more");
+        assert!(delivered_target(Action::PermissionGrant, "team *:*:* r").is_some());
+        assert!(delivered_target(Action::UserCreate, "ann").is_some());
+        let shared = delivered_target(Action::ProposalOpen, "prod:g:config/a proposal 7 and 1 more");
         assert_eq!(shared.as_deref(), Some("dev:g:config/a proposal 7 and 1 more"));
     }
 }

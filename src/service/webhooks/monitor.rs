@@ -1,4 +1,4 @@
-//! Finds out what is wrong in the cluster, so that webhooks can report it.
+//! Detects problems in the cluster, so that webhooks can report them as alerts.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,43 +7,43 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Webhooks;
+use super::alerts::{Alert, Findings};
 use super::filter::Kind;
-use super::troubles::{Findings, Trouble};
 use crate::service::access::Access;
 use crate::service::backup::Backups;
-use crate::service::naming::proxied::Proxied;
-use crate::service::node::ThisNode;
-use crate::service::questions::{OtherNodes, Question};
+use crate::service::base::node::ThisNode;
+use crate::service::naming::proxied::ProxiedClients;
+use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
-use domain::state::LEVEL_4;
+use domain::state::Feature;
 use engine::clock;
 use engine::discovery::Discovery;
 
-/// Interval in which the leader looks. A node must be silent twice in a row, so that a restart is not told.
-const CHECK_EVERY: Duration = Duration::from_secs(10);
-/// Time for which an address whose logins are refused counts as trouble, ms.
-const REFUSED_MS: i64 = 300_000;
+/// Interval of the leader's checks. A node must be unreachable twice in a row, so that a restart is not reported.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Time for which a locked-out address counts as an active alert, in milliseconds.
+const LOCKOUT_ALERT_MS: i64 = 300_000;
 
-/// The background task that collects troubles, with the parts that it asks.
+/// The background task that collects alerts, with the services that it queries.
 pub struct Monitor {
-    /// Gets the result.
+    /// Receives the result.
     pub webhooks: Arc<Webhooks>,
-    /// Knows the addresses whose logins are refused.
+    /// Reports the addresses that are locked out.
     pub access: Arc<Access>,
-    /// Knows whether backups fail.
+    /// Reports whether backups fail.
     pub backups: Arc<Backups>,
-    /// Knows the proxies that have failed.
-    pub proxied: Arc<Proxied>,
+    /// Reports the proxies that have failed.
+    pub proxied: Arc<ProxiedClients>,
     /// Returns the services that have lost all instances.
     pub lost_services: Box<dyn Fn() -> Vec<ServiceKey> + Send + Sync>,
-    /// Knows the members that this node is connected to.
+    /// Reports the members that this node is connected to.
     pub discovery: Arc<Discovery>,
-    /// For the troubles that only other nodes know.
-    pub others: OtherNodes,
+    /// Queries the alerts that only other nodes know.
+    pub others: PeerQuerier,
 }
 
 impl Monitor {
-    /// Checks for troubles while this node leads. Ends with its task.
+    /// Checks for problems while this node is the leader. Runs until its task is cancelled.
     pub async fn run(self) {
         let mut silent = BTreeSet::new();
         loop {
@@ -51,26 +51,28 @@ impl Monitor {
             if !webhooks.has_hooks() {
                 silent.clear();
                 webhooks.findings.store(None);
-                webhooks.until(Webhooks::has_hooks).await;
+                webhooks.wait_until(Webhooks::has_hooks).await;
             }
-            sleep(CHECK_EVERY).await;
+            sleep(CHECK_INTERVAL).await;
             if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
                 silent.clear();
                 webhooks.findings.store(None);
                 continue;
             }
-            let mut found = troubles_here(&self.access, &self.backups, &self.proxied, &webhooks.node);
+            let mut found = local_alerts(&self.access, &self.backups, &self.proxied, &webhooks.node);
             for others in self
                 .others
-                .ask_connected::<BTreeSet<Trouble>>(&Question::Troubles {})
+                .query_connected::<BTreeSet<Alert>>(&PeerQuery::Troubles {})
                 .await
             {
                 found.extend(others);
             }
             // A leader of an older version could not read a stored position with this kind.
-            found.retain(|trouble| trouble.kind != Kind::Proxy || webhooks.state.feature_level() >= LEVEL_4);
+            found.retain(|trouble| {
+                trouble.kind != Kind::Proxy || webhooks.state.has(Feature::WebhookLanguages)
+            });
             found.extend(self.lost_services());
-            let now_silent = self.silent_nodes();
+            let now_silent = self.unreachable_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
             webhooks.findings.store(Some(Arc::new(Findings {
@@ -80,9 +82,9 @@ impl Monitor {
         }
     }
 
-    fn lost_services(&self) -> impl Iterator<Item = Trouble> {
+    fn lost_services(&self) -> impl Iterator<Item = Alert> {
         let lost = (self.lost_services)().into_iter();
-        lost.map(|service| Trouble {
+        lost.map(|service| Alert {
             kind: Kind::Service,
             target: domain::access::Resource::service(&service).to_string(),
             reason: String::new(),
@@ -90,13 +92,13 @@ impl Monitor {
     }
 
     /// Members that this node has no connection to.
-    fn silent_nodes(&self) -> BTreeSet<Trouble> {
-        let living = self.discovery.living();
+    fn unreachable_nodes(&self) -> BTreeSet<Alert> {
+        let living = self.discovery.reachable_members();
         let status = self.webhooks.log.consensus().status();
         let members = status.raft.configuration.members.values();
         let silent = members.filter(|member| !living.contains(&member.id.0));
         silent
-            .map(|member| Trouble {
+            .map(|member| Alert {
                 kind: Kind::Node,
                 target: format!("{} ({})", member.id.0, member.address),
                 reason: String::new(),
@@ -105,30 +107,30 @@ impl Monitor {
     }
 }
 
-/// What only this node knows: the answer to [`Question::Troubles`].
-pub(in crate::service) fn troubles_here(
+/// The alerts that only this node knows. Handles [`PeerQuery::Troubles`].
+pub(in crate::service) fn local_alerts(
     access: &Access,
     backups: &Backups,
-    proxied: &Proxied,
+    proxied: &ProxiedClients,
     node: &ThisNode,
-) -> BTreeSet<Trouble> {
-    let since_ms = clock::wall_ms() - REFUSED_MS;
+) -> BTreeSet<Alert> {
+    let since_ms = clock::wall_ms() - LOCKOUT_ALERT_MS;
     let refused = access.locked_out_since(since_ms).into_iter();
     let mut found: BTreeSet<_> = refused
-        .map(|address| Trouble {
+        .map(|address| Alert {
             kind: Kind::Login,
             target: address,
             reason: String::new(),
         })
         .collect();
-    found.extend(proxied.failed().into_iter().map(|proxy| Trouble {
+    found.extend(proxied.failed_proxies().into_iter().map(|proxy| Alert {
         kind: Kind::Proxy,
         target: proxy.to_string(),
         reason: String::new(),
     }));
     let failure = backups.results().failure;
     if !failure.is_empty() {
-        found.insert(Trouble {
+        found.insert(Alert {
             kind: Kind::Backup,
             target: node.address(),
             reason: failure.chars().take(200).collect(),

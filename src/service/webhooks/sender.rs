@@ -14,34 +14,34 @@ use super::message::Message;
 use super::sentences::Language;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
-use engine::probe::Guard;
+use engine::probe::AddressGuard;
 use engine::settings::Proxy;
 
-/// Time limit for a request with its answer.
-const WITHIN: Duration = Duration::from_secs(20);
-/// Maximum size of an answer that is read, in bytes.
-const ANSWER_MAX: usize = 64 << 10;
-/// Length of the beginning of an answer that is shown, in characters.
-const SHOWN_MAX: usize = 500;
+/// Timeout for a request, including its response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum number of response bytes that are read.
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
+/// Maximum length of the response excerpt that is shown, in characters.
+const EXCERPT_CHARS_MAX: usize = 500;
 
 /// A random secret for signatures.
 pub(super) fn new_secret(key: [u8; 32]) -> String {
     format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(key))
 }
 
-/// The answer of a receiver.
+/// The response of a receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ReceiverAnswer {
-    /// Whether it has accepted the message.
+pub struct ReceiverResponse {
+    /// Whether the receiver accepted the message.
     pub is_accepted: bool,
-    /// Status of its answer; `None`: there was none.
+    /// HTTP status of the response; `None` if there was no response.
     pub status: Option<u16>,
-    /// Beginning of its answer.
+    /// The beginning of the response body.
     pub answer: String,
-    /// Why the message counts as not accepted. Names the host of the receiver, never its whole address.
+    /// Why the message counts as not accepted. Contains the host of the receiver, never its full URL.
     pub error: String,
-    /// How long it asks to wait before the next attempt.
+    /// The retry delay that the receiver requested.
     #[serde(skip)]
     pub retry_after: Option<Duration>,
 }
@@ -49,8 +49,8 @@ pub struct ReceiverAnswer {
 /// How this server reaches receivers.
 #[derive(Clone, Debug)]
 pub struct Egress {
-    /// Addresses that receivers may have.
-    pub guard: Guard,
+    /// Restricts the addresses that receivers may have.
+    pub guard: AddressGuard,
     /// The proxy, if there is one.
     pub proxy: Option<Proxy>,
 }
@@ -60,11 +60,11 @@ pub(super) struct Sender {
     form: Format,
     language: Language,
     secret: String,
-    /// Path and query of the address.
+    /// Path and query of the URL.
     target: String,
-    /// Beginning of the ids of messages.
+    /// Prefix of the message IDs.
     id: String,
-    /// Random; changes with each message that is accepted. See [`Message::mark`].
+    /// Random; changes with each message that is accepted. See [`Message::dedup_key`].
     round: u64,
     client: Result<HttpClient, String>,
 }
@@ -85,17 +85,22 @@ impl Sender {
         }
     }
 
-    pub(super) async fn send(&mut self, message: &Message) -> ReceiverAnswer {
-        let sent = tokio::time::timeout(WITHIN, self.exchange(message)).await;
-        let late = || Err(format!("no complete response within {} s", WITHIN.as_secs()));
+    pub(super) async fn send(&mut self, message: &Message) -> ReceiverResponse {
+        let sent = tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(message)).await;
+        let late = || {
+            Err(format!(
+                "no complete response within {} s",
+                REQUEST_TIMEOUT.as_secs()
+            ))
+        };
         sent.unwrap_or_else(|_| late())
-            .unwrap_or_else(|error| ReceiverAnswer {
+            .unwrap_or_else(|error| ReceiverResponse {
                 error,
-                ..ReceiverAnswer::default()
+                ..ReceiverResponse::default()
             })
     }
 
-    async fn exchange(&mut self, message: &Message) -> Result<ReceiverAnswer, String> {
+    async fn exchange(&mut self, message: &Message) -> Result<ReceiverResponse, String> {
         let now_ms = clock::wall_ms();
         let Payload { query, body } = self.form.payload(message, self.language, &self.secret, now_ms);
         let separator = if self.target.contains('?') { "&" } else { "?" };
@@ -107,7 +112,7 @@ impl Sender {
             .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, "rnacos");
         if self.form == Format::Plain {
-            let id = format!("{}-{}", self.id, message.mark(self.round));
+            let id = format!("{}-{}", self.id, message.dedup_key(self.round));
             let seconds = now_ms.div_euclid(1_000);
             request = request
                 .header("webhook-signature", signature(&self.secret, &id, seconds, &body))
@@ -124,8 +129,8 @@ impl Sender {
             .await
             .map_err(|error| without_path(&error))?
             .into_parts();
-        let read = body.whole().await;
-        // The status alone decides for the plain format, so its receivers may answer whatever they like.
+        let read = body.read_to_end().await;
+        // For the plain format only the status matters, so its receivers may return any body.
         let body = match (read, self.form) {
             (Ok(body), _) => body,
             (Err(_), Format::Plain) => Default::default(),
@@ -138,17 +143,20 @@ impl Sender {
         if accepted.is_ok() {
             self.round = rand::random();
         }
-        Ok(ReceiverAnswer {
+        Ok(ReceiverResponse {
             retry_after: retry_after(&head.headers, clock::wall_ms()),
             is_accepted: accepted.is_ok(),
             status: Some(head.status.as_u16()),
-            answer: String::from_utf8_lossy(&body).chars().take(SHOWN_MAX).collect(),
+            answer: String::from_utf8_lossy(&body)
+                .chars()
+                .take(EXCERPT_CHARS_MAX)
+                .collect(),
             error: accepted.err().unwrap_or_default(),
         })
     }
 }
 
-/// The header `Retry-After`, which has seconds or a date (RFC 9110, section 10.2.3).
+/// Parses the `Retry-After` header, which contains seconds or a date (RFC 9110, section 10.2.3).
 fn retry_after(headers: &HeaderMap, now_ms: i64) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if let Ok(seconds) = text.parse() {
@@ -161,7 +169,7 @@ fn retry_after(headers: &HeaderMap, now_ms: i64) -> Option<Duration> {
     Some(then.saturating_sub(Duration::from_millis(now_ms.try_into().ok()?)))
 }
 
-/// The signature of a message, as Standard Webhooks say.
+/// The signature of a message, according to Standard Webhooks.
 fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     let signed = [format!("{id}.{seconds}.").as_bytes(), body].concat();
     format!("v1,{}", hmac(&key(secret).unwrap_or_default(), &signed))
@@ -170,7 +178,7 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
 fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
     let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
-    // Each request names its whole path.
+    // Each request specifies its full path.
     url.prefix.clear();
     let proxy = egress
         .proxy
@@ -180,9 +188,9 @@ fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
         proxy: proxy.map(Url::parse).transpose()?,
         rule: AddressRule::new(move |address, port| guard.allows(address, port)),
         limits: Limits {
-            connect: WITHIN,
-            answer: WITHIN,
-            body_bytes: ANSWER_MAX,
+            connect: REQUEST_TIMEOUT,
+            answer: REQUEST_TIMEOUT,
+            body_bytes: RESPONSE_BYTES_MAX,
         },
         ..Route::to(url)
     })
@@ -200,11 +208,11 @@ fn without_path(error: &HttpError) -> String {
 mod tests {
     use super::*;
 
-    /// `client::http` asks this rule for each address of a name, as its tests show. Nothing is contacted here.
+    /// `client::http` applies this guard to each address of a host name, as its tests show. Nothing is contacted here.
     #[test]
-    fn messages_are_sent_under_the_rule_for_addresses() {
+    fn address_guard_applies_to_deliveries() {
         let egress = Egress {
-            guard: Guard::default(),
+            guard: AddressGuard::default(),
             proxy: None,
         };
         let url = "http://receiver.example/hook";
@@ -226,13 +234,13 @@ mod tests {
     }
 
     #[test]
-    fn listed_receivers_are_reached_without_the_proxy() {
+    fn listed_receivers_bypass_proxy() {
         let settings = [
             ("RNACOS_HTTP_PROXY", "http://proxy:3128"),
             ("RNACOS_NO_PROXY", "corp.example"),
         ];
         let egress = Egress {
-            guard: Guard::default(),
+            guard: AddressGuard::default(),
             proxy: engine::settings::Settings::with(&settings)
                 .expect("settings")
                 .operation
@@ -244,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_is_given_in_seconds_or_as_a_date() {
+    fn retry_after_accepts_seconds_and_dates() {
         for (text, seconds) in [
             ("45", Some(45)),
             ("Thu, 01 Jan 1970 00:02:00 GMT", Some(60)),
@@ -262,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn signatures_are_those_of_the_reference_library() {
+    fn signatures_match_reference_library() {
         let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
         let (id, body) = ("msg_p5jXN8AQM9LWM0D4loKWxJek", br#"{"test": 2432232314}"#);
         let expected = "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";

@@ -1,4 +1,4 @@
-//! Creates a new data folder from a backup. It belongs to the only node of a new cluster, whose log continues at the
+//! Creates a new data directory from a backup. It belongs to the only node of a new cluster, whose log continues at the
 //! position of the backup.
 
 use std::fs;
@@ -9,43 +9,43 @@ use bytes::Bytes;
 use raft::{Configuration, Incarnation, LogBase, Member, NodeId};
 
 use super::{BackupFile, Row};
-use crate::dir::{self, Lock, Paths};
+use crate::data_dir::{DataDir, InitStage, InitialContents};
+use crate::dir::{self, DataDirLock, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::Faults;
-use crate::folder::{Beginning, Folder, Stage};
 use crate::hard_state::BaseRecord;
-use crate::space::{Room, statvfs};
+use crate::space::{DiskBudget, statvfs};
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
-/// Clients of the old cluster ignore lists of services with lower stamps than they know. Those were ahead of the wall
-/// clock by up to a minute for each time that a node had crashed.
+/// Margin for the timestamps of instance lists. Clients of the old cluster ignore lists with a lower timestamp than
+/// they have seen, and those timestamps were ahead of the wall clock by up to one minute per node crash.
 const STAMPS_AHEAD_MS: u64 = 5 * 60_000;
 
-/// The node to which the new folder will belong.
+/// The node that will own the new data directory.
 #[derive(Clone, Debug)]
 pub struct NewNode {
-    /// Id of the node.
+    /// ID of the node.
     pub id: NodeId,
     /// Incarnation; must be random.
     pub incarnation: Incarnation,
     /// Address at which other nodes reach it.
     pub address: String,
-    /// Id of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
+    /// ID of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
     pub cluster_id: ClusterId,
-    /// The present time, ms since the epoch.
+    /// The current Unix time in milliseconds.
     pub now_ms: u64,
 }
 
-/// Checks whether [`restore`] would accept the folder. Creates and changes nothing.
+/// Checks whether [`restore`] would accept the directory, without modifying anything.
 ///
 /// # Errors
-/// The folder is not empty, or the disk has too little space.
+/// The directory is not empty, or the disk has too little space.
 pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> {
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
     if dir::exists(&paths.root)? {
-        dir::refuse_foreign(&paths)?;
+        dir::reject_foreign_files(&paths)?;
         let is_used = dir::exists(&paths.format())? || dir::exists(&paths.mark())?;
         if is_used && !dir::exists(&paths.restoring())? {
             return Err(OpenError::HoldsData { folder: paths.root });
@@ -53,20 +53,20 @@ pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> 
     }
     let mut folders = paths.root.ancestors();
     let existing = folders.find(|folder| folder.is_dir()).unwrap_or(Path::new("."));
-    Room::new(statvfs(existing), None)
+    DiskBudget::new(statvfs(existing), None)
         .check_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
     Ok(())
 }
 
-/// Creates the folder. `change` is called for every row with the log position of the backup and the membership of the
-/// new cluster, and returns the row's new value.
+/// Creates the data directory. `change` is called for every row with the log position of the backup and the membership
+/// of the new cluster, and returns the row's new value.
 ///
-/// Until this has finished, the folder is marked as incomplete. No node starts with it, and another restore begins
-/// again.
+/// Until the restore has finished, the directory is marked as incomplete. A node cannot start from it, and another
+/// restore starts from scratch.
 ///
 /// # Errors
-/// The folder is not empty, the backup is incomplete, or the disk is full or fails.
+/// The directory is not empty, the backup is incomplete, or the disk is full or fails.
 pub fn restore(
     dir: impl AsRef<Path>,
     file: &BackupFile,
@@ -76,25 +76,25 @@ pub fn restore(
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
-    dir::make_folder(&paths.root)?;
-    dir::refuse_foreign(&paths)?;
-    let lock = Lock::take(&paths)?;
+    dir::create_directory_durably(&paths.root)?;
+    dir::reject_foreign_files(&paths)?;
+    let lock = DataDirLock::take(&paths)?;
     if dir::exists(&paths.restoring())? {
         remove_unfinished(&paths).map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
     }
-    let mut folder = Folder::read(paths.clone(), lock, Faults::default())?;
-    if folder.stage()? != Stage::Empty {
+    let mut folder = DataDir::read(paths.clone(), lock, Faults::default())?;
+    if folder.stage()? != InitStage::Empty {
         return Err(OpenError::HoldsData { folder: paths.root });
     }
-    // The written data need about as much space as the file.
-    Room::new(statvfs(&paths.root), None)
+    // The restored data needs about as much space as the file.
+    DiskBudget::new(statvfs(&paths.root), None)
         .check_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
     let (stream, point) = file.stream()?;
     let configuration = only_member(node);
-    dir::write_whole_file(&paths.restoring(), b"")?;
+    dir::write_file_atomically(&paths.restoring(), b"")?;
     folder.begin(node.id, node.incarnation, Some(node.cluster_id))?;
-    let beginning = Beginning {
+    let beginning = InitialContents {
         first: None,
         base: BaseRecord {
             base: point,
@@ -121,15 +121,15 @@ pub fn restore(
         return Err(damage);
     }
     filled?;
-    WatermarkFile::in_folder(&paths.root).store(clients_will_return(node.now_ms))?;
+    WatermarkFile::in_directory(&paths.root).store(watermark_awaiting_clients(node.now_ms))?;
     fs::remove_file(paths.restoring())
         .map_err(|source| OpenError::io("cannot remove", paths.restoring(), source))?;
-    dir::sync_folder(&paths.root)?;
+    dir::sync_directory(&paths.root)?;
     Ok(point)
 }
 
 /// Makes the node wait for the clients of the old cluster before it reports their instances as missing.
-fn clients_will_return(now_ms: u64) -> Watermark {
+fn watermark_awaiting_clients(now_ms: u64) -> Watermark {
     Watermark {
         reserved: now_ms.saturating_add(STAMPS_AHEAD_MS),
         in_use: true,
@@ -150,18 +150,18 @@ fn only_member(node: &NewNode) -> Configuration {
     }
 }
 
-/// Removes the data of an unfinished restore, which are all in the backup.
+/// Removes the data of an unfinished restore. The backup contains all of it.
 fn remove_unfinished(paths: &Paths) -> io::Result<()> {
     for folder in [paths.wal(), paths.state(), paths.snapshots()] {
-        missing_is_fine(fs::remove_dir_all(folder))?;
+        ignore_not_found(fs::remove_dir_all(folder))?;
     }
     for file in [paths.format(), paths.members(), paths.mark()] {
-        missing_is_fine(fs::remove_file(file))?;
+        ignore_not_found(fs::remove_file(file))?;
     }
     Ok(())
 }
 
-fn missing_is_fine(done: io::Result<()>) -> io::Result<()> {
+fn ignore_not_found(done: io::Result<()>) -> io::Result<()> {
     match done {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         done => done,

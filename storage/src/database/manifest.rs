@@ -1,8 +1,8 @@
 //! Reads fjall's manifests and verifies its table files, without fjall.
 //!
-//! Each keyspace has a file `v<number>` with the list of its tables, and a file `current` that names the newest list.
-//! fjall (3.1.13, with lsm-tree 3.1.10) writes checksums of both kinds of files, but does not verify them. From a damaged
-//! list it may omit tables or use them in the wrong order, and some damage aborts the process.
+//! Each keyspace has a manifest `v<number>` with the list of its tables, and a file `current` that references the
+//! newest list. fjall (3.1.13, with lsm-tree 3.1.10) writes checksums of both kinds of files, but does not verify them.
+//! With a corrupt list, it may omit tables or use them in the wrong order, and some corruption aborts the process.
 //!
 //! Numbers are little-endian, and checksums are xxh3-128. Lists and tables both end with a table of contents and a
 //! trailer.
@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
-use crate::codec::Fields;
+use crate::codec::FieldReader;
 use crate::dir;
 use crate::error::StorageError;
 use crate::platform::{self, FileExt as _};
@@ -32,27 +32,28 @@ const CURRENT_BYTES: usize = 8 + 16 + 1;
 const ENTRY_BYTES: usize = 8 + 1 + 16 + 8;
 const TRAILER_BYTES: usize = 6 + 16 + 8 + 8;
 
-/// Size of the end of a table that is read at a start. It includes the table of contents, which has some 200 bytes.
+/// Number of bytes read from the end of each table at startup. They include the table of contents, which has about 200
+/// bytes.
 const END_BYTES: u64 = 4 << 10;
 
-/// Size of the pieces in which a table is verified.
-const PIECE_BYTES: usize = 1 << 20;
+/// Size of the chunks in which a table is verified.
+const VERIFY_CHUNK_BYTES: usize = 1 << 20;
 
-/// What is wrong with the content of a file, as a sentence that names the file.
-pub(crate) type Damage = String;
+/// Description of the corruption in a file, as a sentence that names the file.
+pub(crate) type CorruptionMessage = String;
 
-/// The newest list of a keyspace's tables.
+/// The current list of a keyspace's tables.
 pub(crate) struct Manifest {
     pub(crate) number: u64,
     pub(crate) tables: Vec<TableFile>,
 }
 
 impl Manifest {
-    /// Reads the list that `current` names.
+    /// Reads the manifest that `current` references.
     ///
     /// # Errors
-    /// The outer error is one of the operating system.
-    pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, Damage>, StorageError> {
+    /// The outer error is an OS error.
+    pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, CorruptionMessage>, StorageError> {
         let path = keyspace.join("current");
         let Some(current) = dir::read(&path)? else {
             return Ok(Err(missing(&path)));
@@ -63,7 +64,7 @@ impl Manifest {
                 "{path} has size {found}, expected {CURRENT_BYTES} bytes"
             )));
         }
-        let mut fields = Fields(&current);
+        let mut fields = FieldReader(&current);
         let (number, checksum, kind) = (fields.u64(), fields.u128(), fields.u8());
         let path = keyspace.join(format!("v{number}"));
         let Some(list) = dir::read(&path)? else {
@@ -76,10 +77,13 @@ impl Manifest {
             .ok_or_else(|| mismatch(&path)))
     }
 
-    /// Writes `current` again, for the newest list whose tables are all intact. Returns false if there is no such list.
+    /// Rewrites `current` to reference the newest manifest whose tables are all intact. Returns false if there is none.
     pub(crate) fn restore_current(keyspace: &Path) -> Result<bool, StorageError> {
         let names = dir::list(keyspace)?;
-        let mut numbers: Vec<u64> = names.iter().filter_map(|path| list_number(path)).collect();
+        let mut numbers: Vec<u64> = names
+            .iter()
+            .filter_map(|path| parse_manifest_number(path))
+            .collect();
         numbers.sort_unstable();
         for number in numbers.into_iter().rev() {
             let list = dir::read(&keyspace.join(format!("v{number}")))?.unwrap_or_default();
@@ -88,7 +92,7 @@ impl Manifest {
             };
             if super::verify_all(&tables)?.is_empty() {
                 let current = [&number.to_le_bytes()[..], &xxh3_128(&list).to_le_bytes(), &[0]].concat();
-                dir::write_whole_file(&keyspace.join("current"), &current)?;
+                dir::write_file_atomically(&keyspace.join("current"), &current)?;
                 return Ok(true);
             }
         }
@@ -96,9 +100,9 @@ impl Manifest {
     }
 }
 
-/// The number in the name of a list of tables.
-pub(super) fn list_number(path: &Path) -> Option<u64> {
-    dir::number(path.file_name()?.to_str()?.strip_prefix('v')?)
+/// Parses the number in the file name of a manifest.
+pub(super) fn parse_manifest_number(path: &Path) -> Option<u64> {
+    dir::parse_canonical_number(path.file_name()?.to_str()?.strip_prefix('v')?)
 }
 
 /// A table that a manifest lists.
@@ -110,29 +114,29 @@ pub(crate) struct TableFile {
 
 impl TableFile {
     /// Checks the end of the file. fjall trusts the numbers there, and can run out of memory if they are wrong.
-    pub(crate) fn check_end(&self) -> Result<Option<Damage>, StorageError> {
+    pub(crate) fn check_end(&self) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| {
             let size = file.metadata()?.len();
             let offset = size.saturating_sub(END_BYTES);
             let mut end = vec![0; (size - offset) as usize];
             file.read_exact_at(&mut end, offset)?;
-            Ok(contents(&end, offset).is_some())
+            Ok(table_of_contents(&end, offset).is_some())
         })
     }
 
-    /// Compares the whole file with its checksum.
-    pub(crate) fn verify(&self) -> Result<Option<Damage>, StorageError> {
+    /// Verifies the checksum of the entire file.
+    pub(crate) fn verify(&self) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| self.has_checksum(file, &mut |_| ControlFlow::Continue(())))
     }
 
-    /// Like [`TableFile::verify`], but reads from the disk and not from the page cache. After each piece, `pause` gets the
-    /// time that it took. If `pause` breaks, no damage is reported.
-    pub(crate) fn verify_slowly(
+    /// Like [`TableFile::verify`], but bypasses the page cache. After each chunk, `pause` is called with the time that
+    /// the chunk took. If `pause` breaks, no corruption is reported.
+    pub(crate) fn verify_throttled(
         &self,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
-    ) -> Result<Option<Damage>, StorageError> {
+    ) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| {
-            platform::forget_cached(file)?;
+            platform::evict_from_page_cache(file)?;
             self.has_checksum(file, pause)
         })
     }
@@ -140,7 +144,7 @@ impl TableFile {
     fn check(
         &self,
         is_intact: impl FnOnce(&File) -> io::Result<bool>,
-    ) -> Result<Option<Damage>, StorageError> {
+    ) -> Result<Option<CorruptionMessage>, StorageError> {
         match File::open(&self.path).and_then(|file| is_intact(&file)) {
             Ok(is_intact) => Ok((!is_intact).then(|| mismatch(&self.path))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Some(missing(&self.path))),
@@ -153,7 +157,7 @@ impl TableFile {
         file: &File,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
     ) -> io::Result<bool> {
-        let (mut hasher, mut buffer, mut offset) = (Xxh3Default::new(), vec![0; PIECE_BYTES], 0);
+        let (mut hasher, mut buffer, mut offset) = (Xxh3Default::new(), vec![0; VERIFY_CHUNK_BYTES], 0);
         loop {
             let begun = Instant::now();
             let read = file.read_at(&mut buffer, offset)?;
@@ -169,22 +173,22 @@ impl TableFile {
     }
 }
 
-fn missing(path: &Path) -> Damage {
+fn missing(path: &Path) -> CorruptionMessage {
     format!("{} is missing", path.display())
 }
 
-fn mismatch(path: &Path) -> Damage {
+fn mismatch(path: &Path) -> CorruptionMessage {
     format!("{} does not match its checksum", path.display())
 }
 
-/// The tables in a list; `None` if it is malformed.
+/// Parses the tables in a manifest; `None` if it is malformed.
 fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
-    let mut fields = Fields(list.get(section(contents(list, 0)?, b"tables")?)?);
+    let mut fields = FieldReader(list.get(section(table_of_contents(list, 0)?, b"tables")?)?);
     let mut tables = Vec::new();
     for _level in 0..fields.u8() {
         for _run in 0..fields.u8() {
             for _table in 0..fields.u32() {
-                let mut entry = Fields(fields.bytes(ENTRY_BYTES)?);
+                let mut entry = FieldReader(fields.bytes(ENTRY_BYTES)?);
                 let (number, _kind, checksum) = (entry.u64(), entry.u8(), entry.u128());
                 let path = keyspace.join("tables").join(number.to_string());
                 tables.push(TableFile { path, checksum });
@@ -194,19 +198,19 @@ fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
     fields.0.is_empty().then_some(tables)
 }
 
-/// The verified table of contents in the end of a file, which begins at `offset`.
-fn contents(end: &[u8], offset: u64) -> Option<&[u8]> {
+/// Verifies and returns the table of contents in `end`, the part of a file that starts at `offset`.
+fn table_of_contents(end: &[u8], offset: u64) -> Option<&[u8]> {
     let (before, trailer) = end.split_last_chunk::<TRAILER_BYTES>()?;
-    let mut fields = Fields(trailer.strip_prefix(b"SFA!\x01\x00")?);
+    let mut fields = FieldReader(trailer.strip_prefix(b"SFA!\x01\x00")?);
     let (checksum, start) = (fields.u128(), fields.u64());
     let contents = before.get(usize::try_from(start.checked_sub(offset)?).ok()?..)?;
     (xxh3_128(contents) == checksum).then_some(contents)
 }
 
 fn section(contents: &[u8], wanted: &[u8]) -> Option<Range<usize>> {
-    let mut fields = Fields(contents.strip_prefix(b"TOC!")?);
+    let mut fields = FieldReader(contents.strip_prefix(b"TOC!")?);
     for _ in 0..fields.u32() {
-        let mut head = Fields(fields.bytes(8 + 8 + 2)?);
+        let mut head = FieldReader(fields.bytes(8 + 8 + 2)?);
         let (start, length) = (
             usize::try_from(head.u64()).ok()?,
             usize::try_from(head.u64()).ok()?,

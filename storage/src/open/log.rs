@@ -1,4 +1,4 @@
-//! The log at a start: whether it is whole, and what becomes of it otherwise.
+//! Checks the log at startup, and repairs or replaces it if it is not intact.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use std::sync::atomic::AtomicU64;
 use raft::{Boot, Configuration, Index, LogBase};
 
 use super::Opening;
-use crate::database::Survey;
+use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
 use crate::finding::Finding;
-use crate::hard_state::{BaseRecord, HardRecord};
-use crate::journal::{self, Database, FolderScan};
+use crate::hard_state::{BaseRecord, HardStateRecord};
+use crate::journal::{self, Database, JournalRepairs};
 use crate::log::{Chain, LogReader, Wal, WalChange, base_of};
 use crate::membership::{self, Memberships};
 use crate::platform;
@@ -20,18 +20,18 @@ use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 
 /// Size of the batches in which a log is copied.
-const COPY_BYTES: usize = 4 << 20;
+const COPY_BATCH_BYTES: usize = 4 << 20;
 
-/// The log found in the folder, and the planned changes.
+/// The log found in the data directory, and the planned changes.
 pub(super) struct Log {
     pub(super) wal: Wal,
-    pub(super) hard: HardRecord,
+    pub(super) hard: HardStateRecord,
     /// The base of the log after the planned changes.
     pub(super) base: BaseRecord,
     pub(super) chain: Chain,
-    /// Whether all entries are discarded and the log is restarted after `base`.
+    /// Whether all entries are discarded and the log is reset to start after `base`.
     pub(super) restart: bool,
-    /// Why the usable entries must be copied into a new database, and the present one be moved aside.
+    /// The corruption that requires copying the usable entries into a new database and quarantining the current one.
     pub(super) damage: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl Log {
         Ok(self.wal.entry(index)?.map(|entry| base_of(&entry)))
     }
 
-    /// Plans to discard all entries and restart the log after `point`.
+    /// Plans to discard all entries and reset the log to start after `point`.
     pub(super) fn restart_at(&mut self, point: LogBase, membership: Option<(Index, Configuration)>) {
         self.base = BaseRecord {
             base: point,
@@ -67,14 +67,14 @@ impl Log {
 }
 
 impl Opening {
-    /// Opens the log and walks its chain. A log that cannot be opened is moved aside. The base of the new one is then
+    /// Opens the log and walks its chain. A log that cannot be opened is quarantined. The base of the new one is then
     /// determined from the state tables.
-    pub(super) fn open_log(&mut self, survey: Survey) -> Result<Log, OpenError> {
+    pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<Log, OpenError> {
         let survey = self.restore_manifests(survey, Database::Wal)?;
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
         }
-        // The walk reads these tables anyway, and fjall would fail on a damaged one at its next compaction.
+        // The walk reads these tables anyway, and fjall would fail on a corrupt one at its next compaction.
         let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
         self.scan_log()?;
         survey.prepare(&self.folder.paths, &mut self.findings)?;
@@ -85,7 +85,7 @@ impl Opening {
             (Ok(None), _) => {
                 return self.replace_log("the hard state or base record is missing or corrupt".to_owned());
             }
-            (Err(error), Some(damage)) if !error.is_of_system() => return self.replace_log(damage.clone()),
+            (Err(error), Some(damage)) if !error.is_os_error() => return self.replace_log(damage.clone()),
             (Err(error), _) => return Err(error.into()),
         };
         self.boot = self.boot.max(Boot(hard.boot.0 + 1));
@@ -100,17 +100,17 @@ impl Opening {
         })
     }
 
-    /// A failed read only ends the chain if known damage explains it.
+    /// Walks the chain. A read error is only treated as the end of the chain if known corruption explains it.
     fn walk(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
         let mut chain = wal.walk(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
-            let damage = damage.filter(|_| !error.is_of_system()).ok_or(error)?;
+            let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;
             chain.broken = Some(damage.to_owned());
         }
         Ok(chain)
     }
 
-    /// Opens the database with its worker, if there is room for the tables that the worker will make of the journals.
+    /// Opens the database, with a worker if there is space for the tables that the worker will flush from the journals.
     fn open_wal(&self, folder: &Path) -> Result<Wal, StorageError> {
         let mut bytes = 0;
         for (_, path) in journal::journals(folder)? {
@@ -124,25 +124,27 @@ impl Opening {
 
     fn scan_log(&mut self) -> Result<(), OpenError> {
         let wal = self.folder.paths.wal();
-        let scan = journal::scan_folder(&wal, Database::Wal)?;
+        let scan = journal::scan_journals(&wal, Database::Wal)?;
         if !scan.missing.is_empty() {
-            self.refuse_lone_damaged(&format!("the log is corrupt: {}", scan.describe()))?;
+            self.fail_if_corrupt_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
         }
         if scan.is_damaged() {
-            self.suspect(format!("the log is corrupt: {}", scan.describe()))?;
+            self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
-            // A crash can damage the log or the mark, but not both. So one of them was damaged in another way.
-            self.suspect("a slot of the mark file and the end of the log are both unreadable".to_owned())?;
+            // A crash can corrupt the log or the mark, but not both. So one of them was corrupted in another way.
+            self.mark_suspect(
+                "a slot of the mark file and the end of the log are both unreadable".to_owned(),
+            )?;
         }
-        self.refuse_lone()?;
-        self.apply_cuts(&scan)?;
-        Ok(journal::write_again(&wal, &self.folder.faults)?)
+        self.fail_if_only_voter()?;
+        self.truncate_journals(&scan)?;
+        Ok(journal::rewrite_newest_journal(&wal, &self.folder.faults)?)
     }
 
-    pub(super) fn apply_cuts(&mut self, scan: &FolderScan) -> Result<(), OpenError> {
+    pub(super) fn truncate_journals(&mut self, scan: &JournalRepairs) -> Result<(), OpenError> {
         for cut in &scan.torn {
-            let copy = self.cut(cut, false)?;
+            let copy = self.truncate_journal(cut, false)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
             self.findings.push(Finding::TornTail {
                 journal,
@@ -152,7 +154,7 @@ impl Opening {
             });
         }
         for cut in &scan.damaged {
-            let copy = self.cut(cut, true)?;
+            let copy = self.truncate_journal(cut, true)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
             self.findings.push(Finding::Damage {
                 journal,
@@ -164,23 +166,27 @@ impl Opening {
         Ok(())
     }
 
-    fn cut(&self, cut: &journal::Cut, whole: bool) -> Result<std::path::PathBuf, StorageError> {
-        journal::apply_cut(&self.folder.paths, cut, whole, &self.folder.faults)
+    fn truncate_journal(
+        &self,
+        cut: &journal::JournalTruncation,
+        whole: bool,
+    ) -> Result<std::path::PathBuf, StorageError> {
+        journal::quarantine_and_truncate(&self.folder.paths, cut, whole, &self.folder.faults)
     }
 
     fn replace_log(&mut self, reason: String) -> Result<Log, OpenError> {
         let text = format!("the log is unusable: {reason}");
-        self.refuse_lone_damaged(&text)?;
-        self.suspect(text)?;
+        self.fail_if_corrupt_only_voter(&text)?;
+        self.mark_suspect(text)?;
         let path = self.folder.paths.wal();
-        if let Some(moved) = dir::move_aside(&self.folder.paths, &path)? {
+        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &path)? {
             self.findings.push(Finding::LogMoved { reason, moved });
         }
         let wal = self.open_wal(&path)?;
-        dir::sync_folder(&self.folder.paths.root)?;
+        dir::sync_directory(&self.folder.paths.root)?;
         Ok(Log {
             wal,
-            hard: HardRecord::default(),
+            hard: HardStateRecord::default(),
             base: BaseRecord::default(),
             chain: Chain::after(LogBase::default()),
             restart: true,
@@ -188,11 +194,11 @@ impl Opening {
         })
     }
 
-    /// Lets a log with a damaged table begin at the applied point, if it is whole from there on. The state has all earlier
-    /// entries, so nothing is lost.
-    pub(super) fn skip_damage(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
+    /// Makes a log with a corrupt table start at the applied position, if it is intact from there on. The state
+    /// includes all earlier entries, so nothing is lost.
+    pub(super) fn skip_corrupt_prefix(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
         let applied = tables.applied();
-        let Some(membership) = membership::in_force_at(&self.memberships, applied.id.index) else {
+        let Some(membership) = membership::effective_at(&self.memberships, applied.id.index) else {
             return Ok(());
         };
         if log.damage.is_none() || log.chain.broken.is_none() || applied.id.index <= log.chain.last.id.index {
@@ -216,15 +222,15 @@ impl Opening {
         if !memberships.is_empty() {
             self.memberships = memberships;
         }
-        self.refuse_lone()?;
+        self.fail_if_only_voter()?;
         let Some(reason) = &log.chain.broken else {
             return Ok(());
         };
         let text = format!("the log is incomplete: {reason}");
         if log.damage.is_some() {
-            self.refuse_lone_damaged(&text)?;
+            self.fail_if_corrupt_only_voter(&text)?;
         }
-        self.suspect(text)
+        self.mark_suspect(text)
     }
 
     /// Checks that the log contains everything that was synced according to the mark.
@@ -240,7 +246,7 @@ impl Opening {
             .snapshot_at(synced)?
             .filter(|_| self.mark.snapshot == synced.id)
         {
-            // There was a crash after the mark was updated for a snapshot and before the log was restarted.
+            // The node crashed after the mark was updated for a snapshot, but before the log was reset.
             let configuration = snapshot.meta().configuration.clone();
             self.memberships = vec![(synced.id.index, configuration.clone())];
             log.restart_at(synced, Some((synced.id.index, configuration)));
@@ -248,7 +254,7 @@ impl Opening {
             return Ok(());
         }
         let end = log.last().id;
-        self.suspect(format!(
+        self.mark_suspect(format!(
             "the log was synced up to entry {} of term {}, but that entry is missing and the log now ends at entry \
              {} of term {}",
             synced.id.index, synced.id.term, end.index, end.term
@@ -263,7 +269,7 @@ impl Opening {
         }
     }
 
-    /// Copies the usable entries and `records` into a new database. The present one is then moved aside as a whole.
+    /// Copies the usable entries and `records` into a new database, and then quarantines the entire current one.
     pub(super) fn rewrite_log(
         &mut self,
         mut log: Log,
@@ -276,7 +282,7 @@ impl Opening {
         let reader = LogReader::new(log.wal, Arc::new(AtomicU64::new(next.0)));
         while next < end {
             let entries = reader
-                .entries(next..end, COPY_BYTES)
+                .entries(next..end, COPY_BATCH_BYTES)
                 .map_err(|error| match error {
                     ReadError::Storage(error) => error,
                     other => StorageError::Panicked(other.to_string()),
@@ -289,11 +295,11 @@ impl Opening {
         }
         copy.commit(records)?;
         drop((reader, copy));
-        dir::sync_folder(&paths.root)?;
-        let moved = dir::move_aside(&paths, &paths.wal())?;
+        dir::sync_directory(&paths.root)?;
+        let moved = dir::move_to_quarantine(&paths, &paths.wal())?;
         finish_rewrite(&paths)?;
         if let Some(moved) = moved {
-            crate::recover::note_last_entry(&moved, log.chain.last.id)?;
+            crate::recover::record_last_entry(&moved, log.chain.last.id)?;
             self.findings.push(Finding::LogMoved { reason, moved });
         }
         log.wal = self.open_wal(&paths.wal())?;
@@ -301,7 +307,8 @@ impl Opening {
     }
 }
 
-/// Gives the copy of a log its place, once the original has left it. A copy beside its original is unfinished.
+/// Moves the copy of a log into place once the original has been moved away. While the original exists, the copy is
+/// unfinished.
 pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     let copy = paths.new_wal();
     if !dir::exists(&copy)? {
@@ -313,5 +320,5 @@ pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     } else {
         dir::rename(&copy, &paths.wal())?;
     }
-    dir::sync_folder(&paths.root)
+    dir::sync_directory(&paths.root)
 }

@@ -1,29 +1,31 @@
-//! The logs in `aside/`: how far they reach, and how a log of another member is appended to that of this node.
+//! Quarantined logs in `aside/`: finds their last entries, and appends the log of another member to that of this node.
 //!
-//! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these logs
-//! may be the only copies of acknowledged writes. Together with the state of an intact member they are all the data.
+//! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these
+//! logs may be the only copies of acknowledged writes. Together with the state of an intact member, they contain all
+//! the data.
 
 use std::path::Path;
 
 use raft::{EntryId, Index, LogBase, Term};
 
 use crate::StateLayout;
-use crate::database::Survey;
+use crate::data_dir::DataDir;
+use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::folder::Folder;
 use crate::journal::{self, Database};
 use crate::log::{Wal, WalChange, base_of};
 
-/// File in a quarantined log with the index and the term of its last intact entry. Opening the database would change it.
-pub(super) const LAST_ENTRY: &str = "LAST";
+/// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
+/// which would modify it.
+pub(super) const LAST_ENTRY_FILE: &str = "LAST";
 
 /// A log in `aside/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuarantinedLog {
-    /// Its path.
+    /// Path of the log.
     pub path: String,
-    /// Its last entry. The term is 0 if only the journals tell the index.
+    /// Last entry of the log. The term is 0 if the index is only known from the journals.
     pub last: EntryId,
 }
 
@@ -37,17 +39,17 @@ impl std::fmt::Display for QuarantinedLog {
     }
 }
 
-/// Records the last intact entry of a log that was moved aside.
-pub(crate) fn note_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
+/// Records the last intact entry of a quarantined log.
+pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
-    match dir::write_whole_file(&log.join(LAST_ENTRY), text.as_bytes()) {
-        // The journals tell nearly as much.
+    match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
+        // The journals provide nearly the same information.
         Err(error) if error.is_full() => Ok(()),
         written => written,
     }
 }
 
-/// The logs in `aside/` of a data directory that have entries, oldest first. Changes nothing.
+/// Lists the non-empty logs in `aside/` of a data directory, oldest first. Changes nothing.
 ///
 /// # Errors
 /// A file cannot be read.
@@ -56,12 +58,13 @@ pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, St
         root: dir.as_ref().to_owned(),
     };
     let mut logs = Vec::new();
-    for name in super::put_back::names(&paths)? {
-        let path = paths.aside().join(&name);
+    for name in super::unquarantine::quarantined_names(&paths)? {
+        let path = paths.quarantine_dir().join(&name);
         if !name.ends_with("-wal") || !path.is_dir() {
             continue;
         }
-        let last = match dir::read(&path.join(LAST_ENTRY))?.and_then(|note| parse_note(&note)) {
+        let last = match dir::read(&path.join(LAST_ENTRY_FILE))?.and_then(|note| parse_last_entry_file(&note))
+        {
             Some(last) => last,
             None => EntryId {
                 term: Term(0),
@@ -78,7 +81,7 @@ pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, St
     Ok(logs)
 }
 
-fn parse_note(note: &[u8]) -> Option<EntryId> {
+fn parse_last_entry_file(note: &[u8]) -> Option<EntryId> {
     let (index, term) = std::str::from_utf8(note).ok()?.trim().split_once(' ')?;
     Some(EntryId {
         term: Term(term.parse().ok()?),
@@ -86,18 +89,19 @@ fn parse_note(note: &[u8]) -> Option<EntryId> {
     })
 }
 
-/// Continues the log of this node with the newer entries of `source`, the log of another member of its cluster. The
-/// checksums of the entries prove that both logs have the same history. Returns the last entry afterwards.
+/// Appends the newer entries of `source`, the log of another member of the same cluster, to the log of this node. The
+/// entry checksums prove that both logs have the same history. Returns the new last entry.
 ///
 /// # Errors
-/// The directory cannot be opened, or the other log is damaged, has another history, or begins after the end of this one.
+/// The directory cannot be opened, or the other log is corrupt, has a different history, or starts after the end of
+/// this one.
 pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> Result<EntryId, OpenError> {
     let unusable = |reason: String| OpenError::UnusableLog {
         path: source.to_owned(),
         reason,
     };
-    let folder = Folder::open(dir)?;
-    let other = open_other(&folder, source).map_err(unusable)?;
+    let folder = DataDir::open(dir)?;
+    let other = open_source_log(&folder, source).map_err(unusable)?;
     let Some((_, base)) = other.records()? else {
         return Err(unusable("its first record is missing or corrupt".to_owned()));
     };
@@ -140,14 +144,16 @@ fn is_newer(one: EntryId, other: EntryId) -> bool {
     (one.term, one.index) > (other.term, other.index)
 }
 
-fn open_other(folder: &Folder, source: &Path) -> Result<Wal, String> {
+fn open_source_log(folder: &DataDir, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
     // Opening would create an empty database.
     if !source.join("keyspaces").is_dir() {
         return Err("no log found at this path".to_owned());
     }
-    let damage = Survey::with_ends(source, Database::Wal).map_err(text)?.damage;
-    let scan = journal::scan_folder(source, Database::Wal).map_err(text)?;
+    let damage = DatabaseScan::with_quick_checks(source, Database::Wal)
+        .map_err(text)?
+        .damage;
+    let scan = journal::scan_journals(source, Database::Wal).map_err(text)?;
     if !damage.is_empty() {
         return Err(damage.join("; "));
     }

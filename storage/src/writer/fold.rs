@@ -10,12 +10,12 @@ use crate::log::base_of;
 use crate::membership::Memberships;
 
 /// Several writes combined into one change of the log.
-pub(super) struct Fold {
+pub(super) struct CoalescedWrites {
     /// Entries to be written. They are contiguous and end at `last`.
     pub(super) entries: VecDeque<Entry>,
     /// Durable entries from this index on are removed, or overwritten by `entries`.
     pub(super) removed_from: Option<Index>,
-    /// If set, the log starts anew after this snapshot.
+    /// If set, the log is reset to start after this snapshot.
     pub(super) reset_to: Option<LogBase>,
     pub(super) base: LogBase,
     pub(super) base_membership: Option<(Index, raft::Configuration)>,
@@ -23,15 +23,15 @@ pub(super) struct Fold {
     pub(super) hard: HardState,
     /// Memberships after the change; `None` if they stay the same.
     pub(super) memberships: Option<Memberships>,
-    /// Whether a suspicion begins (`true`) or ends (`false`); `None` if neither.
+    /// Whether a suspicion is raised (`true`) or cleared (`false`); `None` if neither.
     pub(super) is_suspect: Option<bool>,
-    /// True if more than term and vote is to be written.
+    /// Whether the change includes more than the term and vote.
     pub(super) changes_log: bool,
 }
 
-impl Fold {
-    pub(super) fn new(state: &WriterState) -> Fold {
-        Fold {
+impl CoalescedWrites {
+    pub(super) fn new(state: &WriterState) -> CoalescedWrites {
+        CoalescedWrites {
             entries: VecDeque::new(),
             removed_from: None,
             reset_to: None,
@@ -167,8 +167,8 @@ impl Fold {
             "compaction beyond the end of the log"
         );
         if state.tables.durable().id.index < base.id.index {
-            // If the log were cut before the rows are durable, a power cut could lose rows that can no longer be
-            // restored from the log. The applier syncs them before it lets the log be cut, so this is normally not
+            // If the log were compacted before the rows are durable, a power cut could lose rows that can no longer be
+            // restored from the log. The applier syncs them before it allows a compaction, so this is normally not
             // needed.
             state.tables.sync()?;
         }

@@ -1,4 +1,4 @@
-//! The files that people give to `skill push`, `prompt put`, `mcp put` and `agent put`, and what clients then get.
+//! Input files of `skill push`, `prompt put`, `mcp put` and `agent put`, and what clients receive as a result.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -24,7 +24,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn a_folder_of_skills_is_taken_or_named() {
+fn skill_directory_entries_are_pushed_or_reported() {
     let (folder, node) = started();
     let folder = folder.path();
     write(
@@ -74,7 +74,7 @@ fn a_folder_of_skills_is_taken_or_named() {
         &run(folder, &["skill", "get", "a", "out"]),
         &["not part of this version: old"],
     );
-    // The copy keeps the number, although its files name another.
+    // The copy keeps the version number, although its files specify a different one.
     run(folder, &["config", "promote", "public", "prod", "--yes"]);
     run(
         folder,
@@ -84,7 +84,7 @@ fn a_folder_of_skills_is_taken_or_named() {
 }
 
 #[test]
-fn a_new_text_keeps_the_variables_of_a_prompt() {
+fn new_template_keeps_prompt_variables() {
     let (folder, node) = started();
     let folder = folder.path();
     let variables = "%5B%7B%22name%22:%22a%22,%22defaultValue%22:%22b%22%7D%5D";
@@ -107,7 +107,7 @@ fn a_new_text_keeps_the_variables_of_a_prompt() {
 }
 
 #[test]
-fn clients_get_the_greatest_version_unless_the_user_insists() {
+fn highest_version_stays_latest_unless_overridden() {
     let (folder, node) = started();
     let folder = folder.path();
     for (kind, name) in [("mcp", "库存 Service"), ("agent", "desk")] {
@@ -127,12 +127,12 @@ fn clients_get_the_greatest_version_unless_the_user_insists() {
 }
 
 #[test]
-fn the_mcp_registry_shows_a_server_json_again() {
+fn server_json_round_trips_through_mcp_registry() {
     let (folder, node) = started();
     let folder = folder.path();
     let remotes = json!([{"type": "streamable-http", "url": "https://notes.example/mcp", "headers": [{"name": "Key"}]}]);
     let file = json!({"name": "example/Notes", "title": "N", "description": "D", "version": "1.0.0", "remotes": remotes});
-    // As Notepad saves it.
+    // UTF-16 with a byte order mark, as Notepad saves it.
     let utf16 = format!("\u{feff}{file}\r\n");
     write(
         folder,
@@ -169,10 +169,7 @@ fn the_mcp_registry_shows_a_server_json_again() {
     for (more, said) in [
         (r#""name": null"#, "is missing the field name"),
         (r#""skills": []"#, "line 2: this file is an agent card"),
-        (
-            r#""protocol": "streamable-http""#,
-            "line 2: unsupported protocol",
-        ),
+        (r#""protocol": "streamable-http""#, "line 2: unsupported protocol"),
         (
             r#""toolsSpecification": {}"#,
             "line 2: unknown field toolsSpecification",
@@ -217,7 +214,7 @@ fn the_mcp_registry_shows_a_server_json_again() {
 }
 
 #[test]
-fn a_card_with_a_changed_url_is_not_released_with_the_old_one() {
+fn agent_card_with_changed_url_is_not_released_with_old_url() {
     let (folder, node) = started();
     let folder = folder.path();
     write(

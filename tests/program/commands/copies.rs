@@ -1,4 +1,4 @@
-//! What a config has beside its text, in the copies that the command line makes.
+//! Config attributes are preserved by the commands that copy configs.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::run::{run, started};
 use support::process::Node;
 
-/// A config as a client encrypts it, with a value for each attribute.
+/// A client-encrypted config with a value for each attribute.
 const ENCRYPTED: &str = "dataId=cipher-aes-db&group=g&type=yaml&appName=shop&config_tags=a,b&desc=it%27s:+about&use=u&effect=e&\
                          schema=%7B%7D";
 
@@ -19,8 +19,8 @@ fn publish(node: &Node, namespace: &str, content: &str, key: &str) {
     assert_eq!(node.ask("POST", &target).body, "true");
 }
 
-/// All that the command line knows of the config.
-fn whole(folder: &Path, namespace: &str) -> Value {
+/// Returns the config with all attributes that the CLI shows.
+fn config_with_attributes(folder: &Path, namespace: &str) -> Value {
     let told = run(
         folder,
         &[
@@ -38,14 +38,14 @@ fn whole(folder: &Path, namespace: &str) -> Value {
 }
 
 #[test]
-fn every_copy_has_all_that_is_beside_the_text() {
+fn every_copy_preserves_attributes() {
     let (folder, node) = started();
     let folder = folder.path();
     for namespace in ["from", "to", "other"] {
         run(folder, &["namespace", "add", namespace]);
     }
     publish(&node, "from", "AAAA", "KEY1");
-    let original = whole(folder, "from");
+    let original = config_with_attributes(folder, "from");
     let fields = original.as_object().expect("an object");
     assert!(
         fields
@@ -55,11 +55,11 @@ fn every_copy_has_all_that_is_beside_the_text() {
     );
 
     run(folder, &["config", "promote", "from", "to", "--yes"]);
-    assert_eq!(whole(folder, "to"), original, "promote");
+    assert_eq!(config_with_attributes(folder, "to"), original, "promote");
 
     run(folder, &["config", "pull", "tree", "-n", "from"]);
     run(folder, &["config", "push", "tree", "-n", "other", "--yes"]);
-    assert_eq!(whole(folder, "other"), original, "pull and push");
+    assert_eq!(config_with_attributes(folder, "other"), original, "pull and push");
 
     run(folder, &["backup", "saved"]);
     run(
@@ -67,9 +67,9 @@ fn every_copy_has_all_that_is_beside_the_text() {
         &["config", "rm", "cipher-aes-db", "-g", "g", "-n", "from"],
     );
     run(folder, &["restore", "saved", "--configs-of", "from", "--yes"]);
-    assert_eq!(whole(folder, "from"), original, "restore");
+    assert_eq!(config_with_attributes(folder, "from"), original, "restore");
 
-    // The key changes with the text, and comes back with it.
+    // The encrypted data key changes with the content, and is restored with it.
     publish(&node, "from", "BBBB", "KEY2");
     let history = run(
         folder,
@@ -93,12 +93,12 @@ fn every_copy_has_all_that_is_beside_the_text() {
             "from",
         ],
     );
-    assert_eq!(whole(folder, "from"), original, "rollback");
+    assert_eq!(config_with_attributes(folder, "from"), original, "rollback");
     node.stop();
 }
 
 #[test]
-fn a_folder_says_what_its_configs_have_or_changes_nothing() {
+fn attributes_come_from_metadata_file_or_stay_unchanged() {
     let (folder, node) = started();
     let folder = folder.path();
     for namespace in ["from", "new"] {
@@ -112,10 +112,12 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     let list = folder.join("tree/.metadata.yml");
     let text = fs::read_to_string(&list).expect("a list");
     assert!(!text.contains("plain.yaml"), "it has only a text: {text}");
-    assert!(run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged"));
+    assert!(
+        run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged")
+    );
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
 
-    // People edit the list, and so does everybody who publishes.
+    // Edits of the metadata file are pushed, and attribute changes on the server are pulled.
     fs::write(&list, text.replace("it''s: about", "Prices")).expect("a file");
     assert!(push("from").contains("~ g/cipher-aes-db (description)"));
     publish(&node, "from", "AAAA", "KEY1");
@@ -123,17 +125,18 @@ fn a_folder_says_what_its_configs_have_or_changes_nothing() {
     assert!(told.contains("~ g/cipher-aes-db (description)"), "{told}");
     assert_eq!(fs::read_to_string(&list).expect("a list"), text);
 
-    // Without the list nobody knows the key. The server keeps what it has, and a new config cannot get one.
+    // Without the metadata file, the key is unknown. The server keeps its existing key, and a new config gets none.
     fs::remove_file(&list).expect("it is there");
-    let before = whole(folder, "from");
+    let before = config_with_attributes(folder, "from");
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
-    assert_eq!(whole(folder, "from"), before);
+    assert_eq!(config_with_attributes(folder, "from"), before);
     assert!(
-        push("new")
-            .contains("+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown")
+        push("new").contains(
+            "+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown"
+        )
     );
 
-    // A list as Nacos and people write it.
+    // A metadata file in the style that Nacos and users write.
     fs::write(&list, "\u{feff}metadata:\r\n- dataId: plain.yaml\r\n  group: DEFAULT_GROUP\r\n  desc: Prices\r\n  type: yml\r\n")
         .expect("a file");
     assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description)"));

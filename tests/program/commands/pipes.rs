@@ -1,18 +1,18 @@
-//! Commands whose output nobody reads to its end, as in `rnacos … | head`.
+//! Commands whose output pipe is closed early, as in `rnacos … | head`.
 
 use std::io::{PipeWriter, pipe};
 use std::process::{Command, Stdio};
 
 use super::run::started;
 
-/// The end of a pipe that nobody reads.
-fn unread() -> PipeWriter {
+/// Returns the write end of a pipe that has no reader.
+fn closed_pipe() -> PipeWriter {
     let (_, writer) = pipe().expect("a pipe");
     writer
 }
 
 #[test]
-fn a_reader_that_stops_is_no_failure() {
+fn broken_pipe_is_not_failure() {
     let (folder, node) = started();
     std::fs::write(folder.path().join("text"), "a: 1\n").expect("a file");
     let commands = [
@@ -47,8 +47,8 @@ fn a_reader_that_stops_is_no_failure() {
             let command = command.current_dir(folder.path()).stdin(Stdio::null());
             support::process::output_of(command.stdout(out).stderr(errors).spawn().expect("it runs"))
         };
-        // Each is run twice. The second time some refuse, such as `user add`.
-        let output = run(unread().into(), Stdio::piped());
+        // Each command is run twice. Some, such as `user add`, fail the second time.
+        let output = run(closed_pipe().into(), Stdio::piped());
         let told = String::from_utf8_lossy(&output.stderr);
         assert!(
             !told.contains("panicked") && !told.contains("Broken pipe"),
@@ -56,7 +56,7 @@ fn a_reader_that_stops_is_no_failure() {
         );
         for code in [
             output.status.code(),
-            run(unread().into(), unread().into()).status.code(),
+            run(closed_pipe().into(), closed_pipe().into()).status.code(),
         ] {
             assert!(code.is_some_and(|code| code < 5), "{arguments}: {code:?}");
         }

@@ -1,8 +1,9 @@
-//! Three rules that hold for all commands. Each test reads the commands from the help, and fails for one that it lacks.
+//! Three rules that apply to all commands. Each test reads the list of commands from the help, and fails if it does not
+//! cover one.
 //!
-//! 1. Success means that it happened.
-//! 2. What goes in comes out.
-//! 3. An address is an address, not a text.
+//! 1. A command succeeds only if it had the requested effect.
+//! 2. Content round-trips unchanged.
+//! 3. Addresses are compared by value, not as strings.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,7 +24,7 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
         let help = output(asked.env_clear().args(command.split_whitespace()).arg("-h"));
         let help = String::from_utf8(help.stdout).expect("text");
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        // A line that is indented more goes on with a description.
+        // A line with deeper indentation continues a description.
         let names = listed.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
         let below = names.filter(|name| !matches!(*name, "help" | ""));
         open.extend(below.map(|name| format!("{command} {name}").trim().to_owned()));
@@ -59,15 +60,15 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// The exit code of a command, and all that it has printed.
+/// The exit code of a command, and all its output.
 fn outcome(folder: &Path, line: &str) -> (Option<i32>, String) {
     let output = try_run(folder, &words(line));
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     (output.status.code(), printed)
 }
 
-/// Commands that cannot do what they are asked, each with a part of its message.
-const IN_VAIN: &[(&str, &str)] = &[
+/// Commands that must fail, each with a substring of its error message.
+const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config get nosuch", "nosuch"),
     ("config put a nosuch", "nosuch"),
     ("config propose a nosuch", "nosuch"),
@@ -78,7 +79,7 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("config publish 9", "proposal"),
     ("config diff nosuch text", "nosuch"),
     ("config rm nosuch", "nosuch"),
-    ("config stages nosuch public", "nosuch"),
+    ("config compare nosuch public", "nosuch"),
     ("config history nosuch --must-exist", "nosuch"),
     ("config rollback nosuch 1", "version 1 not found"),
     ("config promote nosuch public --yes", "nosuch"),
@@ -146,23 +147,23 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("cluster transfer 9", "node 9"),
     ("recover inspect --data-dir nosuch", "nosuch"),
     ("recover accept-loss --data-dir nosuch", "nosuch"),
-    ("recover put-back --data-dir nosuch", "nosuch"),
+    ("recover unquarantine --data-dir nosuch", "nosuch"),
     ("recover force-single --data-dir nosuch", "nosuch"),
 ];
 
-/// Commands for which nothing can be missing: they list, search, wait for what may come, or make what is not there.
-const NEVER_IN_VAIN: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
+/// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
+const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
     permission list, cluster status, completions, man";
 
 #[test]
-fn success_means_that_it_happened() {
-    let lines = IN_VAIN.iter().map(|(line, _)| *line);
-    // The tests of the last two have their cases: one needs a feature, the other takes no settings file.
+fn commands_without_effect_fail() {
+    let lines = FAILING_COMMANDS.iter().map(|(line, _)| *line);
+    // The last two are covered by their own tests: one needs a feature, the other takes no settings file.
     assert_covered(
         &["Usage"],
         lines
-            .chain(NEVER_IN_VAIN.split(", "))
+            .chain(COMMANDS_WITHOUT_FAILURE_CASE.split(", "))
             .chain(["import mysql", "dev"]),
     );
     let folder = tempfile::TempDir::new().expect("a folder");
@@ -178,7 +179,7 @@ fn success_means_that_it_happened() {
     );
     fs::write(folder.join("text"), "text").expect("a file");
     fs::write(folder.join("empty"), "").expect("a file");
-    let wrong = IN_VAIN.iter().filter_map(|(line, part)| {
+    let wrong = FAILING_COMMANDS.iter().filter_map(|(line, part)| {
         let (code, printed) = outcome(folder, line);
         (code != Some(1) || !printed.contains(part)).then(|| format!("{line}: {code:?} {printed}"))
     });
@@ -194,7 +195,7 @@ const SERVER: &str = r#"{"name": "com.example/notes", "title": "笔记", "versio
 const CARD: &str =
     r#"{"name": "Help Desk", "description": "订票", "version": "1", "url": "http://a/", "own": [1]}"#;
 
-/// A file, its content, the commands that take it in, and the one that prints it again or writes it below `out`.
+/// A file, its content, the commands that upload it, and the command that prints it again or writes it below `out`.
 const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
     (
         "a.txt",
@@ -250,7 +251,7 @@ const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
 ];
 
 #[test]
-fn what_goes_in_comes_out() {
+fn content_round_trips() {
     let lines = ROUND_TRIPS
         .iter()
         .flat_map(|(.., ins, out)| ins.iter().chain([out]).copied());
@@ -287,7 +288,7 @@ fn what_goes_in_comes_out() {
     node.stop();
 }
 
-/// Commands in their order, each with a part of what it prints. Java writes the long form.
+/// Commands in execution order, each with a substring of its output. Java writes IPv6 addresses in the long form.
 const WITH_IPV6: &[(&str, &str)] = &[
     ("service register db [fd00:0:0:0:0:0:0:a]:80", "registered"),
     ("service register db [FD00::A]:80", "registered"),
@@ -300,8 +301,8 @@ const WITH_IPV6: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn an_address_is_an_address() {
-    // The address of a webhook is a URL. `gathering` has a cluster on IPv6.
+fn ipv6_addresses_are_compared_by_value() {
+    // The address of a webhook is a URL. `gathering` tests a cluster on IPv6.
     let others = ["webhook add", "cluster add"];
     assert_covered(
         &["ADDRESS", "IP:PORT"],
@@ -329,7 +330,7 @@ fn an_address_is_an_address() {
 }
 
 #[test]
-fn an_instance_that_was_put_back_is_as_its_application_says() {
+fn instance_brought_online_has_registered_state() {
     let (folder, node) = started();
     let folder = folder.path();
     let instance = "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80";
@@ -340,8 +341,8 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
         )
     };
     let is_called = || run(folder, &["machine", "get", "10.0.0.1"]).contains("healthy");
-    let take_out = || run(folder, &["machine", "take-out", "10.0.0.1", "--yes"]);
-    let put_back = || run(folder, &["machine", "put-back", "10.0.0.1"]);
+    let take_out = || run(folder, &["machine", "offline", "10.0.0.1", "--yes"]);
+    let put_back = || run(folder, &["machine", "online", "10.0.0.1"]);
     for undo in [
         &(|| drop(put_back())) as &dyn Fn(),
         &|| send("PUT", true),
@@ -354,7 +355,7 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
         send("POST", false);
         assert!(!is_called());
     }
-    // The maintenance begins while the application is down, and also holds when it comes up.
+    // The maintenance starts while the application is down, and still applies when it comes up.
     take_out();
     send("POST", true);
     assert!(!is_called());
@@ -368,7 +369,7 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
 }
 
 #[test]
-fn a_server_without_an_administrator_says_so() {
+fn missing_administrator_is_reported() {
     let (folder, node) = started();
     until_blocking("the command is told why it cannot log in", || {
         let (_, printed) = outcome(folder.path(), &format!("clients --url http://{}", node.http()));

@@ -1,4 +1,4 @@
-//! Servers that ask for a certificate of the client.
+//! The CLI against servers that require a client certificate.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
@@ -7,23 +7,23 @@ use tempfile::TempDir;
 
 use super::run::{refused, run};
 use super::watch_until_shown;
-use support::certificates::{Authority, Files, Order};
+use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
 use support::ports;
 use support::process::Node;
 
 #[test]
-fn the_command_line_shows_its_certificate() {
+fn cli_presents_client_certificate() {
     let folder = TempDir::new().expect("a folder");
     let folder = folder.path();
-    let authority = Authority::new("company");
+    let authority = CertificateAuthority::new("company");
     let trusted = authority.write(folder);
-    let made = |name: &str, by: Option<&Authority>| {
-        let files = Files::in_folder(folder, name);
+    let made = |name: &str, by: Option<&CertificateAuthority>| {
+        let files = CertificateFiles::in_directory(folder, name);
         files.renew(
             name,
-            Order {
+            CertificateSpec {
                 by,
-                ..Order::default()
+                ..CertificateSpec::default()
             },
         );
         files
@@ -33,7 +33,7 @@ fn the_command_line_shows_its_certificate() {
         .settings()
         .map(|(name, value)| format!("{name}={value}\n"))
         .concat();
-    // Clients compute the gRPC port from that of HTTP.
+    // Clients derive the gRPC port from the HTTP port.
     let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1000)).is_ok();
     let port = std::iter::repeat_with(ports::free).find(is_free).expect("ports");
     let settings = format!(
@@ -58,7 +58,7 @@ fn the_command_line_shows_its_certificate() {
     fs::write(folder.join("both.pem"), both.concat()).expect("a file");
     run(folder, &with(&["--cert-file", "both.pem"]));
 
-    // Changes come over gRPC.
+    // Change notifications arrive over gRPC.
     let server = &with(&["--cert-file", "both.pem"])[2..];
     let watch = [&["config", "watch", "a.yaml", "-g", "g", "--count", "1"], server].concat();
     let shown = watch_until_shown(folder, &watch, |number| {
@@ -77,8 +77,14 @@ fn the_command_line_shows_its_certificate() {
             &["--cert-file", "mine.crt", "--key-file", "other.key"],
             "cannot be used with the private key",
         ),
-        (&["--cert-file", "mine.crt"], "mine.crt: the file contains no PEM private key"),
-        (&["--key-file", "mine.key"], "specify the certificate with --cert-file"),
+        (
+            &["--cert-file", "mine.crt"],
+            "mine.crt: the file contains no PEM private key",
+        ),
+        (
+            &["--key-file", "mine.key"],
+            "specify the certificate with --cert-file",
+        ),
         (&["--cert-file", "nosuch.crt"], "nosuch.crt: "),
     ] {
         let told = refused(folder, &with(files));

@@ -1,14 +1,15 @@
-//! Fills the values of constants into a text.
+//! Substitutes the values of constants into a template.
 //!
-//! Most limits are private to their module, and the manual is no reason to publish them. So they are read from the
-//! source: `{FILE NAME}` stands for the constant `NAME` in `FILE.rs`, or for the first value of the field `name` there.
+//! Most limits are private to their module, and the manual is no reason to make them public, so they are read from the
+//! source code. `{FILE NAME}` stands for the constant `NAME` in `FILE.rs`, or for the first value of the field `name`
+//! in that file.
 
 use regex::{Captures, Regex};
 
 use super::pages::read;
 
 /// Replaces each `{FILE NAME}` by the value with its unit.
-pub(super) fn filled(template: &str) -> String {
+pub(super) fn fill_template(template: &str) -> String {
     let place = Regex::new(r"\{(\S+) (\w+)\}").expect("a pattern");
     let value = |found: &Captures<'_>| {
         let (_, [file, name]) = found.extract();
@@ -37,11 +38,11 @@ fn value_in(source: &str, name: &str) -> Option<String> {
             &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("bytes", 1)],
         )
     } else {
-        grouped(value)
+        with_digit_grouping(value)
     })
 }
 
-/// Evaluates products and shifts. Anything else is `None`, so that no value is guessed.
+/// Evaluates products and shifts. Returns `None` for any other expression, so that no value is guessed.
 fn number(expression: &str) -> Option<u64> {
     if let Some((value, bits)) = expression.split_once(" << ") {
         return Some(number(value)? << number(bits)?);
@@ -68,18 +69,18 @@ fn with_unit(value: u64, units: &[(&str, u64)]) -> String {
         .iter()
         .find(|(_, size)| value.is_multiple_of(*size))
         .expect("a unit of 1");
-    format!("{} {name}", grouped(value / size))
+    format!("{} {name}", with_digit_grouping(value / size))
 }
 
-fn grouped(value: u64) -> String {
+fn with_digit_grouping(value: u64) -> String {
     match value {
         0..1_000 => value.to_string(),
-        _ => format!("{},{:03}", grouped(value / 1_000), value % 1_000),
+        _ => format!("{},{:03}", with_digit_grouping(value / 1_000), value % 1_000),
     }
 }
 
 #[test]
-fn values_get_their_units() {
+fn values_are_formatted_with_units() {
     let source = "const A_MAX: usize = 1_000_000;\nconst B_BYTES: usize = 10_485_760;\nconst C: usize = 64 << 10;\n\
                   const D: Duration = Duration::from_millis(2_500);\nconst E_MS: i64 = 30 * DAY_MS;\n\
                   const F: usize = A_MAX / 2;\n    pub queue_bytes: usize,\n    queue_bytes: 12 * MIB,\n";

@@ -44,7 +44,7 @@ const ROUTES: &[(&str, &str, &[&str])] = &[
     ("GET", "/v3/auth/permission", &["role", "resource", "action"]),
 ];
 
-/// Routes that list entries and require the parameters of a page.
+/// List routes, which require pagination parameters.
 const LISTS: &[&str] = &[
     "/v1/auth",
     "/v1/auth/users",
@@ -199,8 +199,16 @@ pub(crate) fn rows() -> Vec<Row> {
             path,
             reads: true,
             cases: vec![
-                case("password=long-enough", 400, "the setup code (parameter setupCode) is missing or wrong"),
-                case("setupCode=x", 400, "the setup code (parameter setupCode) is missing or wrong"),
+                case(
+                    "password=long-enough",
+                    400,
+                    "the setup code (parameter setupCode) is missing or wrong",
+                ),
+                case(
+                    "setupCode=x",
+                    400,
+                    "the setup code (parameter setupCode) is missing or wrong",
+                ),
             ],
         });
     }

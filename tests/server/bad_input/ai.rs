@@ -13,10 +13,10 @@ pub(crate) fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     let mut row = |verb, path: &'static str, mut cases: Vec<Case>| {
         for case in &mut cases {
-            // An address has no quotes.
+            // A URL cannot contain raw quotes.
             case.input = case.input.replace('"', "%22").replace(' ', "%20");
         }
-        // Web consoles have the routes of operators below a path of their own.
+        // The web console has the admin routes under its own path prefix.
         let twin = path.replace("/v3/admin/ai/", "/v3/console/ai/");
         if twin != path {
             rows.push(Row {
@@ -33,13 +33,17 @@ pub(crate) fn rows() -> Vec<Row> {
             cases,
         });
     };
-    for (verb, path, cases) in of_mcp().into_iter().chain(of_agents()).chain(of_registries()) {
+    for (verb, path, cases) in mcp_routes()
+        .into_iter()
+        .chain(agent_routes())
+        .chain(registry_routes())
+    {
         row(verb, path, cases);
     }
-    for (verb, path, cases) in of_mcp_versions().into_iter().chain(of_addresses()) {
+    for (verb, path, cases) in mcp_version_routes().into_iter().chain(endpoint_routes()) {
         row(verb, path, cases);
     }
-    for (verb, path, cases) in of_prompts().into_iter().chain(of_skills()) {
+    for (verb, path, cases) in prompt_routes().into_iter().chain(skill_routes()) {
         row(verb, path, cases);
     }
     rows
@@ -86,7 +90,7 @@ fn specifications(needs_endpoint: bool) -> Vec<Case> {
     cases
 }
 
-fn of_mcp() -> Routes {
+fn mcp_routes() -> Routes {
     let server = || {
         vec![
             missing("", "mcpName"),
@@ -137,7 +141,7 @@ fn of_mcp() -> Routes {
     ]
 }
 
-fn of_mcp_versions() -> Routes {
+fn mcp_version_routes() -> Routes {
     let unknown = |rest: &str| {
         vec![
             missing(rest, "mcpName"),
@@ -182,7 +186,11 @@ fn of_mcp_versions() -> Routes {
         (
             "POST",
             "/v3/admin/ai/mcp/redraft",
-            vec![case("mcpName=a&version=1", 400, "this server does not support reviews")],
+            vec![case(
+                "mcpName=a&version=1",
+                400,
+                "this server does not support reviews",
+            )],
         ),
         ("POST", "/v3/admin/ai/mcp/online", unknown("version=1")),
         ("POST", "/v3/admin/ai/mcp/offline", unknown("version=1")),
@@ -194,14 +202,18 @@ fn of_mcp_versions() -> Routes {
     ]
 }
 
-/// These need the id of a program in a header, which the cases do not have.
-fn of_addresses() -> Routes {
+/// These routes need a client ID in a header, which the cases do not send.
+fn endpoint_routes() -> Routes {
     let address = || {
         vec![
             missing("", "mcpName"),
             missing("mcpName=a", "port"),
             missing("mcpName=a&port=1", "address"),
-            case("mcpName=a&address=a&port=x", 400, "invalid port x: expected a number"),
+            case(
+                "mcpName=a&address=a&port=x",
+                400,
+                "invalid port x: expected a number",
+            ),
             case("mcpName=a&address=a&port=1", 400, "X-Nacos-Client-Id"),
         ]
     };
@@ -216,7 +228,7 @@ fn of_addresses() -> Routes {
     ]
 }
 
-fn of_agents() -> Routes {
+fn agent_routes() -> Routes {
     let card = || {
         vec![
             missing("", "agentCard"),
@@ -247,8 +259,8 @@ fn of_agents() -> Routes {
     ]
 }
 
-/// Requests about a prompt or a skill that does not exist. `rest` has the other parameters.
-fn unnamed(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
+/// Requests for a prompt or a skill that does not exist. `rest` has the other parameters.
+fn not_found_cases(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
     vec![
         missing(rest, name),
         case(
@@ -259,8 +271,8 @@ fn unnamed(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
     ]
 }
 
-fn of_prompts() -> Routes {
-    let name = |rest| unnamed("promptKey", "prompt", rest);
+fn prompt_routes() -> Routes {
+    let name = |rest| not_found_cases("promptKey", "prompt", rest);
     let long = format!("promptKey={}", "a".repeat(200));
     let mut draft = vec![
         missing("", "promptKey"),
@@ -312,8 +324,8 @@ fn of_prompts() -> Routes {
     ]
 }
 
-fn of_skills() -> Routes {
-    let name = |rest| unnamed("skillName", "skill", rest);
+fn skill_routes() -> Routes {
+    let name = |rest| not_found_cases("skillName", "skill", rest);
     let no_file = || vec![case("", 400, "the uploaded file is missing")];
     vec![
         ("GET", "/v3/admin/ai/skills", name("")),
@@ -322,9 +334,21 @@ fn of_skills() -> Routes {
             "DELETE",
             "/v3/admin/ai/skills/versions",
             vec![
-                case("skillName=a", 400, "exactly one of the parameters version and keep"),
-                case("skillName=a&keep=x", 400, "exactly one of the parameters version and keep"),
-                case("skillName=a&keep=1&version=1.0.0", 400, "exactly one of the parameters version and keep"),
+                case(
+                    "skillName=a",
+                    400,
+                    "exactly one of the parameters version and keep",
+                ),
+                case(
+                    "skillName=a&keep=x",
+                    400,
+                    "exactly one of the parameters version and keep",
+                ),
+                case(
+                    "skillName=a&keep=1&version=1.0.0",
+                    400,
+                    "exactly one of the parameters version and keep",
+                ),
             ],
         ),
         ("GET", "/v3/admin/ai/skills/list", pages("")),
@@ -356,12 +380,16 @@ fn of_skills() -> Routes {
         ("PUT", "/v3/admin/ai/skills/labels", name("labels={}")),
         ("PUT", "/v3/admin/ai/skills/biz-tags", name("bizTags=a")),
         ("PUT", "/v3/admin/ai/skills/scope", name("scope=PUBLIC")),
-        ("GET", "/v3/client/ai/skills", unnamed("name", "skill", "")),
+        (
+            "GET",
+            "/v3/client/ai/skills",
+            not_found_cases("name", "skill", ""),
+        ),
         ("GET", "/v3/client/ai/capabilities", vec![]),
     ]
 }
 
-fn of_registries() -> Routes {
+fn registry_routes() -> Routes {
     let limit = || {
         vec![
             case("limit=0", 400, "limit must be"),

@@ -1,17 +1,17 @@
-//! Answers of API v3 that Nacos 3.2 and 3.3 changed, and that the recordings of 3.0.3 therefore lack.
+//! API v3 responses that changed in Nacos 3.2 and 3.3, and are therefore not in the recordings of 3.0.3.
 //!
-//! `newest.json` has a request and its expected answer in each line. Only what the line contains is compared. In it, `~`
-//! at the beginning of a text means that the answer contains the rest, and null that there is no such field.
+//! Each line of `newest.json` has a request and its expected response. Only the fields in that line are compared. A
+//! string that starts with `~` is matched as a substring, and null means that the field must be absent.
 
 use std::time::Duration;
 
 use serde_json::Value;
-use support::wait::at_most;
+use support::wait::retry_for;
 
 use super::replay::{Answer, Body, Case, Pass};
 
-/// Time limit for a case with `until`, which needs something that a new node does soon after its start.
-const SOON: Duration = Duration::from_secs(20);
+/// Timeout for a case with `until`, which waits for something that a new node does shortly after startup.
+const UNTIL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends all requests of a list and returns the differences.
 pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
@@ -20,12 +20,12 @@ pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
     let mut found = Vec::new();
     for case in cases.iter().cloned().map(Case) {
         let limit = if case.0["until"] == true {
-            SOON
+            UNTIL_TIMEOUT
         } else {
             Duration::ZERO
         };
         let compare = async || difference(&case.0, &pass.send(&case, |_| true).await);
-        let difference = at_most(limit, compare, Option::is_none).await;
+        let difference = retry_for(limit, compare, Option::is_none).await;
         found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
     }
     found

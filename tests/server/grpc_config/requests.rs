@@ -6,7 +6,7 @@ use proto::nacos::config::{
 };
 
 use support::grpc_client as client;
-pub(crate) use support::grpc_node::{Answer, Client, Node};
+pub(crate) use support::grpc_node::{Client, GrpcResponse, Node};
 
 /// A client that listens to a config that does not exist.
 pub(crate) async fn listening(node: &Node, data_id: &str) -> Client {
@@ -18,16 +18,16 @@ pub(crate) async fn listening(node: &Node, data_id: &str) -> Client {
 
 /// Requests for configs of the group `g`.
 pub(crate) trait ConfigClient {
-    async fn query(&mut self, data_id: &str) -> Answer;
-    async fn publish(&mut self, data_id: &str, content: &str) -> Answer;
+    async fn query(&mut self, data_id: &str) -> GrpcResponse;
+    async fn publish(&mut self, data_id: &str, content: &str) -> GrpcResponse;
 }
 
 impl ConfigClient for Client {
-    async fn query(&mut self, data_id: &str) -> Answer {
+    async fn query(&mut self, data_id: &str) -> GrpcResponse {
         self.ask(&query(data_id)).await
     }
 
-    async fn publish(&mut self, data_id: &str, content: &str) -> Answer {
+    async fn publish(&mut self, data_id: &str, content: &str) -> GrpcResponse {
         self.ask(&publish(data_id, content)).await
     }
 }
@@ -49,7 +49,7 @@ pub(crate) fn publish<'a>(data_id: &'a str, content: &'a str) -> ConfigPublishRe
     }
 }
 
-/// Data id, MD5 and tenant.
+/// Builds a listen request from tuples of Data ID, MD5 and tenant.
 pub(crate) fn batch<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchListenRequest<'a> {
     let contexts = keys.iter().map(|(data_id, md5, tenant)| ListenContext {
         data_id: (*data_id).into(),
@@ -64,7 +64,7 @@ pub(crate) fn batch<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchList
     }
 }
 
-/// Data id and tenant in a notification.
+/// Returns the Data ID and tenant of a notification.
 pub(crate) fn key_of(push: &Payload) -> (String, String) {
     let body = client::json(push);
     let text = |name: &str| body[name].as_str().expect("a text").to_owned();

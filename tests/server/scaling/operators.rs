@@ -1,4 +1,4 @@
-//! Queries that any node answers for the whole cluster: subscribers of a service, listeners of a config, data of a
+//! Queries that any node serves for the whole cluster: subscribers of a service, listeners of a config, data of a
 //! client, and the distribution of clients over the nodes.
 
 use std::net::SocketAddr;
@@ -14,16 +14,20 @@ use support::cluster::Cluster;
 use support::grpc_client::{Client, Stream, json as body_of, setup};
 use support::wait::until;
 
-/// Waits until the registry of a new node answers. It returns 503 until it has all records.
+/// Waits until the registry of a new node responds. It returns 503 until it has all records.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
-    becomes_ready(address).await;
+    wait_until_node_ready(address).await;
     let (status, body) = call(address, "GET", target, "").await;
     assert_eq!(status, 200, "{target}: {body}");
     serde_json::from_str(&body).expect("JSON")
 }
 
-/// Repeats a query until the answer is as expected.
-pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn(&Value) -> bool) -> Value {
+/// Polls until the response satisfies `is_right`.
+pub(super) async fn wait_for_response(
+    address: SocketAddr,
+    target: &str,
+    is_right: impl Fn(&Value) -> bool,
+) -> Value {
     until(&format!("{target} at {address}"), async || {
         let answer = get(address, target).await;
         if is_right(&answer) {
@@ -35,14 +39,14 @@ pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn
     .await
 }
 
-/// A client of one node with an address of its own.
+/// Connects a client with its own IP address to one node.
 pub(super) async fn connected(cluster: &Cluster, node: u64, ip: &str) -> (Client, Stream) {
     let address = cluster.node(node).server().grpc_address();
-    Client::introduced(address, &setup(), ip).await
+    Client::connect_with_setup(address, &setup(), ip).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_of_the_subscribers_of_all() {
+async fn any_node_lists_cluster_wide_subscribers() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let mut clients = Vec::new();
@@ -68,7 +72,7 @@ async fn any_node_tells_of_the_subscribers_of_all() {
             .collect::<Vec<_>>()
     };
     for node in &http {
-        let told = becomes(*node, target, |told| told["count"] == 3).await;
+        let told = wait_for_response(*node, target, |told| told["count"] == 3).await;
         assert_eq!(ips(&told), ["10.1.0.1", "10.1.0.2", "10.1.0.3"]);
         let page = get(*node, &format!("{target}&pageNo=2&pageSize=2")).await;
         assert_eq!(
@@ -84,7 +88,7 @@ async fn any_node_tells_of_the_subscribers_of_all() {
 /// Nodes 1 and 3 have listeners. Every node must report both. After one of these nodes has stopped, its listeners are
 /// missing.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_who_listens_to_what() {
+async fn any_node_lists_cluster_wide_listeners() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let md5 = "0123456789abcdef0123456789abcdef";
@@ -132,9 +136,9 @@ async fn any_node_tells_who_listens_to_what() {
     cluster.stop().await;
 }
 
-/// The answer names a node that did not reply, and lacks its data.
+/// The response lists a node that did not reply, and omits its data.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
+async fn any_node_reports_and_rebalances_client_distribution() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let mut clients = Vec::new();
@@ -160,7 +164,7 @@ async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
     let expected: Vec<_> = http.iter().map(|address| json!(address.to_string())).collect();
     assert_eq!(addresses, expected);
 
-    // Ten clients are on one node. All above three, a tenth more than the average, are asked to move to nodes without
+    // Ten clients are on one node. Those beyond three (the average plus 10%) are asked to move to nodes without
     // clients.
     let done = call(http[0], "GET", "/v2/core/loader/smartReloadCluster", "").await;
     assert_eq!(done, (200, "Ok".to_owned()));
@@ -191,11 +195,11 @@ async fn any_node_tells_how_clients_are_spread_and_spreads_them() {
     cluster.stop().await;
 }
 
-/// An operator examines why an application at 10.1.2.1 does not see a change. Any node can be asked. The node to
-/// which the client is connected asks the client, and its reply is returned. Clients at other addresses are not
-/// asked, and clients that do not reply are left out.
+/// An operator investigates why an application at 10.1.2.1 does not see a change, and can query any node. The node to
+/// which the client is connected queries the client, and its reply is returned. Clients at other addresses are not
+/// queried, and clients that do not reply are omitted.
 #[tokio::test(flavor = "multi_thread")]
-async fn any_node_tells_what_clients_hold() {
+async fn any_node_reports_client_caches() {
     let cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let (_client, mut stream) = connected(&cluster, 3, "10.1.2.1").await;
@@ -239,10 +243,10 @@ async fn any_node_tells_what_clients_hold() {
     cluster.stop().await;
 }
 
-/// A switch that is changed on any node takes effect on all, and remains after a restart. If it was changed for a
-/// single node only, it ends with that node.
+/// A switch that is changed on any node takes effect on all, and survives a restart. If it was changed for a single
+/// node only, it is lost when that node stops.
 #[tokio::test(flavor = "multi_thread")]
-async fn switches_are_turned_on_all_nodes_or_on_one() {
+async fn switches_apply_cluster_wide_or_per_node() {
     let mut cluster = Cluster::of(3, Tuning::default()).await;
     let http = cluster.http();
     let switches = "/v1/ns/operator/switches";
@@ -265,23 +269,23 @@ async fn switches_are_turned_on_all_nodes_or_on_one() {
         }
     };
     for (node, here) in http.iter().zip([true, true, false]) {
-        becomes(*node, switches, is(7_000, here)).await;
+        wait_for_response(*node, switches, is(7_000, here)).await;
     }
     turn(http[0], "clientBeatInterval", "8000", "&debug=true").await;
     turn(http[2], "clientBeatInterval", "6000", "").await;
     for (node, here) in http.iter().zip([true, true, false]) {
-        becomes(*node, switches, is(6_000, here)).await;
+        wait_for_response(*node, switches, is(6_000, here)).await;
     }
     let stopped = cluster.take(3).halt().await;
     let back = stopped.try_start().await.expect("it starts");
     let address = back.server().http_address();
     cluster.add(back);
-    becomes_ready(address).await;
-    becomes(address, switches, is(6_000, true)).await;
+    wait_until_node_ready(address).await;
+    wait_for_response(address, switches, is(6_000, true)).await;
     cluster.stop().await;
 }
 
-async fn becomes_ready(address: SocketAddr) {
+async fn wait_until_node_ready(address: SocketAddr) {
     until("it gets ready", async || {
         call(address, "GET", "/v1/ns/operator/metrics", "").await.0 != 503
     })

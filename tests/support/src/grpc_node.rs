@@ -1,4 +1,4 @@
-//! A server and clients that act like SDKs, for tests that start a whole server.
+//! A server and clients that act like SDKs, for tests that start a complete server.
 
 use engine::settings::Settings;
 use proto::nacos::remote::ConnectionSetupRequest;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::grpc_client::{self as client, Stream};
 use crate::wait::within;
 
-/// A server with its own data folder.
+/// A server with its own data directory.
 pub struct Node {
     server: Server,
     _folder: TempDir,
@@ -48,7 +48,7 @@ impl Node {
             ..client::setup()
         };
         let address = self.server.grpc_address();
-        let (client, stream) = client::Client::introduced(address, &setup, ip).await;
+        let (client, stream) = client::Client::connect_with_setup(address, &setup, ip).await;
         Client { client, stream }
     }
 
@@ -73,21 +73,21 @@ impl Client {
             client_version: "Nacos-Go-Client:v2.3.5".into(),
             ..client::setup()
         };
-        let (client, stream) = client::Client::introduced(address, &setup, "10.1.2.3").await;
+        let (client, stream) = client::Client::connect_with_setup(address, &setup, "10.1.2.3").await;
         Client { client, stream }
     }
 }
 
-/// An answer as it was received.
+/// A response as it was received.
 #[derive(Debug)]
-pub struct Answer {
+pub struct GrpcResponse {
     pub type_name: String,
     pub body: Value,
 }
 
-impl Answer {
-    fn of(payload: &Payload) -> Answer {
-        Answer {
+impl GrpcResponse {
+    fn of(payload: &Payload) -> GrpcResponse {
+        GrpcResponse {
             type_name: payload.type_name().to_owned(),
             body: client::json(payload),
         }
@@ -95,18 +95,18 @@ impl Answer {
 }
 
 impl Client {
-    pub async fn ask<M: Message>(&mut self, message: &M) -> Answer {
+    pub async fn ask<M: Message>(&mut self, message: &M) -> GrpcResponse {
         self.ask_with(message, &[]).await
     }
 
-    pub async fn ask_with<M: Message>(&mut self, message: &M, headers: &[(&str, &str)]) -> Answer {
+    pub async fn ask_with<M: Message>(&mut self, message: &M, headers: &[(&str, &str)]) -> GrpcResponse {
         let frame = nacos::request_frame(message, headers, "10.1.2.3");
-        Answer::of(&self.client.raw(frame).await.answer())
+        GrpcResponse::of(&self.client.raw(frame).await.answer())
     }
 
-    /// Sends a request with any body.
-    pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> Answer {
-        Answer::of(&self.client.call_as(type_name, body).await.answer())
+    /// Sends a request with an arbitrary body.
+    pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> GrpcResponse {
+        GrpcResponse::of(&self.client.call_as(type_name, body).await.answer())
     }
 
     /// Waits for the next push.
@@ -122,7 +122,7 @@ impl Client {
                 if push.type_name() != "ClientDetectionRequest" {
                     return Some(push);
                 }
-                // The server checks whether a silent client lives, which a slow test must not take for its push.
+                // The server probes idle clients for liveness. A slow test must not mistake the probe for its push.
                 self.acknowledge(&push, "ClientDetectionResponse").await;
             }
         };

@@ -1,4 +1,4 @@
-//! An identity provider for tests. It signs with Ed25519, and knows one user and one program at a time.
+//! A mock OIDC identity provider. It signs with Ed25519, and has one user and one application at a time.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,18 +18,18 @@ use tokio::task::JoinSet;
 pub const CLIENT: &str = "rnacos";
 pub const SECRET: &str = "secret of rnacos";
 
-/// Where the provider sends people back.
+/// The redirect URL after a login.
 pub const CALLBACK: &str = "http://nacos.example.com/v3/auth/oidc/callback";
 
-/// What the provider does with requests.
+/// How the provider handles requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
-    /// It answers.
+pub enum ProviderBehavior {
+    /// Responds normally.
     #[default]
     Well,
-    /// It takes requests and answers none.
+    /// Accepts requests and never responds.
     Hangs,
-    /// It answers with 10 MB.
+    /// Responds with a 10 MB body.
     Floods,
 }
 
@@ -39,11 +39,11 @@ struct Shared {
     key: Mutex<(String, KeyPair)>,
     /// Claims of the ID token.
     claims: Mutex<Value>,
-    /// Answer of the user info.
+    /// Response of the UserInfo endpoint.
     info: Mutex<Value>,
-    /// Answers that replace the usual ones, by path.
+    /// Response overrides, by path.
     replaced: Mutex<HashMap<String, (u16, Value)>>,
-    mood: Mutex<Mood>,
+    mood: Mutex<ProviderBehavior>,
     /// Nonce, challenge and redirect URL by code.
     codes: Mutex<HashMap<String, [String; 3]>>,
     keys_asked: AtomicUsize,
@@ -98,17 +98,17 @@ impl MockProvider {
         self.connections.shutdown().await;
     }
 
-    /// Sets claims of the ID token beside the necessary ones, which it may replace.
-    pub fn tell(&self, claims: Value) {
+    /// Sets ID token claims in addition to the required ones, which they may override.
+    pub fn set_claims(&self, claims: Value) {
         *self.shared.claims.lock().unwrap() = claims;
     }
 
-    pub fn tell_in_user_info(&self, info: Value) {
+    pub fn set_user_info(&self, info: Value) {
         *self.shared.info.lock().unwrap() = info;
     }
 
-    /// Gives this answer at a path from now on.
-    pub fn answer_at(&self, path: &str, status: u16, body: Value) {
+    /// Overrides the response for a path from now on.
+    pub fn override_response(&self, path: &str, status: u16, body: Value) {
         self.shared
             .replaced
             .lock()
@@ -116,7 +116,7 @@ impl MockProvider {
             .insert(path.to_owned(), (status, body));
     }
 
-    pub fn is_in(&self, mood: Mood) {
+    pub fn set_behavior(&self, mood: ProviderBehavior) {
         *self.shared.mood.lock().unwrap() = mood;
     }
 
@@ -125,7 +125,7 @@ impl MockProvider {
         *self.shared.key.lock().unwrap() = (id.to_owned(), new_key());
     }
 
-    pub fn keys_asked(&self) -> usize {
+    pub fn key_request_count(&self) -> usize {
         self.shared.keys_asked.load(SeqCst)
     }
 
@@ -133,7 +133,7 @@ impl MockProvider {
         self.shared.key.lock().unwrap().1.public_key_raw().to_vec()
     }
 
-    /// Somebody logs in on the page with this address. Returns the parameters with which he is sent back.
+    /// Simulates a user logging in at this authorization URL. Returns the parameters of the redirect.
     pub fn log_in(&self, url: &str) -> HashMap<String, String> {
         let (page, query) = url.split_once('?').expect("parameters");
         assert_eq!(page, format!("{}/authorize", self.issuer()));
@@ -155,8 +155,8 @@ impl MockProvider {
         back.map(|(name, value)| (name.to_owned(), value)).into()
     }
 
-    /// An access token for a program, with these claims beside the necessary ones, which they may replace.
-    /// It names a person only if they have `sub`.
+    /// Returns an access token for an application, with these claims in addition to the required ones, which they may
+    /// override. It identifies a user only if they include `sub`.
     pub fn token(&self, mut claims: Value) -> String {
         if claims.get("sub").is_none() {
             claims["sub"] = Value::Null;
@@ -166,8 +166,8 @@ impl MockProvider {
 }
 
 impl Shared {
-    /// Claims that every token needs, and these.
-    fn whole(&self, more: Value) -> Value {
+    /// Merges the claims that every token needs with `more`.
+    fn with_required_claims(&self, more: Value) -> Value {
         let now_s = now_s();
         let mut claims =
             json!({"iss": self.issuer, "sub": "id-1", "aud": CLIENT, "iat": now_s, "exp": now_s + 300});
@@ -181,7 +181,7 @@ impl Shared {
     fn sign(&self, claims: Value) -> String {
         let (id, key) = &*self.key.lock().unwrap();
         let header = json!({"alg": "EdDSA", "kid": id});
-        sign(&header, &self.whole(claims), |text| {
+        sign(&header, &self.with_required_claims(claims), |text| {
             key.sign(text).expect("a signature")
         })
     }
@@ -245,7 +245,7 @@ impl Shared {
     }
 }
 
-/// A token with any header and signature.
+/// Builds a token with an arbitrary header and signature.
 pub fn sign(header: &Value, claims: &Value, signature: impl Fn(&[u8]) -> Vec<u8>) -> String {
     let part = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
     let text = format!("{}.{}", part(header), part(claims));
@@ -283,12 +283,12 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
     let mood = *shared.mood.lock().unwrap();
     let path = head.split(' ').nth(1).unwrap_or_default();
     let (status, answer) = match mood {
-        Mood::Well => {
+        ProviderBehavior::Well => {
             let (status, answer) = shared.answer(path, &head, &body);
             (status, answer.to_string())
         }
-        Mood::Hangs => std::future::pending().await,
-        Mood::Floods => (200, " ".repeat(10_000_000)),
+        ProviderBehavior::Hangs => std::future::pending().await,
+        ProviderBehavior::Floods => (200, " ".repeat(10_000_000)),
     };
     let length = answer.len();
     let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");

@@ -1,19 +1,19 @@
-//! The way in which tests wait: for a state, never for a fixed time, and never without a limit.
+//! Wait helpers. Tests wait for a state, never for a fixed time, and always with a timeout.
 
 use std::time::{Duration, Instant};
 
-/// Time limit that only a bug exceeds, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+/// Timeout that expires only if there is a bug, even on a busy machine.
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Pause between two checks of a state.
-const POLL: Duration = Duration::from_millis(20);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Result of one check of a state: `true`, `Some` and `Ok` end the wait.
 pub trait Check {
     /// What the wait returns.
     type Found;
 
-    /// The value that ends the wait, or what was seen instead.
+    /// Returns the value that ends the wait, or a description of what was observed instead.
     fn found(self) -> Result<Self::Found, String>;
 }
 
@@ -33,7 +33,7 @@ impl<T> Check for Option<T> {
     }
 }
 
-/// The failure of the test shows the last error.
+/// On timeout, the test failure shows the last error.
 impl<T, E: std::fmt::Debug> Check for Result<T, E> {
     type Found = T;
 
@@ -42,39 +42,42 @@ impl<T, E: std::fmt::Debug> Check for Result<T, E> {
     }
 }
 
-/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`], in real time also where the clock of the
-/// runtime is paused.
+/// Waits for `work`. The test fails if that takes longer than [`TEST_TIMEOUT`] in real time, even if the runtime's clock is
+/// paused.
 pub fn within<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut work = Box::pin(work);
     async move {
         let begun = Instant::now();
         loop {
-            match tokio::time::timeout(PATIENCE, &mut work).await {
+            match tokio::time::timeout(TEST_TIMEOUT, &mut work).await {
                 Ok(done) => return done,
-                Err(_late) => assert!(begun.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}"),
+                Err(_late) => assert!(
+                    begun.elapsed() < TEST_TIMEOUT,
+                    "not within {TEST_TIMEOUT:?}: {what}"
+                ),
             }
         }
     }
 }
 
-/// Repeats `check` until it succeeds. The test fails if that takes longer than [`PATIENCE`].
+/// Repeats `check` until it succeeds. The test fails if that takes longer than [`TEST_TIMEOUT`].
 pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C::Found {
     let begun = Instant::now();
     loop {
         match within(what, check()).await.found() {
             Ok(found) => return found,
             Err(seen) => assert!(
-                begun.elapsed() < PATIENCE,
-                "not within {PATIENCE:?}: {what}{seen}"
+                begun.elapsed() < TEST_TIMEOUT,
+                "not within {TEST_TIMEOUT:?}: {what}{seen}"
             ),
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Repeats `attempt` until its result is good or `limit` has passed, and returns the last result. For tests that collect
-/// their failures and go on.
-pub async fn at_most<T>(
+/// Retries `attempt` until its result is good or `limit` has elapsed, and returns the last result. For tests that
+/// collect their failures and continue.
+pub async fn retry_for<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> T,
     is_good: impl Fn(&T) -> bool,
@@ -85,7 +88,7 @@ pub async fn at_most<T>(
         if is_good(&result) || begun.elapsed() >= limit {
             return result;
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -97,10 +100,10 @@ pub fn until_blocking<C: Check>(what: &str, mut check: impl FnMut() -> C) -> C::
         match check().found() {
             Ok(found) => return found,
             Err(seen) => assert!(
-                begun.elapsed() < PATIENCE,
-                "not within {PATIENCE:?}: {what}{seen}"
+                begun.elapsed() < TEST_TIMEOUT,
+                "not within {TEST_TIMEOUT:?}: {what}{seen}"
             ),
         }
-        std::thread::sleep(POLL);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

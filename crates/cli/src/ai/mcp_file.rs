@@ -1,5 +1,5 @@
-//! Reads the file of `rnacos mcp put`. It has the parameters of Nacos, what `mcp get` prints, or is a `server.json` of
-//! the MCP Registry. The server stores any JSON object, so mistakes that would go unnoticed there are refused here.
+//! Parses the input file of `rnacos mcp put`: Nacos request parameters, the output of `mcp get`, or a `server.json` of
+//! the MCP Registry. The server stores any JSON object without validation, so mistakes are rejected here.
 
 use serde_json::{Value, json};
 
@@ -8,7 +8,7 @@ use domain::model::{NamespaceId, address};
 
 pub(super) const SERVER: &str = "serverSpecification";
 const ENDPOINT: &str = "endpointSpecification";
-/// Parameters beside [`SERVER`], by their names in a file.
+/// Request parameters other than [`SERVER`], by their field names in a file.
 const PARTS: [(&str, &str); 5] = [
     ("toolSpec", "toolSpecification"),
     ("toolSpecification", "toolSpecification"),
@@ -16,26 +16,26 @@ const PARTS: [(&str, &str); 5] = [
     ("resourceSpecification", "resourceSpecification"),
     (ENDPOINT, ENDPOINT),
 ];
-/// The protocols of Nacos.
+/// Protocols that Nacos supports.
 const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "https", "dubbo"];
 
-/// A mistake in a file.
+/// A validation error in an input file.
 #[derive(Debug)]
-pub(super) struct Mistake {
-    /// A name or a text of the file that shows where it is.
+pub(super) struct InvalidDocument {
+    /// A field name or value that locates the error in the file.
     pub(super) near: String,
     pub(super) why: String,
 }
 
-pub(super) fn mistake(near: &str, why: impl Into<String>) -> Mistake {
-    Mistake {
+pub(super) fn invalid_document(near: &str, why: impl Into<String>) -> InvalidDocument {
+    InvalidDocument {
         near: near.to_owned(),
         why: why.into(),
     }
 }
 
-/// The parameters of a release by their names.
-pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
+/// Returns the parameters of the release request, by name.
+pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let mut parts = take_parts(&mut given);
     let mut server = match given.remove(SERVER) {
         Some(Value::Object(mut server)) => {
@@ -48,8 +48,13 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
             }
             server
         }
-        Some(_) => return Err(mistake(SERVER, format!("{SERVER} must be a JSON object"))),
-        None => bare(given, namespace)?,
+        Some(_) => {
+            return Err(invalid_document(
+                SERVER,
+                format!("{SERVER} must be a JSON object"),
+            ));
+        }
+        None => parse_bare_server(given, namespace)?,
     };
     let is_of_registry = ["$schema", "remotes", "packages"]
         .iter()
@@ -58,15 +63,18 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
         .get("remotes")
         .is_some_and(|remotes| !remotes.is_array() && !remotes.is_null())
     {
-        return Err(mistake(
+        return Err(invalid_document(
             "remotes",
             "remotes must be a JSON array; enclose it in [ and ]",
         ));
     }
     if server.contains_key("remote") {
-        return Err(mistake("remote", "unknown field remote; did you mean remotes?"));
+        return Err(invalid_document(
+            "remote",
+            "unknown field remote; did you mean remotes?",
+        ));
     }
-    check_fronts(&server)?;
+    check_front_endpoints(&server)?;
     if is_of_registry && text(&server, "protocol").is_none() {
         if let Some(endpoint) = add_remotes(&mut server)? {
             parts.entry(ENDPOINT).or_insert(endpoint);
@@ -84,7 +92,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
                 "unsupported protocol {protocol}; expected one of {}",
                 PROTOCOLS.join(", ")
             );
-            return Err(mistake(protocol, why));
+            return Err(invalid_document(protocol, why));
         }
     }
     parts.insert(SERVER.to_owned(), server.into());
@@ -100,14 +108,14 @@ fn take_parts(from: &mut Object) -> Object {
         .collect()
 }
 
-fn unknown(name: &str) -> Mistake {
+fn unknown(name: &str) -> InvalidDocument {
     let why = format!(
         "unknown field {name}; expected {SERVER}, toolSpecification, resourceSpecification or {ENDPOINT}"
     );
-    mistake(name, why)
+    invalid_document(name, why)
 }
 
-/// Whether a field of a server was probably meant as one of [`PARTS`].
+/// Whether a field of the server specification is probably a misspelling of one of [`PARTS`].
 fn is_mistyped(name: &str) -> bool {
     let begins = ["tool", "resource", "endpoint"]
         .iter()
@@ -115,22 +123,22 @@ fn is_mistyped(name: &str) -> bool {
     begins && !name.ends_with("DescriptionRef")
 }
 
-/// A server that is the whole file, without what the registry adds for readers.
-fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
+/// Parses a file that contains only the server specification. Removes the fields that the registry adds to responses.
+fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let has = |name: &str| server.contains_key(name);
     if let Some(name) = ["mcpServers", "servers"]
         .into_iter()
         .find(|name| has(name) && !has("name"))
     {
         let why = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
-        return Err(mistake(name, why));
+        return Err(invalid_document(name, why));
     }
     if !["protocol", "remotes", "packages"].into_iter().any(has) {
         if let Some(name) = ["skills", "supportedInterfaces"]
             .into_iter()
             .find(|name| has(name))
         {
-            return Err(mistake(
+            return Err(invalid_document(
                 name,
                 "this file is an agent card; use `rnacos agent put`",
             ));
@@ -138,23 +146,23 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
         if has("url") {
             let why =
                 r#"clients would not get this url: write "remotes": [{"type": "streamable-http", "url": …}]"#;
-            return Err(mistake("url", why));
+            return Err(invalid_document("url", why));
         }
     }
-    // It tells of the registry that the file is from.
+    // This describes the registry that the file came from.
     if let Some(detail) = server.get_mut("versionDetail").and_then(Value::as_object_mut) {
         detail.remove("is_latest");
     }
     if server.contains_key("namespaceId") {
         mcp::move_to(&mut server, None, namespace);
     }
-    server.retain(|name, _| name != "id" && !mcp::ONLY_SHOWN.contains(&name.as_str()));
+    server.retain(|name, _| name != "id" && !mcp::COMPUTED_FIELDS.contains(&name.as_str()));
     Ok(server)
 }
 
-/// Adds to a `server.json` the fields in which clients of Nacos look for its protocol and addresses. Returns the
-/// `endpointSpecification`, if it has an address without variables.
-fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
+/// Adds the fields from which Nacos clients read the protocol and addresses to a `server.json`. Returns the
+/// `endpointSpecification` if the server has an address without variables.
+fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();
     for remote in list(server, "remotes") {
         let protocol = match remote["type"].as_str() {
@@ -162,14 +170,14 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
             Some("sse") => "mcp-sse",
             other => {
                 let why = "each entry in remotes must have the type streamable-http or sse";
-                return Err(mistake(other.unwrap_or("remotes"), why));
+                return Err(invalid_document(other.unwrap_or("remotes"), why));
             }
         };
         let url = remote["url"].as_str();
-        let url = url.ok_or_else(|| mistake("remotes", "each entry in remotes must have a url"))?;
+        let url = url.ok_or_else(|| invalid_document("remotes", "each entry in remotes must have a url"))?;
         let known = Remote::of(url, remote);
         if known.is_none() && !url.contains('{') {
-            return Err(mistake(
+            return Err(invalid_document(
                 url,
                 "invalid URL; expected a URL such as https://example.com:8443/mcp",
             ));
@@ -185,16 +193,19 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
     let Some(first) = remotes.first() else {
         return Ok(None);
     };
-    let front: Vec<_> = remotes.iter().map(|remote| remote.front(protocol)).collect();
+    let front: Vec<_> = remotes
+        .iter()
+        .map(|remote| remote.front_endpoint(protocol))
+        .collect();
     let config = json!({"exportPath": first.path, "frontEndpointConfigList": front});
     server.insert("remoteServerConfig".to_owned(), config);
     let data = json!({"address": first.host, "port": first.port, "transportProtocol": first.scheme});
     Ok(Some(json!({"type": "DIRECT", "data": data})))
 }
 
-/// Refuses a server whose `remotes` name an address that its `remoteServerConfig` lacks. The output of `mcp get` has both
-/// fields, and clients of Nacos read only the second.
-fn check_fronts(server: &Object) -> Result<(), Mistake> {
+/// Rejects a server whose `remotes` contain an address that is missing from its `remoteServerConfig`. The output of
+/// `mcp get` has both fields, and Nacos clients read only the latter.
+fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let addresses = |server: &Object| -> Option<Vec<(String, Value)>> {
         let fronts = server.get("remoteServerConfig")?["frontEndpointConfigList"].as_array()?;
         let address = |front: &Value| {
@@ -211,40 +222,41 @@ fn check_fronts(server: &Object) -> Result<(), Mistake> {
     let why = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
          field protocol so that remotes takes precedence";
     match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
-        true => Err(mistake("remotes", why)),
+        true => Err(invalid_document("remotes", why)),
         false => Ok(()),
     }
 }
 
-/// An address of a `server.json`.
+/// A remote endpoint in a `server.json`.
 struct Remote {
     scheme: String,
     host: String,
     port: u16,
-    /// With the query.
+    /// URL path, including the query string.
     path: String,
     headers: Value,
 }
 
 impl Remote {
-    /// `None` for a malformed URL, and for one with variables, which only clients of the MCP Registry can fill in.
+    /// Parses a URL. Returns `None` if it is malformed or contains variables, which only MCP Registry clients can
+    /// substitute.
     fn of(url: &str, remote: &Value) -> Option<Remote> {
         let uri: http::Uri = url.parse().ok().filter(|_| !url.contains('{'))?;
         let scheme = uri.scheme_str()?;
-        // A port that is out of range reads as none.
+        // An out-of-range port is parsed as no port.
         if uri.port().is_none() && !uri.authority()?.as_str().ends_with(uri.host()?) {
             return None;
         }
         Some(Remote {
             scheme: scheme.to_owned(),
-            host: address::bare(uri.host()?).to_owned(),
+            host: address::strip_brackets(uri.host()?).to_owned(),
             port: uri.port_u16().unwrap_or(if scheme == "http" { 80 } else { 443 }),
             path: uri.path_and_query()?.to_string(),
             headers: remote["headers"].clone(),
         })
     }
 
-    fn front(&self, protocol: &str) -> Value {
+    fn front_endpoint(&self, protocol: &str) -> Value {
         json!({
             "type": protocol,
             "endpointType": "DIRECT",

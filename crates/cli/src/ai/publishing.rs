@@ -1,16 +1,16 @@
-//! Sends changes of the AI registry by a route: now, as a dry run, as a proposal, at a given time or in an emergency.
+//! Submits AI registry changes through a publish route: immediate, dry run, proposal, scheduled or emergency.
 
 use http::Method;
 use serde_json::Value;
 
-use crate::release::{about_proposal, lacks_route};
+use crate::release::{proposal_suffix, unsupported_route_error};
 use crate::{Context, Failure};
-use client::{Released, Route};
+use client::{ReleaseOptions, ReleaseResult};
 
-/// A request that changes something.
+/// A write request.
 pub(super) struct Change<'a> {
     pub(super) verb: Method,
-    /// The path below `/v3/admin/ai`.
+    /// Path relative to `/v3/admin/ai`.
     pub(super) path: &'a str,
     pub(super) params: &'a [(&'a str, &'a str)],
     /// A file to upload.
@@ -18,31 +18,31 @@ pub(super) struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Returns what the request answers, or would answer once it takes effect.
+    /// Sends the request. Returns its result, or the expected result if it has not taken effect yet.
     pub(super) async fn send(
         self,
         context: &mut Context,
         reason: &str,
-        route: &Route,
-    ) -> Result<(Value, Released), Failure> {
-        if *route != Route::default() && !has_routes(context).await? {
-            return Err(lacks_route());
+        route: &ReleaseOptions,
+    ) -> Result<(Value, ReleaseResult), Failure> {
+        if *route != ReleaseOptions::default() && !supports_publish_routes(context).await? {
+            return Err(unsupported_route_error());
         }
         let client = &mut context.client;
         let routed = route.params(reason);
         let routed = routed.iter().map(|(name, value)| (*name, value.as_str()));
         let mut params: Vec<_> = self.params.iter().copied().chain(routed).collect();
         params.push(("withRelease", "true"));
-        // The paths of the console need a login, also on a server whose administration is open.
+        // Console routes require a login, even on a server whose admin API is unauthenticated.
         let area = if route.needs_login() { "console" } else { "admin" };
         let path = format!("/v3/{area}/ai{}", self.path);
         let answer = match self.file {
-            Some(file) => client.own_file(&path, &params, file).await?,
+            Some(file) => client.upload_extension_file(&path, &params, file).await?,
             None => client.own(self.verb, &path, &params).await?,
         };
-        // Nacos and version 0.3 answer only with the result.
+        // Nacos and rnacos 0.3 return only the result.
         if answer.get("isDryRun").is_none() {
-            return Ok((answer, Released::default()));
+            return Ok((answer, ReleaseResult::default()));
         }
         let result = answer.get("result").cloned().unwrap_or_default();
         let released = serde_json::from_value(answer).map_err(|error| Failure::NotDone(error.to_string()))?;
@@ -50,8 +50,9 @@ impl Change<'_> {
     }
 }
 
-/// Whether the server knows routes for the AI registry. Others would ignore the route, and make the change now.
-pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
+/// Whether the server supports publish routes for the AI registry. Other servers would ignore the route and apply the
+/// change immediately.
+pub(super) async fn supports_publish_routes(context: &mut Context) -> Result<bool, Failure> {
     let known = context
         .client
         .modern(Method::GET, "/v3/client/ai/capabilities", &[])
@@ -59,10 +60,15 @@ pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
     Ok(known.is_some_and(|known| known["capabilities"]["releaseRoutes"] == true))
 }
 
-/// What has become of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
-pub(super) fn sentence(verbs: [&str; 2], what: &str, released: &Released, route: &Route) -> String {
-    let ([verb, done], about) = (verbs, about_proposal(released, route));
-    match (route.is_dry_run, route.is_later()) {
+/// Describes the outcome of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
+pub(super) fn outcome_message(
+    verbs: [&str; 2],
+    what: &str,
+    released: &ReleaseResult,
+    route: &ReleaseOptions,
+) -> String {
+    let ([verb, done], about) = (verbs, proposal_suffix(released, route));
+    match (route.is_dry_run, route.becomes_proposal()) {
         (true, true) => format!("would propose to {verb} {what}{about}"),
         (true, false) => format!("would {verb} {what}"),
         (false, true) => format!("proposed to {verb} {what}{about}"),
@@ -70,29 +76,33 @@ pub(super) fn sentence(verbs: [&str; 2], what: &str, released: &Released, route:
     }
 }
 
-/// A new version of a prompt, or with a file of a skill.
+/// A new version of a prompt, or of a skill if it has a file.
 pub(super) struct NewVersion<'a> {
     pub(super) namespace: &'a str,
     pub(super) name: &'a str,
     pub(super) message: &'a str,
-    /// Further parameters, such as the template of a prompt.
+    /// Additional parameters, such as the template of a prompt.
     pub(super) params: Vec<(&'a str, &'a str)>,
     pub(super) file: Option<&'a [u8]>,
 }
 
 /// The result of publishing a new version.
 pub(super) struct Published {
-    /// A sentence about it.
+    /// Message that describes the result.
     pub(super) said: String,
     pub(super) version: String,
     /// False if the newest version has this content.
     pub(super) is_new: bool,
-    pub(super) released: Released,
+    pub(super) released: ReleaseResult,
 }
 
 impl NewVersion<'_> {
-    /// Publishes it, unless the newest version is equal.
-    pub(super) async fn publish(&self, context: &mut Context, route: &Route) -> Result<Published, Failure> {
+    /// Publishes the version, unless the newest version is identical.
+    pub(super) async fn publish(
+        &self,
+        context: &mut Context,
+        route: &ReleaseOptions,
+    ) -> Result<Published, Failure> {
         let (noun, base, parameter, first) = match self.file {
             None => ("prompt", "/prompt", "promptKey", "draft"),
             Some(_) => ("skill", "/skills", "skillName", "upload"),
@@ -105,8 +115,12 @@ impl NewVersion<'_> {
             params: &[&named[..], &more, &self.params].concat(),
             file: self.file,
         };
-        // The version keeps the message. A proposal needs it as its reason too.
-        let reason = if route.is_later() { self.message } else { "" };
+        // The message is stored with the version. A proposal also needs it as its reason.
+        let reason = if route.becomes_proposal() {
+            self.message
+        } else {
+            ""
+        };
         let (made, released) = change.send(context, reason, route).await?;
         let version = match made["version"].as_str() {
             Some(version) => version.to_owned(),
@@ -118,7 +132,7 @@ impl NewVersion<'_> {
         let what = format!("version {version} of {noun} {}", self.name);
         let is_new = made["isNew"] != false;
         let mut said = match is_new {
-            true => sentence(["publish", "published"], &what, &released, route),
+            true => outcome_message(["publish", "published"], &what, &released, route),
             false => format!("this content already exists on the server as {what}"),
         };
         if made["status"] == "offline" {
@@ -127,7 +141,7 @@ impl NewVersion<'_> {
         if !is_new && released.proposal.is_some() {
             said.push_str(&format!(
                 "; proposed its settings{}",
-                about_proposal(&released, route)
+                proposal_suffix(&released, route)
             ));
         }
         Ok(Published {
@@ -138,7 +152,7 @@ impl NewVersion<'_> {
         })
     }
 
-    /// Publishes the draft that Nacos and rnacos 0.3 have made of it. Returns its version.
+    /// Publishes the draft that Nacos and rnacos 0.3 create from an upload. Returns its version.
     async fn submit(
         &self,
         context: &mut Context,
@@ -148,7 +162,7 @@ impl NewVersion<'_> {
         let client = &mut context.client;
         let submitted = client.own(Method::POST, &format!("{base}/submit"), named).await?;
         let version = submitted.as_str().unwrap_or_default();
-        // Servers with a review publish it later. A skill waits for that.
+        // Servers with a review step publish it later. For a skill, the command waits for that.
         if self.file.is_none() {
             let params = [named, &[("version", version)]].concat();
             client

@@ -1,6 +1,6 @@
-//! Publishes a set of configs: shows what differs from the server, and writes only that.
+//! Publishes a set of configs: shows how they differ from the server, and writes only the changes.
 //!
-//! What the server would refuse is found before anything is written, also by a dry run.
+//! Changes that the server would reject are detected before anything is written, including in a dry run.
 
 mod release;
 
@@ -9,34 +9,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::arguments::config::Excluded;
 use crate::config::tree::is_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{lacks_route, summary, unchecked};
+use crate::release::{summary, unchecked_dry_run, unsupported_route_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
-    Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig, Released, Route,
+    Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
+    ReleaseOptions, ReleaseResult,
 };
 use domain::ai::mcp;
 use domain::archive::kind_of;
 use domain::model::{Md5, Md5Hex, NamespaceId, validate};
 
-/// A config as it should be.
+/// The desired state of a config.
 #[derive(Debug, Default)]
-pub(crate) struct Desired {
+pub(crate) struct DesiredConfig {
     pub(crate) group: String,
     pub(crate) data_id: String,
     pub(crate) content: String,
-    /// Where there is no value, the current one stays. The type of a new config then follows from its data id.
+    /// Unset attributes keep their current values. The type of a new config is then derived from its Data ID.
     pub(crate) attributes: Attributes,
     /// MD5 of the file from which the content was read, if there is one.
     pub(crate) file_md5: Option<Md5>,
 }
 
-impl Desired {
+impl DesiredConfig {
     fn name(&self) -> String {
         format!("{}/{}", self.group, self.data_id)
     }
 
-    /// What is not known of a config that does not exist yet. Plugins of clients decrypt each config whose name begins so.
-    fn doubt(&self) -> Option<&'static str> {
+    /// Returns a warning if a new config looks encrypted and its data key is unknown. Client plugins decrypt every
+    /// config whose Data ID has this prefix.
+    fn encryption_warning(&self) -> Option<&'static str> {
         let lacks_key = self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
         lacks_key.then_some(
             "the Data ID indicates client-side encryption, but the key is unknown; clients may be unable to decrypt \
@@ -44,14 +46,14 @@ impl Desired {
         )
     }
 
-    /// Whether the server has this text.
-    fn is_text_of(&self, listed: &Listed) -> bool {
+    /// Whether the listed config has the same content.
+    fn has_same_content(&self, listed: &ListedConfig) -> bool {
         let md5s = [Some(Md5::of(self.content.as_bytes())), self.file_md5];
         let mut md5s = md5s.into_iter().flatten();
         md5s.any(|md5| listed.md5 == Some(md5.hex()))
     }
 
-    /// Tells if the text differs from the one on the server in characters that nobody sees.
+    /// Describes the difference if the content differs from the server's only in invisible characters.
     fn invisible_difference(&self, there: Option<Md5Hex>) -> Option<&'static str> {
         let is_there = |text: String| there == Some(Md5::of(text.as_bytes()).hex());
         let with_lf = self.content.replace("\r\n", "\n");
@@ -68,30 +70,30 @@ impl Desired {
 
 /// Options for the changes.
 #[derive(Clone, Copy)]
-pub(crate) struct How<'a> {
+pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
-    /// If set, all other configs that a folder could hold are deleted, except these.
+    /// If set, all other configs that can be stored in a directory are deleted, except the excluded ones.
     pub(crate) prune: Option<&'a Excluded>,
-    pub(crate) route: &'a Route,
+    pub(crate) route: &'a ReleaseOptions,
     pub(crate) yes: bool,
 }
 
 /// A config that exists and will be changed.
-struct Changed {
-    desired: Desired,
-    there: Listed,
-    /// What differs, if it is not the text or not visible.
+struct ChangedConfig {
+    desired: DesiredConfig,
+    there: ListedConfig,
+    /// Describes the change if it is not in the content or is invisible.
     note: String,
 }
 
 /// The necessary changes.
 #[derive(Default)]
 struct PublishPlan {
-    new: Vec<Desired>,
-    changed: Vec<Changed>,
-    gone: Vec<Listed>,
+    new: Vec<DesiredConfig>,
+    changed: Vec<ChangedConfig>,
+    gone: Vec<ListedConfig>,
     equal: usize,
-    /// Configs that the server has no place for, with the reason.
+    /// Configs that the server cannot store, with the reason.
     left_out: Vec<String>,
 }
 
@@ -99,7 +101,7 @@ impl PublishPlan {
     async fn of(
         context: &mut Context,
         namespace: &str,
-        wanted: Vec<Desired>,
+        wanted: Vec<DesiredConfig>,
         prune: Option<&Excluded>,
     ) -> Result<PublishPlan, Failure> {
         let there = context.client.configs_with_attributes(namespace).await?;
@@ -116,8 +118,8 @@ impl PublishPlan {
             );
         }
         let mut plan = PublishPlan::default();
-        let keeps_keys =
-            !wanted.iter().any(|it| it.attributes.is_encrypted()) || context.client.keeps_keys().await?;
+        let keeps_keys = !wanted.iter().any(|it| it.attributes.is_encrypted())
+            || context.client.accepts_data_keys().await?;
         let target = NamespaceId::new(namespace);
         for mut one in wanted {
             if let Some(moved) = mcp::moved(&one.group, &one.content, None, &target) {
@@ -125,7 +127,8 @@ impl PublishPlan {
             }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
-                plan.left_out.push(format!("{}: {NO_PLACE_FOR_KEYS}", one.name()));
+                plan.left_out
+                    .push(format!("{}: {DATA_KEYS_UNSUPPORTED}", one.name()));
                 continue;
             }
             match listed {
@@ -134,7 +137,7 @@ impl PublishPlan {
             }
         }
         if let Some(excluded) = prune {
-            let can_be_held = |it: &Listed| {
+            let can_be_held = |it: &ListedConfig| {
                 is_file_name(&it.group)
                     && is_file_name(&it.data_id)
                     && !excluded.contains(&it.group, &it.data_id)
@@ -144,23 +147,23 @@ impl PublishPlan {
         Ok(plan)
     }
 
-    /// Notes what differs from the config that is there.
+    /// Records the differences from the existing config.
     async fn compare(
         &mut self,
         context: &mut Context,
         namespace: &str,
-        desired: Desired,
-        mut there: Listed,
+        desired: DesiredConfig,
+        mut there: ListedConfig,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
-        // Lists of Nacos do not contain everything.
+        // Nacos list responses omit some fields.
         if there.md5.is_none() || (has_attributes && there.attributes.is_none()) {
             let key = (namespace, there.group.as_str(), there.data_id.as_str());
             let known = context.client.config(key).await?.unwrap_or_default();
             there.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
             there.attributes = Some(Box::new(known.attributes));
         }
-        let has_text = desired.is_text_of(&there);
+        let has_text = desired.has_same_content(&there);
         let differences = match &there.attributes {
             Some(known) if has_attributes => desired.attributes.clone().or(known).differences(known),
             _ => Vec::new(),
@@ -182,7 +185,7 @@ impl PublishPlan {
             let invisible = desired.invisible_difference(there.md5);
             invisible.unwrap_or_default().to_owned()
         };
-        self.changed.push(Changed { desired, there, note });
+        self.changed.push(ChangedConfig { desired, there, note });
         Ok(())
     }
 
@@ -192,7 +195,7 @@ impl PublishPlan {
 
     /// One line for each write.
     fn describe(&self) -> String {
-        let new = self.new.iter().map(|it| match it.doubt() {
+        let new = self.new.iter().map(|it| match it.encryption_warning() {
             None => format!("+ {}\n", it.name()),
             Some(doubt) => format!("+ {} ({doubt})\n", it.name()),
         });
@@ -222,12 +225,12 @@ impl PublishPlan {
         counts
     }
 
-    /// What the server would refuse, with the reasons.
-    async fn refused(
+    /// Returns the changes that the server would reject, with the reasons.
+    async fn rejected_changes(
         &self,
         context: &mut Context,
         namespace: &str,
-        how: How<'_>,
+        how: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
         let limits = context.client.limits().await?;
         let mut refused: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
@@ -243,19 +246,19 @@ impl PublishPlan {
             .iter()
             .map(|it| (it.group.as_str(), it.data_id.as_str()));
         let written: Vec<_> = published.chain(deleted).collect();
-        // A proposal needs only the permission to read.
+        // A proposal requires only read permission.
         let written = if how.route.is_proposed {
             &[]
         } else {
             written.as_slice()
         };
-        let not_allowed = context.client.refused_writes(namespace, written).await?;
+        let not_allowed = context.client.denied_writes(namespace, written).await?;
         refused.extend(
             not_allowed
                 .iter()
                 .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
         );
-        // Servers have different rules for names, so unusual ones are tried.
+        // Naming rules differ between servers, so unusual names are checked with the server.
         for one in &self.new {
             if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
                 continue;
@@ -268,9 +271,9 @@ impl PublishPlan {
         Ok(refused)
     }
 
-    /// For servers without releases: makes the changes one after the other, and returns the errors. Deletes nothing if a
-    /// config could not be published, because it may be the successor of a deleted one.
-    async fn carry_out(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
+    /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
+    /// config could not be published, because that config may replace a deleted one.
+    async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.writes() as u64), Unit::Configs);
         let mut failed = Vec::new();
         let new = self.new.into_iter().map(|it| (it, None));
@@ -299,46 +302,45 @@ impl PublishPlan {
     }
 }
 
-/// Publishes the differing configs of a namespace. A config changed by others in the meantime is not overwritten, but
-/// reported.
+/// Publishes the changed configs of a namespace. A config that was modified concurrently is reported, not overwritten.
 pub(crate) async fn publish(
     context: Context,
     namespace: &str,
-    wanted: Vec<Desired>,
-    how: How<'_>,
+    wanted: Vec<DesiredConfig>,
+    how: PlanOptions<'_>,
 ) -> CommandResult {
-    publish_noted(context, namespace, wanted, how, "").await
+    publish_with_notes(context, namespace, wanted, how, "").await
 }
 
-/// As [`publish`]. `notes` are lines about the source that the user must know of.
-pub(crate) async fn publish_noted(
+/// Like [`publish`]. `notes` are messages about the source to show to the user.
+pub(crate) async fn publish_with_notes(
     mut context: Context,
     namespace: &str,
-    wanted: Vec<Desired>,
-    how: How<'_>,
+    wanted: Vec<DesiredConfig>,
+    how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
     let plan = PublishPlan::of(&mut context, namespace, wanted, how.prune).await?;
     write(context, namespace, plan, how, notes).await
 }
 
-/// The changes that take back a release.
+/// The changes that revert a release.
 #[derive(Default)]
-pub(crate) struct TakenBack {
-    /// Configs as they were before it.
-    pub(crate) before: Vec<Desired>,
-    /// Those that did not exist before it.
-    pub(crate) new: Vec<Listed>,
-    /// Those that stay as they are, with the reasons.
+pub(crate) struct RevertPlan {
+    /// Configs as they were before the release.
+    pub(crate) before: Vec<DesiredConfig>,
+    /// Configs that did not exist before the release.
+    pub(crate) new: Vec<ListedConfig>,
+    /// Configs that are not reverted, with the reasons.
     pub(crate) left_out: Vec<String>,
 }
 
-/// Publishes configs as they were before a release, and deletes those that are new since then.
-pub(crate) async fn take_back(
+/// Restores configs to their state before a release, and deletes those that the release created.
+pub(crate) async fn revert_release(
     mut context: Context,
     namespace: &str,
-    back: TakenBack,
-    how: How<'_>,
+    back: RevertPlan,
+    how: PlanOptions<'_>,
 ) -> CommandResult {
     let mut plan = PublishPlan::of(&mut context, namespace, back.before, None).await?;
     plan.gone = back.new;
@@ -354,20 +356,20 @@ async fn write(
     mut context: Context,
     namespace: &str,
     plan: PublishPlan,
-    how: How<'_>,
+    how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
     let (all, mut counts) = (plan.writes(), plan.counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
-    // Servers accept configs in a namespace that does not exist, and then no list shows them.
-    let is_new = all > 0 && !is_known(&mut context, namespace).await?;
+    // Servers accept configs in a nonexistent namespace, but then no list shows them.
+    let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
         allowed.map_err(|why| Failure::NotDone(format!("nothing was changed: {why}")))?;
         counts.push_str("; the namespace is new");
     }
     let refused = if all > 0 {
-        plan.refused(&mut context, namespace, how).await?
+        plan.rejected_changes(&mut context, namespace, how).await?
     } else {
         Vec::new()
     };
@@ -377,26 +379,29 @@ async fn write(
             refused.join("\n")
         )));
     }
-    if plan.entries() > 1 {
+    if plan.batch_count() > 1 {
         counts.push_str(&format!(
             "; clients receive the changes in {} batches",
-            plan.entries()
+            plan.batch_count()
         ));
     }
     let (route, is_partial) = (how.route, !plan.left_out.is_empty());
-    let done = |context: &Context, released: &Released| {
-        summary(context, format!("{shown}{counts}"), released, route).no_if(is_partial)
+    let done = |context: &Context, released: &ReleaseResult| {
+        summary(context, format!("{shown}{counts}"), released, route).not_done_if(is_partial)
     };
-    // The server is asked first, unless its refusal of the real run would come just as early.
-    if route.is_dry_run || is_new || !how.yes || plan.entries() > 1 {
+    // Validate with the server first, unless the real run would be rejected just as early.
+    if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
             .release(&mut context, namespace, how.message, &route.dry_run())
             .await?;
         if all == 0 || route.is_dry_run {
-            return Ok(done(&context, &foreseen.map_or_else(|| unchecked(route), Ok)?));
+            return Ok(done(
+                &context,
+                &foreseen.map_or_else(|| unchecked_dry_run(route), Ok)?,
+            ));
         }
     } else if all == 0 {
-        return Ok(done(&context, &Released::default()));
+        return Ok(done(&context, &ReleaseResult::default()));
     }
     context.confirm_changes(&format!("{shown}{counts}"), how.yes)?;
     if is_new {
@@ -404,12 +409,12 @@ async fn write(
     }
     match plan.release(&mut context, namespace, how.message, route).await? {
         Some(released) => return Ok(done(&context, &released)),
-        None if route.needs_login() => return Err(lacks_route()),
+        None if route.needs_login() => return Err(unsupported_route_error()),
         None => {}
     }
-    let failed = plan.carry_out(&mut context, namespace, how.message).await;
+    let failed = plan.apply_one_by_one(&mut context, namespace, how.message).await;
     if failed.is_empty() {
-        return Ok(done(&context, &Released::default()));
+        return Ok(done(&context, &ReleaseResult::default()));
     }
     Err(Failure::NotDone(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
@@ -420,7 +425,7 @@ async fn write(
 }
 
 /// Whether a namespace exists.
-pub(crate) async fn is_known(context: &mut Context, namespace: &str) -> Result<bool, Failure> {
+pub(crate) async fn namespace_exists(context: &mut Context, namespace: &str) -> Result<bool, Failure> {
     if matches!(namespace, "public" | "") {
         return Ok(true);
     }
@@ -429,13 +434,13 @@ pub(crate) async fn is_known(context: &mut Context, namespace: &str) -> Result<b
     Ok(all.contains(namespace))
 }
 
-/// The version that a config replaces, and the attributes that it gets. An error, if the server no longer has the version
-/// that the plan was made for.
-async fn prepared(
+/// Returns the version that a config replaces and the attributes to publish. Fails if the config has changed on the
+/// server since planning.
+async fn prepare_publish(
     context: &mut Context,
     namespace: &str,
-    one: &Desired,
-    planned: Option<&Listed>,
+    one: &DesiredConfig,
+    planned: Option<&ListedConfig>,
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently"));
@@ -462,15 +467,15 @@ async fn prepared(
     Ok((known, attributes))
 }
 
-/// Publishes a config, if the server still has the version that the plan was made for.
+/// Publishes a config, unless it has changed on the server since planning.
 async fn publish_one(
     context: &mut Context,
     namespace: &str,
-    one: &Desired,
-    planned: Option<&Listed>,
+    one: &DesiredConfig,
+    planned: Option<&ListedConfig>,
     message: &str,
 ) -> client::Result<()> {
-    let (known, attributes) = prepared(context, namespace, one, planned).await?;
+    let (known, attributes) = prepare_publish(context, namespace, one, planned).await?;
     let condition = match &known {
         None => Condition::Absent,
         Some(known) => Condition::Md5(&known.md5),
@@ -485,8 +490,8 @@ async fn publish_one(
     context.client.publish(key, new).await
 }
 
-/// Deletes a config, unless somebody has changed it since it was listed.
-async fn delete_one(context: &mut Context, namespace: &str, one: &Listed) -> client::Result<()> {
+/// Deletes a config, unless it has changed since it was listed.
+async fn delete_one(context: &mut Context, namespace: &str, one: &ListedConfig) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     match context.client.config(key).await? {
         None => Ok(()),

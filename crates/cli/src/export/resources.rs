@@ -1,4 +1,4 @@
-//! Writes versions of prompts and skills to a registry with the routes of Nacos 3.2.
+//! Exports versions of prompts and skills to a registry through the Nacos 3.2 API.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use client::{Client, ClientError, Result};
 use domain::ai::copy::{Settings, VersionCopy};
 use domain::ai::resource::{Kind, State};
 use domain::ai::version;
-use migration::report::{Imported, Outcome};
+use migration::report::{ItemImportResult, Outcome};
 
 /// Writes a version, unless this is a dry run.
 pub(super) async fn put(
@@ -16,7 +16,7 @@ pub(super) async fn put(
     it: &VersionCopy,
     overwrites: bool,
     dry_run: bool,
-) -> Result<Imported> {
+) -> Result<ItemImportResult> {
     let all = client.resource_versions(it.kind, &it.namespace, &it.name).await?;
     let there = all.iter().find(|there| there.version == it.version);
     let mut has_content = false;
@@ -29,22 +29,22 @@ pub(super) async fn put(
         }
         if !overwrites {
             let why = format!("differs in the target: {}", differences.join(", "));
-            return Ok(Imported::new(Outcome::Kept, why));
+            return Ok(ItemImportResult::new(Outcome::Kept, why));
         }
     }
-    if let Some(why) = obstacle(it, there, has_content, &all) {
+    if let Some(why) = unsupported_reason(it, there, has_content, &all) {
         let outcome = if overwrites {
             Outcome::Refused
         } else {
             Outcome::Kept
         };
-        return Ok(Imported::new(outcome, why));
+        return Ok(ItemImportResult::new(outcome, why));
     }
     if !dry_run {
         if !has_content {
             client.draft_resource(it, there.is_some()).await?;
         }
-        // Before the version is published: clients must not get a skill that is switched off.
+        // Must precede publishing the version, so that clients never get a disabled skill.
         if overwrites || all.is_empty() {
             let before = all.first().map(|there| there.settings.clone());
             set_settings(client, it, &before.unwrap_or_default()).await?;
@@ -55,8 +55,8 @@ pub(super) async fn put(
     Ok(there.map_or(Outcome::Created, |_| Outcome::Changed).into())
 }
 
-/// Why the routes cannot make this version there.
-fn obstacle(
+/// Returns the reason why the API cannot create this version in the target registry, if any.
+fn unsupported_reason(
     it: &VersionCopy,
     there: Option<&VersionCopy>,
     has_content: bool,
@@ -76,7 +76,7 @@ fn obstacle(
             "version {} is still a draft in the target",
             other.version
         )),
-        // The upload would get the next number.
+        // The upload would be assigned the next version number.
         _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
             Some(format!(
                 "the newer version {} is already published in the target",
@@ -89,7 +89,7 @@ fn obstacle(
 
 async fn set_settings(client: &mut Client, it: &VersionCopy, there: &Settings) -> Result<()> {
     let wanted = &it.settings;
-    // A skill has its description in its files.
+    // The description of a skill is stored in its files.
     if it.kind == Kind::Prompt && wanted.description != there.description {
         let params = [("description", &*wanted.description)];
         client

@@ -1,18 +1,18 @@
-//! What came along and what did not, line by line.
+//! Formats the import report: one line for each imported or skipped item.
 
-use migration::item::Left;
+use migration::item::SkippedItem;
 use migration::notice::{Notices, Topic};
-use migration::report::{Imported, Outcome, Report};
+use migration::report::{ItemImportResult, Outcome, Report};
 
 use super::sources::WITHOUT_MYSQL;
 use crate::Output;
 use crate::output::{counted, one_line};
 
-/// Number of names below a notice. The JSON has more.
+/// Maximum number of names shown below a notice. The JSON output has more.
 const NAMES_SHOWN: usize = 20;
 
-/// The sign of an outcome's lines, and how it is counted.
-fn words(outcome: Outcome) -> (char, &'static str) {
+/// Returns the line marker of an outcome, and its label in the counts.
+fn marker_and_label(outcome: Outcome) -> (char, &'static str) {
     match outcome {
         Outcome::Created => ('+', "created"),
         Outcome::Changed => ('~', "changed"),
@@ -29,7 +29,7 @@ pub(crate) fn output(report: &Report, json: bool, is_dry_run: bool) -> Output {
     Output::text(report_text(report, is_dry_run))
 }
 
-/// The items, a line each, and their counts.
+/// Formats the items, one per line, and their counts.
 fn report_text(report: &Report, is_dry_run: bool) -> String {
     let mut text = String::new();
     let mut line = |sign: char, what: &str, why: &str| {
@@ -40,24 +40,24 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         };
         text.push_str(&format!("{sign} {}\n", one_line(&format!("{what}{why}"))));
     };
-    let is_news = |(_, it): &&(String, Imported)| it.outcome != Outcome::Equal || !it.why.is_empty();
+    let is_news = |(_, it): &&(String, ItemImportResult)| it.outcome != Outcome::Equal || !it.why.is_empty();
     for (item, it) in report.items().iter().filter(is_news) {
-        line(words(it.outcome).0, item, &it.why);
+        line(marker_and_label(it.outcome).0, item, &it.why);
     }
-    for Left { what, why, .. } in report.left() {
+    for SkippedItem { what, why, .. } in report.left() {
         line('-', what, why);
     }
-    for Left { what, why, .. } in report.surplus() {
+    for SkippedItem { what, why, .. } in report.surplus() {
         line('?', what, why);
     }
-    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), words(outcome).1));
+    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), marker_and_label(outcome).1));
     let mut counts: Vec<_> = counts
         .into_iter()
         .filter(|(count, _)| *count > 0)
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
     if !report.left().is_empty() {
-        counts.push(format!("{} skipped", report.left_count()));
+        counts.push(format!("{} skipped", report.skipped_count()));
     }
     if !report.surplus().is_empty() {
         counts.push(format!("{} only in the target", report.surplus().len()));

@@ -16,17 +16,17 @@ use tokio::time::timeout;
 
 use super::{HttpError, Result, Route, Url, first_success};
 
-/// Time after which the next address of a name is tried too, as RFC 8305 recommends.
-const HEAD_START: Duration = Duration::from_millis(250);
+/// Delay before the next address of a host is tried in parallel, as RFC 8305 recommends.
+const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 type Sender = SendRequest<Full<Bytes>>;
 
 /// Opens a connection over which requests can be sent.
 pub(super) async fn connect(route: &Route) -> Result<Sender> {
-    in_time(route, Box::pin(connect_without_timeout(route))).await
+    with_connect_timeout(route, Box::pin(connect_without_timeout(route))).await
 }
 
-/// Opens a connection for gRPC. It does not pass the proxy, since proxies seldom allow other ports than those of the web.
+/// Opens a connection for gRPC. It bypasses the proxy, because proxies rarely allow ports other than the web ports.
 #[cfg(feature = "grpc")]
 pub(crate) async fn open_for_http2(
     route: &Route,
@@ -41,10 +41,10 @@ pub(crate) async fn open_for_http2(
         let secured = tls.for_http2().connect(&url.host, socket).await;
         Ok(Either::Right(secured.map_err(|why| unreachable(url, why))?))
     };
-    in_time(route, Box::pin(opening)).await
+    with_connect_timeout(route, Box::pin(opening)).await
 }
 
-async fn in_time<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
     let within = route.limits.connect;
     let late = |_| {
         unreachable(
@@ -62,8 +62,8 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let Some(proxy) = &route.proxy else {
         let socket = open(route).await?;
         return match tls {
-            None => shake_hands(socket).await.map_err(why),
-            Some(tls) => shake_hands(tls.connect(&url.host, socket).await.map_err(why)?)
+            None => http_handshake(socket).await.map_err(why),
+            Some(tls) => http_handshake(tls.connect(&url.host, socket).await.map_err(why)?)
                 .await
                 .map_err(why),
         };
@@ -77,26 +77,26 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let socket = open_socket(&proxy.host, proxy.port).await;
     let socket = socket.map_err(|error| through(error.to_string()))?;
     match tls {
-        None => shake_hands(socket).await.map_err(through),
+        None => http_handshake(socket).await.map_err(through),
         Some(tls) => {
             let tunnel = tunnel(socket, url, proxy).await.map_err(through)?;
             let secured = tls.connect(&url.host, tunnel).await.map_err(why)?;
-            shake_hands(secured).await.map_err(why)
+            http_handshake(secured).await.map_err(why)
         }
     }
 }
 
-/// Connects to the first allowed address of the server that answers.
+/// Connects to the first allowed address of the server that responds.
 async fn open(route: &Route) -> Result<TcpStream> {
     open_with(route, resolve, connect_to).await
 }
 
-/// Connects to the first address of a host that answers. The caller limits the time.
+/// Connects to the first address of a host that responds. The caller applies the timeout.
 ///
 /// # Errors
-/// The host has no address, or all refuse.
+/// The host has no address, or all addresses refuse the connection.
 pub async fn open_socket(host: &str, port: u16) -> io::Result<TcpStream> {
-    first_answering(resolve(host.to_owned(), port).await?, connect_to).await
+    connect_first_responding(resolve(host.to_owned(), port).await?, connect_to).await
 }
 
 async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
@@ -109,8 +109,8 @@ async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-/// As [`open`], with other ways to resolve names and to connect. The name is resolved once. Each of its addresses is checked,
-/// and exactly the checked one is connected to.
+/// Like [`open`], with custom functions to resolve and to connect. The name is resolved once. Each address is checked,
+/// and the connection goes to exactly the checked address.
 async fn open_with<Socket, Resolved, Opened>(
     route: &Route,
     resolve: impl FnOnce(String, u16) -> Resolved,
@@ -128,12 +128,13 @@ where
     if let (None, Some(at)) = (allowed.first(), refused.first()) {
         return Err(forbidden(url, at.ip()));
     }
-    let opened = first_answering(allowed, connect).await;
+    let opened = connect_first_responding(allowed, connect).await;
     opened.map_err(|error| unreachable(url, error.to_string()))
 }
 
-/// IPv4 and IPv6 take turns, because a network that loses the packets of one address often loses all of its family.
-async fn first_answering<Socket, Opened>(
+/// Alternates between IPv4 and IPv6, because a network that drops packets for one address often drops them for the
+/// entire address family.
+async fn connect_first_responding<Socket, Opened>(
     mut addresses: Vec<SocketAddr>,
     connect: impl Fn(SocketAddr) -> Opened,
 ) -> io::Result<Socket>
@@ -147,7 +148,7 @@ where
         }
     }
     let attempts = addresses.into_iter().map(connect).collect();
-    let opened = first_success(attempts, HEAD_START).await;
+    let opened = first_success(attempts, CONNECTION_ATTEMPT_DELAY).await;
     opened.map_err(|mut errors| {
         errors
             .pop()
@@ -155,7 +156,7 @@ where
     })
 }
 
-/// Asks the proxy for a connection to the server.
+/// Requests a tunnel to the server from the proxy.
 async fn tunnel(
     socket: TcpStream,
     url: &Url,
@@ -184,7 +185,7 @@ async fn tunnel(
     upgraded.map(TokioIo::new).map_err(|error| error.to_string())
 }
 
-async fn shake_hands(
+async fn http_handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> std::result::Result<Sender, String> {
     let (sender, connection) = http1::handshake(TokioIo::new(socket))
@@ -211,10 +212,9 @@ mod tests {
 
     use super::*;
     use crate::http::AddressRule;
-    use engine::probe::Guard;
 
-    /// Addresses that a webhook must not reach.
-    const REFUSED: [&str; 8] = [
+    /// Addresses that the rule of these tests rejects.
+    const FORBIDDEN_ADDRESSES: [&str; 8] = [
         "127.0.0.1",
         "0.0.0.0",
         "::1",
@@ -225,12 +225,12 @@ mod tests {
         "64:ff9b::a9fe:a9fe",
     ];
 
-    /// The addresses that would be connected to if the name in a URL had these. The test resolves the name, and notes each
-    /// address instead of connecting.
+    /// The addresses that would be contacted if the URL's host resolved to `has`. The test stubs name resolution and
+    /// records each address instead of connecting.
     async fn contacted(has: &[&str]) -> (Vec<String>, HttpError) {
-        let guard = Guard::default();
+        let forbidden = FORBIDDEN_ADDRESSES.map(|text| text.parse::<std::net::IpAddr>().expect("an address"));
         let route = Route {
-            rule: AddressRule::new(move |address, port| guard.allows(address, port)),
+            rule: AddressRule::new(move |address, _| !forbidden.contains(&address)),
             ..Route::to(Url::parse("http://receiver.example:80").expect("a URL"))
         };
         let resolve = |host: String, port: u16| {
@@ -249,19 +249,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_allowed_addresses_of_a_name_are_contacted() {
-        for address in REFUSED {
+    async fn only_allowed_addresses_are_contacted() {
+        for address in FORBIDDEN_ADDRESSES {
             let (contacted, error) = contacted(&[address]).await;
             assert_eq!(contacted, Vec::<String>::new(), "{address}");
             assert!(matches!(error, HttpError::Forbidden { .. }), "{address}: {error}");
         }
-        let (contacted, error) = contacted(&REFUSED).await;
+        let (contacted, error) = contacted(&FORBIDDEN_ADDRESSES).await;
         assert_eq!(contacted, Vec::<String>::new());
         assert!(matches!(error, HttpError::Forbidden { .. }), "{error}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silent_addresses_are_passed_over() {
+    async fn unresponsive_addresses_are_skipped() {
         let silent = (1..40).map(|number| format!("[fd00::{number}]:80"));
         let all = silent.chain(["10.0.0.1:80".to_owned(), "10.0.0.2:80".to_owned()]);
         let all: Vec<SocketAddr> = all.map(|text| text.parse().expect("an address")).collect();
@@ -272,13 +272,16 @@ mod tests {
             }
             Ok(address)
         };
-        assert_eq!(first_answering(all, connect).await.expect("a socket"), well);
-        assert_eq!(begin.elapsed(), 3 * HEAD_START);
+        assert_eq!(
+            connect_first_responding(all, connect).await.expect("a socket"),
+            well
+        );
+        assert_eq!(begin.elapsed(), 3 * CONNECTION_ATTEMPT_DELAY);
     }
 
     #[tokio::test]
-    async fn a_name_with_two_addresses_is_contacted_at_the_allowed_one() {
-        for address in REFUSED {
+    async fn host_with_two_addresses_uses_allowed_one() {
+        for address in FORBIDDEN_ADDRESSES {
             for both in [[address, "10.0.0.1"], ["10.0.0.1", address]] {
                 assert_eq!(contacted(&both).await.0, ["10.0.0.1"], "{both:?}");
             }

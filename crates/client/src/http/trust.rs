@@ -1,7 +1,8 @@
 //! Decides whether the certificate of a server is trusted.
 //!
-//! It is if a trusted authority has signed it, or if it is itself among the trusted certificates. rustls alone refuses the
-//! second case for what `openssl req -x509` makes: that is marked as an authority, and often names its host only as `CN`.
+//! A certificate is trusted if a trusted CA signed it, or if it is itself among the trusted certificates. rustls alone
+//! rejects the second case for the output of `openssl req -x509`, which is marked as a CA and often names its host only
+//! in `CN`.
 
 use std::sync::Arc;
 
@@ -16,19 +17,19 @@ use x509_cert::ext::pkix::SubjectAltName;
 
 /// The trusted certificates.
 #[derive(Clone, Debug)]
-pub(super) struct Trust {
+pub(super) struct TrustVerifier {
     authorities: Arc<WebPkiServerVerifier>,
     certificates: Arc<[CertificateDer<'static>]>,
-    /// The name that the server must have, in place of that of the connection.
+    /// The required server name, which overrides that of the connection.
     name: Option<ServerName<'static>>,
 }
 
-impl Trust {
+impl TrustVerifier {
     /// `None` if none of the certificates is usable.
-    pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> Option<Trust> {
+    pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> Option<TrustVerifier> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());
-        Some(Trust {
+        Some(TrustVerifier {
             authorities: WebPkiServerVerifier::builder(Arc::new(roots)).build().ok()?,
             certificates: certificates.into(),
             name: None,
@@ -36,15 +37,15 @@ impl Trust {
     }
 
     /// Trusts only a server with this name.
-    pub(super) fn only(&self, name: ServerName<'static>) -> Trust {
-        Trust {
+    pub(super) fn only(&self, name: ServerName<'static>) -> TrustVerifier {
+        TrustVerifier {
             name: Some(name),
             ..self.clone()
         }
     }
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for TrustVerifier {
     fn verify_server_cert(
         &self,
         shown: &CertificateDer<'_>,
@@ -99,7 +100,7 @@ impl ServerCertVerifier for Trust {
     }
 }
 
-/// What remains to be checked of a certificate that is trusted itself.
+/// The remaining checks for a directly trusted certificate: validity period and name.
 fn check_time_and_name(
     shown: &CertificateDer<'_>,
     decoded: &Certificate,

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::api_token::{ApiToken, TokenHash, name_of, named};
-use super::company::{Account, CompanyLogin, CompanyUser};
+use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
-use super::resource::{Action, Actions, Kind, Resource, matches, normal};
+use super::resource::{Action, Actions, Kind, Resource, normal};
 use super::secrets::{SecretsChange, TokenSecrets};
-use super::visible::Visible;
+use super::visible::VisibilityFilter;
+use crate::model::wildcard::matches;
 
 /// The role with all permissions.
 pub const ADMINISTRATOR: &str = "ROLE_ADMIN";
@@ -30,14 +31,14 @@ pub struct User {
     pub created: u64,
     /// Tokens issued before this log index are invalid. A new password raises it.
     pub tokens_since: u64,
-    /// Account of the company that the user logs in with. There is no password then.
-    pub company: Option<Arc<CompanyUser>>,
-    /// A locked user can do nothing.
+    /// External account that the user logs in with. Such a user has no password.
+    pub company: Option<Arc<ExternalUser>>,
+    /// A locked user has no access.
     pub locked: bool,
 }
 
 impl User {
-    /// A user who was created at this log index.
+    /// Creates a user at this log index.
     pub(super) fn new(password: PasswordHash, index: u64) -> User {
         User {
             password,
@@ -48,7 +49,7 @@ impl User {
         }
     }
 
-    /// Whether the user is not locked, and the company has not said that the account is gone or disabled.
+    /// Whether the user is not locked and its external account is not known to be deleted or disabled.
     pub fn is_active(&self) -> bool {
         !self.locked && self.company.as_ref().is_none_or(|company| !company.has_left)
     }
@@ -57,7 +58,7 @@ impl User {
 /// A requested change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
-    /// Creates the first administrator. Refused if the cluster has ever had one.
+    /// Creates the first administrator. Rejected if the cluster has ever had one.
     Begin {
         /// Name of the user.
         user: Box<str>,
@@ -82,14 +83,14 @@ pub enum Edit {
     },
     /// Deletes a user and its role bindings.
     DeleteUser(Box<str>),
-    /// Gives a role to a user. A role exists as soon as a user has it.
+    /// Binds a role to a user. A role exists as soon as a user has it.
     Bind {
         /// The role.
         role: Box<str>,
         /// The user.
         user: Box<str>,
     },
-    /// Takes a role from a user.
+    /// Removes a role from a user.
     Unbind {
         /// The role.
         role: Box<str>,
@@ -104,9 +105,9 @@ pub enum Edit {
         role: Box<str>,
         /// Pattern of the form `namespace:group:type/name`, with `*` as a wildcard.
         resource: Box<str>,
-        /// What is allowed.
+        /// The allowed actions.
         actions: Actions,
-        /// The settings of the nodes give the role to groups of the company, so it exists even if nobody has it yet.
+        /// The node settings map external groups to this role, so it exists even if no user has it yet.
         is_mapped: bool,
     },
     /// Revokes a permission. Without such a permission nothing changes.
@@ -131,38 +132,38 @@ pub enum Edit {
     },
     /// Revokes an API token. Without such a token nothing changes.
     RevokeToken(Box<str>),
-    /// Changes the secrets that sign tokens.
+    /// Changes the token signing secrets.
     ChangeSecrets(SecretsChange),
-    /// Deletes the former secrets whose time is over by then, seconds since the epoch.
+    /// Deletes the former secrets that have expired by this Unix time, in seconds.
     ForgetSecrets(u64),
-    /// Somebody has logged in with an account of the company, for the first time or with other roles.
-    CompanyLogin(CompanyLogin),
-    /// Lets a user log in with an account of the company from now on, and no longer with a password.
+    /// Records the first login of an external account, or a login with changed roles.
+    CompanyLogin(ExternalLogin),
+    /// Links a user to an external account and disables its password.
     Link {
         /// The user.
         user: Box<str>,
         /// The account.
         account: Account,
     },
-    /// Notes what the company has said of an account whose roles stay as they are. Needs feature level 4.
+    /// Records the status of an external account without changing its roles. Requires feature level 4.
     CompanyAnswer {
         /// The account.
         account: Account,
-        /// Time of a login, ms since the epoch; `None`: the account is gone or disabled.
+        /// Login time, as Unix time in milliseconds; `None` if the account is deleted or disabled.
         login_ms: Option<i64>,
     },
     /// Locks or unlocks a user.
     LockUser {
         /// The user.
         user: Box<str>,
-        /// Locked: no login, and the tokens end.
+        /// Whether to lock the user, which blocks logins and revokes its tokens.
         locked: bool,
     },
 }
 
-/// Reason why an edit is refused. Nothing was changed.
+/// Reason why an edit is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum DirectoryRefusal {
+pub enum DirectoryError {
     /// The user, binding or secret already exists.
     #[error("the user, role assignment, API token or signing secret already exists")]
     Exists,
@@ -184,7 +185,7 @@ pub enum DirectoryRefusal {
     /// The user is locked.
     #[error("the user is locked")]
     Locked,
-    /// Another user has the name, in any case of its letters.
+    /// Another user has the same name, ignoring case.
     #[error("the username is already in use")]
     NameTaken,
     /// The cluster has no administrator yet.
@@ -197,7 +198,7 @@ pub enum DirectoryRefusal {
 pub enum DirectoryChange {
     /// The new data of a user; `None` for a deleted one.
     User(Arc<str>, Option<User>),
-    /// A role was given to a user or taken away.
+    /// A role binding was added or removed.
     Binding {
         /// The role.
         role: Arc<str>,
@@ -225,7 +226,7 @@ pub enum DirectoryChange {
     LoginsRequired(bool),
     /// The new data of an API token; `None` for a revoked one.
     Token(Arc<str>, Option<ApiToken>),
-    /// The secrets besides the one of the cluster.
+    /// The signing secrets other than the cluster's own.
     Secrets(Arc<TokenSecrets>),
     /// See [`Directory::revision`].
     Revision(u64),
@@ -253,26 +254,26 @@ pub struct Directory {
     tokens: HashMap<Arc<str>, Arc<ApiToken>>,
     /// Names of the tokens as users (see [`api_token`](super::api_token)), by the hash of the token.
     token_names: HashMap<TokenHash, Arc<str>>,
-    /// Names of the users who log in with accounts of the company, by source and id of the account.
+    /// Names of the users with external accounts, by source and account ID.
     pub(super) accounts: HashMap<Arc<str>, Arc<NamesById>>,
 }
 
-/// Names of users by the id of their account.
+/// User names by account ID.
 type NamesById = HashMap<Arc<str>, Arc<str>>;
 
 impl Directory {
-    /// Determines the changes made by `edit`, whose log entry has this index.
+    /// Computes the changes that result from `edit`, whose log entry has this index.
     ///
     /// # Errors
-    /// See [`DirectoryRefusal`].
-    pub fn decide(&self, edit: &Edit, index: u64) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+    /// See [`DirectoryError`].
+    pub fn decide(&self, edit: &Edit, index: u64) -> Result<Vec<DirectoryChange>, DirectoryError> {
         match edit {
             Edit::Begin { user, password } if !self.begun => Ok(begin(user, password, index)),
-            Edit::Begin { .. } => Err(DirectoryRefusal::Begun),
+            Edit::Begin { .. } => Err(DirectoryError::Begun),
             Edit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
-                Err(DirectoryRefusal::Exists)
+                Err(DirectoryError::Exists)
             }
-            Edit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => Err(DirectoryRefusal::TooMany),
+            Edit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => Err(DirectoryError::TooMany),
             Edit::CreateUser { user, password } => Ok(vec![DirectoryChange::User(
                 user.as_ref().into(),
                 Some(User::new(password.clone(), index)),
@@ -286,7 +287,7 @@ impl Directory {
             Edit::Bind { role, user } => self.bind(role, user),
             Edit::Unbind { role, user } => self.unbind(role, user),
             Edit::DeleteRole(role) => {
-                self.keeps_an_administrator(role, |_| false)?;
+                self.ensure_administrator_remains(role, |_| false)?;
                 let users = self.users_of(role).map(|user| binding(role, user, false));
                 let permissions = self.permissions_of(role);
                 Ok(users
@@ -300,10 +301,10 @@ impl Directory {
                 is_mapped,
             } => {
                 if !is_mapped && self.users_of(role).next().is_none() {
-                    return Err(DirectoryRefusal::NoRole);
+                    return Err(DirectoryError::NoRole);
                 }
                 if self.permissions().count() >= ENTRIES_MAX {
-                    return Err(DirectoryRefusal::TooMany);
+                    return Err(DirectoryError::TooMany);
                 }
                 Ok(vec![permission(role, &normal(resource), *actions, true)])
             }
@@ -312,7 +313,7 @@ impl Directory {
                 resource,
                 actions,
             } => Ok(vec![permission(role, &normal(resource), *actions, false)]),
-            Edit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryRefusal::Exists),
+            Edit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
             Edit::KeepSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
             Edit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
             Edit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
@@ -322,20 +323,20 @@ impl Directory {
                 None => Vec::new(),
             }),
             Edit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
-            Edit::ForgetSecrets(now_s) if !self.secrets.has_ended(*now_s) => Ok(Vec::new()),
+            Edit::ForgetSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
             Edit::ForgetSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
-                self.secrets.without_ended(*now_s),
+                self.secrets.without_expired(*now_s),
             ))]),
-            Edit::CompanyLogin(login) => self.company_login(login, index),
-            Edit::CompanyAnswer { account, login_ms } => self.company_answer(account, *login_ms),
+            Edit::CompanyLogin(login) => self.external_login(login, index),
+            Edit::CompanyAnswer { account, login_ms } => self.record_account_status(account, *login_ms),
             Edit::Link { user, account } => self.link(user, account, index),
             Edit::LockUser { user, locked } => self.lock_user(user, *locked, index),
         }
     }
 
-    fn unbind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        self.keeps_an_administrator(role, |one| one != user)?;
-        let has = self.is_given(user, role);
+    fn unbind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        self.ensure_administrator_remains(role, |one| one != user)?;
+        let has = self.has_binding(user, role);
         Ok(if has {
             vec![binding(role, user, false)]
         } else {
@@ -344,7 +345,7 @@ impl Directory {
     }
 
     fn change_secrets(&self, change: &SecretsChange, index: u64) -> Vec<DirectoryChange> {
-        if self.secret.is_some() && self.secrets.fits(&change.cluster, &change.set) {
+        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.set) {
             return Vec::new();
         }
         // Without an administrator there are no tokens, and the set-up code in the logs depends on the secret.
@@ -358,30 +359,30 @@ impl Directory {
         changes
     }
 
-    fn create_token(&self, name: &str, token: &ApiToken) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+    fn create_token(&self, name: &str, token: &ApiToken) -> Result<Vec<DirectoryChange>, DirectoryError> {
         if self.tokens.contains_key(name) || self.token_names.contains_key(&token.hash) {
-            return Err(DirectoryRefusal::Exists);
+            return Err(DirectoryError::Exists);
         }
         let role = &*token.role;
         let has_role = self.users_of(role).next().is_some() || self.permissions.contains_key(role);
         if !has_role {
-            return Err(DirectoryRefusal::NoRole);
+            return Err(DirectoryError::NoRole);
         }
         if self.tokens.len() >= ENTRIES_MAX {
-            return Err(DirectoryRefusal::TooMany);
+            return Err(DirectoryError::TooMany);
         }
         Ok(vec![DirectoryChange::Token(name.into(), Some(token.clone()))])
     }
 
-    /// Sets the password. From then on the user logs in with it, and no longer with an account of the company.
+    /// Sets the password and unlinks the user's external account, if any.
     fn set_password(
         &self,
         user: &str,
         password: &PasswordHash,
         keep_tokens: bool,
         index: u64,
-    ) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        let (name, before) = self.user_with_name(user).ok_or(DirectoryRefusal::NoUser)?;
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
         let keep_tokens = keep_tokens && before.company.is_none();
         let after = User {
             password: password.clone(),
@@ -392,39 +393,39 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
-    fn delete_user(&self, user: &str) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
-        let (name, _) = self.user_with_name(user).ok_or(DirectoryRefusal::NoUser)?;
-        self.keeps_an_administrator_without(user)?;
+    fn delete_user(&self, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        let (name, _) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
+        self.ensure_other_administrator(user)?;
         let mut changes = vec![DirectoryChange::User(Arc::clone(name), None)];
-        changes.extend(self.given_roles(user).map(|role| binding(role, user, false)));
+        changes.extend(self.bound_roles(user).map(|role| binding(role, user, false)));
         Ok(changes)
     }
 
-    fn bind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+    fn bind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
         if !self.users.contains_key(user) {
-            return Err(DirectoryRefusal::NoUser);
+            return Err(DirectoryError::NoUser);
         }
-        if self.is_given(user, role) {
-            return Err(DirectoryRefusal::Exists);
+        if self.has_binding(user, role) {
+            return Err(DirectoryError::Exists);
         }
         if self.bindings().count() >= ENTRIES_MAX {
-            return Err(DirectoryRefusal::TooMany);
+            return Err(DirectoryError::TooMany);
         }
         Ok(vec![binding(role, user, true)])
     }
 
-    /// Refuses a change after which this user could not be an administrator any more, if there is no other.
-    pub(super) fn keeps_an_administrator_without(&self, user: &str) -> Result<(), DirectoryRefusal> {
-        self.keeps_an_administrator(ADMINISTRATOR, |one| one != user)
+    /// Rejects a change that would remove this user as the last administrator.
+    pub(super) fn ensure_other_administrator(&self, user: &str) -> Result<(), DirectoryError> {
+        self.ensure_administrator_remains(ADMINISTRATOR, |one| one != user)
     }
 
-    /// Refuses a change that would leave no administrator. `stays` returns whether a user keeps the role. Only those count
-    /// who can log in here, whatever happens to the directory or provider of the company.
-    fn keeps_an_administrator(
+    /// Rejects a change that would leave no administrator. `stays` returns whether a user keeps the role. Only users
+    /// who can log in without the LDAP directory or identity provider count.
+    fn ensure_administrator_remains(
         &self,
         role: &str,
         stays: impl Fn(&str) -> bool,
-    ) -> Result<(), DirectoryRefusal> {
+    ) -> Result<(), DirectoryError> {
         let counts = |name: &&str| {
             let user = self.users.get(*name);
             user.is_none_or(|user| user.company.is_none() && !user.locked)
@@ -433,13 +434,13 @@ impl Directory {
         if role != ADMINISTRATOR || administrators.peek().is_none() || administrators.any(stays) {
             return Ok(());
         }
-        Err(DirectoryRefusal::LastAdministrator)
+        Err(DirectoryError::LastAdministrator)
     }
 
     /// Applies a change returned by [`Directory::decide`] or read from a stored row.
     pub fn take(&mut self, change: DirectoryChange) {
         match change {
-            DirectoryChange::User(name, user) => self.take_user(name, user),
+            DirectoryChange::User(name, user) => self.apply_user(name, user),
             DirectoryChange::Binding { role, user, there } => change_set(&mut self.roles, user, role, there),
             DirectoryChange::Permission {
                 role,
@@ -466,7 +467,7 @@ impl Directory {
         }
     }
 
-    fn take_user(&mut self, name: Arc<str>, user: Option<User>) {
+    fn apply_user(&mut self, name: Arc<str>, user: Option<User>) {
         let account = |user: &User| user.company.as_ref().map(|company| company.account.clone());
         let after = user.as_ref().and_then(account);
         let before = match user {
@@ -493,7 +494,7 @@ impl Directory {
     }
 
     /// Returns whether the cluster has ever had an administrator.
-    pub fn has_begun(&self) -> bool {
+    pub fn is_initialized(&self) -> bool {
         self.begun
     }
 
@@ -502,7 +503,7 @@ impl Directory {
         self.secret.as_ref()
     }
 
-    /// Further secrets whose tokens are accepted.
+    /// Additional secrets whose tokens are accepted.
     pub fn secrets(&self) -> &Arc<TokenSecrets> {
         &self.secrets
     }
@@ -512,10 +513,11 @@ impl Directory {
         self.users.get(name)
     }
 
-    /// A number that tells a user or an API token from a deleted one of the same name; 0 if the name has no account.
+    /// A number that distinguishes a user or API token from a deleted one of the same name; 0 if the name has no
+    /// account.
     pub fn account_id(&self, name: &str) -> u64 {
         let of_token = || {
-            self.token_named(name)
+            self.token_by_user_name(name)
                 .map(|token| token.created_ms.unsigned_abs())
         };
         self.user(name)
@@ -524,23 +526,23 @@ impl Directory {
             .unwrap_or_default()
     }
 
-    /// A user with the name as it is stored.
+    /// Returns a user together with its stored name.
     pub(super) fn user_with_name(&self, name: &str) -> Option<(&Arc<str>, &Arc<User>)> {
         self.users.get_key_value(name)
     }
 
-    /// Returns whether the user has the role [`ADMINISTRATOR`], given here or by groups of the company.
+    /// Returns whether the user has the role [`ADMINISTRATOR`], bound directly or mapped from external groups.
     pub fn is_administrator(&self, user: &str) -> bool {
         self.has_role(user, ADMINISTRATOR)
     }
 
-    /// Returns whether the user must stay an administrator, because there is no other who can log in here.
+    /// Returns whether the user is the last administrator who can log in locally, and so must keep the role.
     pub fn is_last_administrator(&self, user: &str) -> bool {
-        self.keeps_an_administrator_without(user).is_err()
+        self.ensure_other_administrator(user).is_err()
     }
 
-    /// Returns whether the user was given this role here.
-    pub fn is_given(&self, user: &str, role: &str) -> bool {
+    /// Returns whether this role is bound directly to the user.
+    pub fn has_binding(&self, user: &str, role: &str) -> bool {
         self.roles.get(user).is_some_and(|roles| roles.contains(role))
     }
 
@@ -551,11 +553,11 @@ impl Directory {
         resource: &Resource<'_>,
         action: Action,
     ) -> bool {
-        self.permitting(roles, resource, action).is_some()
+        self.find_permitting_role(roles, resource, action).is_some()
     }
 
     /// The first role that permits the action, with the pattern that matches the resource.
-    pub fn permitting<'r>(
+    pub fn find_permitting_role<'r>(
         &self,
         mut roles: impl Iterator<Item = &'r str>,
         resource: &Resource<'_>,
@@ -579,11 +581,11 @@ impl Directory {
         roles: impl Iterator<Item = &'r str>,
         kind: Kind,
         namespace: Option<&str>,
-    ) -> Option<Visible> {
+    ) -> Option<VisibilityFilter> {
         let mut rules = Vec::new();
         for role in roles {
             if role == ADMINISTRATOR {
-                return Some(Visible::everything());
+                return Some(VisibilityFilter::everything());
             }
             rules.extend(
                 self.permissions
@@ -592,7 +594,7 @@ impl Directory {
                     .flat_map(|rules| rules.iter()),
             );
         }
-        Visible::by(
+        VisibilityFilter::by(
             rules.into_iter().map(|(pattern, actions)| (pattern, *actions)),
             kind,
             namespace,
@@ -609,14 +611,14 @@ impl Directory {
         self.tokens.get(name).map(AsRef::as_ref)
     }
 
-    /// The API token with this hash, and its name as a user.
-    pub fn token_by(&self, hash: &TokenHash) -> Option<(&Arc<str>, &ApiToken)> {
+    /// The API token with this hash, and its user name.
+    pub fn token_by_hash(&self, hash: &TokenHash) -> Option<(&Arc<str>, &ApiToken)> {
         let named = self.token_names.get(hash)?;
-        Some((named, self.token_named(named)?))
+        Some((named, self.token_by_user_name(named)?))
     }
 
-    /// The API token with this name as a user.
-    pub fn token_named(&self, named: &str) -> Option<&ApiToken> {
+    /// The API token that appears under this user name.
+    pub fn token_by_user_name(&self, named: &str) -> Option<&ApiToken> {
         self.token(name_of(named))
     }
 
@@ -651,29 +653,29 @@ impl Directory {
         })
     }
 
-    /// All roles of a user: those given here, then those that groups of the company give.
+    /// All roles of a user: those bound directly, then those mapped from external groups.
     pub fn roles_of(&self, user: &str) -> impl Iterator<Item = &str> {
         let given = self.roles.get(user);
         let mapped = self
             .mapped_roles(user)
             .filter(move |role| given.is_none_or(|given| !given.contains(*role)));
-        self.given_roles(user).chain(mapped)
+        self.bound_roles(user).chain(mapped)
     }
 
-    /// Whether a role is among all roles of a user.
+    /// Whether a user has a role, bound directly or mapped.
     pub fn has_role(&self, user: &str, role: &str) -> bool {
         self.roles_of(user).any(|own| own == role)
     }
 
-    /// The roles that were given to a user here.
-    pub fn given_roles(&self, user: &str) -> impl Iterator<Item = &str> {
+    /// The roles bound directly to a user.
+    pub fn bound_roles(&self, user: &str) -> impl Iterator<Item = &str> {
         let given = self.roles.get(user).into_iter();
         given.flat_map(|roles| roles.iter()).map(AsRef::as_ref)
     }
 
-    /// The roles that groups of the company give to a user.
+    /// The roles mapped from the external groups of a user.
     pub fn mapped_roles(&self, user: &str) -> impl Iterator<Item = &str> {
-        // Most clusters have no such users, and this is asked for every request.
+        // Fast path: most clusters have no external users, and this is called for every request.
         let user = if self.accounts.is_empty() {
             None
         } else {

@@ -1,4 +1,4 @@
-//! Logins to the web console last as long as somebody uses it: their tokens are renewed.
+//! Token renewal, which keeps a web console session alive while it is in use.
 
 use std::collections::HashMap;
 
@@ -7,31 +7,31 @@ use serde::{Deserialize, Serialize};
 use super::directory::User;
 use super::token::Claims;
 
-/// Maximum number of ended logins that are remembered. Beyond it, the one whose tokens expire first is forgotten.
-const ENDED_MAX: usize = 10_000;
+/// Maximum number of logged-out sessions to track. Beyond it, the session whose tokens expire first is evicted.
+const REVOKED_SESSIONS_MAX: usize = 10_000;
 
-/// Time after which a login ends even if it is used, seconds. A stolen cookie is of no use after it.
-const LOGIN_S_MAX: u64 = 24 * 3600;
+/// Maximum lifetime of a session even if it is in use, in seconds. A stolen cookie is useless afterwards.
+const SESSION_LIFETIME_S_MAX: u64 = 24 * 3600;
 
-/// What a token of the web console says about its login. Renewed tokens say the same.
+/// Session data in a web console token. Renewed tokens carry the same data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ConsoleLogin {
-    /// Random number of the login.
+pub struct ConsoleSessionClaims {
+    /// Random session ID.
     pub id: u64,
-    /// When it began, seconds since the epoch.
+    /// Start of the session, as Unix time in seconds.
     #[serde(rename = "since")]
     pub since_s: u64,
     /// [`PasswordHash::fingerprint`](super::PasswordHash::fingerprint) at the time of the login. A password can be
-    /// changed without ending the user's tokens, but then they are not renewed.
+    /// changed without revoking the user's tokens, but then they are not renewed.
     #[serde(rename = "pw")]
     pub password: u64,
 }
 
 impl Claims {
-    /// Claims of a new token for the same login. `None` if less than half the lifetime of the token is over, and if the
-    /// login is not one of the console or must not last longer.
+    /// Claims of a new token for the same session. `None` if less than half of the token's lifetime has elapsed, if it
+    /// is not a console token, or if the session must not be extended.
     ///
-    /// `issued` stays the same, so that a password changed in the meantime ends the new token as well.
+    /// `issued` stays the same, so that a password change in the meantime also revokes the new token.
     #[must_use]
     pub fn renewed(&self, user: &User, now_s: u64, lifetime_s: u64) -> Option<Claims> {
         let login = self.console?;
@@ -39,7 +39,7 @@ impl Claims {
         let is_due = 0 < left_s && left_s <= lifetime_s / 2;
         let is_same_user = self.created == user.created && self.issued >= user.tokens_since;
         let may_last = is_same_user && login.password == user.password.fingerprint();
-        let expires_s = (now_s + lifetime_s).min(login.since_s + LOGIN_S_MAX);
+        let expires_s = (now_s + lifetime_s).min(login.since_s + SESSION_LIFETIME_S_MAX);
         (is_due && may_last && expires_s > self.expires_s).then(|| Claims {
             expires_s,
             ..self.clone()
@@ -47,23 +47,23 @@ impl Claims {
     }
 }
 
-/// Logins to the console that their users have ended.
+/// Console sessions whose users have logged out.
 #[derive(Debug, Default)]
-pub struct EndedLogins {
-    /// Ids, and when the last token of the login expires, seconds since the epoch.
+pub struct RevokedSessions {
+    /// Expiry of each session's last token, as Unix time in seconds, by session ID.
     until_s: HashMap<u64, u64>,
 }
 
-impl EndedLogins {
-    /// Notes the end of a login whose tokens expire at `until_s` at the latest.
+impl RevokedSessions {
+    /// Records the logout of a session whose tokens expire at `until_s` at the latest.
     pub fn note(&mut self, login: u64, until_s: u64, now_s: u64) {
-        // Nodes repeat to each other what they know.
+        // Nodes send each other entries that may already be known.
         if let Some(known) = self.until_s.get_mut(&login) {
             *known = until_s.max(*known);
             return;
         }
         self.until_s.retain(|_, until_s| *until_s > now_s);
-        if self.until_s.len() >= ENDED_MAX {
+        if self.until_s.len() >= REVOKED_SESSIONS_MAX {
             let first = self.until_s.iter().min_by_key(|(_, until_s)| **until_s);
             if let Some(id) = first.map(|(id, _)| *id) {
                 self.until_s.remove(&id);
@@ -72,13 +72,13 @@ impl EndedLogins {
         self.until_s.insert(login, until_s);
     }
 
-    /// All ended logins, each with the time until which it is remembered.
+    /// All logged-out sessions, each with the time until which it is tracked.
     pub fn all(&self) -> impl Iterator<Item = (u64, u64)> {
         self.until_s.iter().map(|(id, until_s)| (*id, *until_s))
     }
 
-    /// Returns whether the login has ended.
-    pub fn has(&self, login: ConsoleLogin) -> bool {
+    /// Returns whether the session was logged out.
+    pub fn has(&self, login: ConsoleSessionClaims) -> bool {
         self.until_s.contains_key(&login.id)
     }
 }
@@ -103,7 +103,7 @@ mod tests {
             created: 7,
             issued: 9,
             cluster: None,
-            console: Some(ConsoleLogin {
+            console: Some(ConsoleSessionClaims {
                 id: 1,
                 since_s: 1_000,
                 password: user().password.fingerprint(),
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_renewed_in_the_second_half_of_its_time() {
+    fn token_is_renewed_in_second_half_of_lifetime() {
         let renewed = |now_s| claims().renewed(&user(), now_s, 100);
         assert_eq!(renewed(1_049), None);
         let expected = Claims {
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_that_were_revoked_or_have_an_old_password_are_not_renewed() {
+    fn revocation_or_password_change_prevents_renewal() {
         let renewed = |claims: Claims, user: User| claims.renewed(&user, 1_060, 100);
         assert!(renewed(claims(), user()).is_some());
         let made_again = User {
@@ -151,8 +151,8 @@ mod tests {
     }
 
     #[test]
-    fn a_login_lasts_a_day_at_most() {
-        let last_s = 1_000 + LOGIN_S_MAX;
+    fn session_lasts_at_most_one_day() {
+        let last_s = 1_000 + SESSION_LIFETIME_S_MAX;
         let renewed = |expires_s, now_s| {
             let claims = Claims {
                 expires_s,
@@ -165,21 +165,21 @@ mod tests {
     }
 
     #[test]
-    fn ended_logins_are_remembered_until_their_tokens_expire() {
-        let login = |id| ConsoleLogin {
+    fn logouts_are_tracked_until_tokens_expire() {
+        let login = |id| ConsoleSessionClaims {
             id,
             since_s: 0,
             password: 0,
         };
-        let mut ended = EndedLogins::default();
+        let mut ended = RevokedSessions::default();
         ended.note(1, 100, 50);
         assert!(ended.has(login(1)) && !ended.has(login(2)));
         ended.note(2, 200, 100);
         assert!(!ended.has(login(1)) && ended.has(login(2)));
-        for id in 3..=ENDED_MAX as u64 + 2 {
+        for id in 3..=REVOKED_SESSIONS_MAX as u64 + 2 {
             ended.note(id, 200 + id, 100);
         }
-        assert_eq!(ended.all().count(), ENDED_MAX);
+        assert_eq!(ended.all().count(), REVOKED_SESSIONS_MAX);
         assert!(!ended.has(login(2)) && ended.has(login(3)));
     }
 }

@@ -7,9 +7,9 @@ use crate::model::{ConfigKey, NamespaceId, ServiceKey};
 /// How a request uses a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// Reads it, lists it or listens to it.
+    /// Reads, lists or listens to the resource.
     Read,
-    /// Changes it.
+    /// Modifies the resource.
     Write,
 }
 
@@ -25,7 +25,7 @@ pub enum Actions {
 }
 
 impl Actions {
-    /// Reads `r`, `w` or `rw`.
+    /// Parses `r`, `w` or `rw`.
     pub fn parse(text: &str) -> Option<Actions> {
         match text {
             "r" => Some(Actions::Read),
@@ -35,7 +35,7 @@ impl Actions {
         }
     }
 
-    /// The spelling in the API of Nacos.
+    /// The string used in the Nacos API.
     pub fn as_str(self) -> &'static str {
         match self {
             Actions::Read => "r",
@@ -44,7 +44,7 @@ impl Actions {
         }
     }
 
-    /// True when `action` is among them.
+    /// Returns whether `action` is allowed.
     pub fn allow(self, action: Action) -> bool {
         match self {
             Actions::Read => action == Action::Read,
@@ -57,7 +57,7 @@ impl Actions {
 /// Kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
-    /// A config; its name is the data id.
+    /// A config; its name is the Data ID.
     Config,
     /// A service.
     Naming,
@@ -68,7 +68,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Reads `config`, `naming`, `lock` or `ai`.
+    /// Parses `config`, `naming`, `lock` or `ai`.
     pub fn parse(text: &str) -> Option<Kind> {
         [Kind::Config, Kind::Naming, Kind::Lock, Kind::Ai]
             .into_iter()
@@ -89,13 +89,13 @@ impl Kind {
 /// them matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
-    /// Namespace id; empty for the default one.
+    /// Namespace ID; empty for the default namespace.
     pub namespace: &'a str,
     /// Group.
     pub group: Option<&'a str>,
     /// Kind.
     pub kind: Kind,
-    /// Data id, name of the service, or key of the lock.
+    /// Data ID, service name, or lock key.
     pub name: Option<&'a str>,
 }
 
@@ -120,8 +120,8 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// An MCP server, agent, prompt or skill. Without a name it is all of them in the namespace. Clients sign requests for
-    /// them with the default group.
+    /// An MCP server, agent, prompt or skill; without a name, all of them in the namespace. Clients sign these requests
+    /// with the default group.
     pub fn ai(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
         Resource {
             namespace: namespace.as_str(),
@@ -131,7 +131,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// Everything of a kind in a namespace.
+    /// All resources of a kind in a namespace.
     pub fn all(kind: Kind, namespace: &'a str) -> Resource<'a> {
         Resource {
             namespace,
@@ -143,7 +143,7 @@ impl<'a> Resource<'a> {
 }
 
 impl Resource<'_> {
-    /// The text `namespace:group:type/name`, to which patterns are applied. Quicker than `to_string`.
+    /// The string `namespace:group:type/name` that patterns are matched against. Faster than `to_string`.
     pub fn text(&self) -> String {
         self.pieces().concat()
     }
@@ -164,7 +164,7 @@ impl fmt::Display for Resource<'_> {
     }
 }
 
-/// Normalises a pattern for storage: older versions of Nacos write the default namespace as an empty text.
+/// Normalises a pattern for storage: older Nacos versions write the default namespace as an empty string.
 pub(super) fn normal(pattern: &str) -> String {
     match pattern.strip_prefix(':') {
         Some(rest) => format!("{}:{rest}", NamespaceId::PUBLIC),
@@ -172,34 +172,13 @@ pub(super) fn normal(pattern: &str) -> String {
     }
 }
 
-/// Returns whether `pattern` matches the whole of `text`. `*` stands for any number of characters.
-pub(super) fn matches(pattern: &str, text: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else {
-        return pattern == text;
-    };
-    let Some(mut text) = text.strip_prefix(first) else {
-        return false;
-    };
-    let mut parts = rest.split('*').peekable();
-    while let Some(part) = parts.next() {
-        if parts.peek().is_none() {
-            return text.ends_with(part);
-        }
-        // The earliest match leaves the most text for the remaining parts.
-        match text.find(part) {
-            Some(at) => text = text.get(at + part.len()..).unwrap_or_default(),
-            None => return false,
-        }
-    }
-    true
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::wildcard::matches;
 
     #[test]
-    fn resources_are_written_as_patterns_expect_them() {
+    fn resource_format_matches_pattern_syntax() {
         let resource = Resource {
             namespace: "",
             group: Some("g"),
@@ -210,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_matches_the_whole_text() {
+    fn pattern_must_match_entire_string() {
         for (pattern, text, expected) in [
             ("dev:*:*", "dev:g:config/app.yaml", true),
             ("dev:*:*", "dev2:g:config/app.yaml", false),
@@ -230,33 +209,5 @@ mod tests {
         }
         assert_eq!(normal(":*:*"), "public:*:*");
         assert_eq!(normal("*:*:*"), "*:*:*");
-    }
-
-    /// Property: the matcher agrees with a simple one that tries every split.
-    #[test]
-    fn matching_agrees_with_trying_everything() {
-        fn slow(pattern: &[u8], text: &[u8]) -> bool {
-            match pattern.split_first() {
-                None => text.is_empty(),
-                Some((b'*', rest)) => (0..=text.len()).any(|at| slow(rest, &text[at..])),
-                Some((byte, rest)) => text.first() == Some(byte) && slow(rest, &text[1..]),
-            }
-        }
-        let mut random = 1_u64;
-        let mut word = |letters: &[u8], longest: u64| -> String {
-            let mut next = || {
-                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                random >> 33
-            };
-            let length = next() % (longest + 1);
-            (0..length)
-                .map(|_| char::from(letters[next() as usize % letters.len()]))
-                .collect()
-        };
-        for _ in 0..20_000 {
-            let (pattern, text) = (word(b"ab**", 7), word(b"ab", 9));
-            let expected = slow(pattern.as_bytes(), text.as_bytes());
-            assert_eq!(matches(&pattern, &text), expected, "{pattern} {text}");
-        }
     }
 }

@@ -1,6 +1,7 @@
-//! Prompts and skills on their way from one registry or namespace to another.
+//! Copying of prompts and skills between registries or namespaces.
 //!
-//! They travel version by version: all versions of a skill together would not fit into a request or an entry of the log.
+//! Versions are transferred one at a time: all versions of a skill together would not fit into a request or a log
+//! entry.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,53 +9,55 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::prompt::{Prompt, TEMPLATE_BYTES_MAX};
-use super::resource::{Contents, Kind, Resource, ResourceRefusal, State, Stored, TEXT_MAX, check_tags};
+use super::resource::{
+    AiResourceError, Contents, Kind, Resource, State, StoredVersion, TEXT_MAX, check_tags,
+};
 use super::skill::Skill;
 use super::version::Version;
 use crate::model::Md5;
 
-/// What all versions of a prompt or skill have in common.
+/// Settings shared by all versions of a prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
-    /// What it is for.
+    /// Description of the prompt or skill.
     pub description: Box<str>,
-    /// Words to search by.
+    /// Search tags.
     pub tags: Vec<Box<str>>,
-    /// Whether strangers may read it.
+    /// Whether the resource is publicly readable.
     pub is_public: bool,
-    /// Whether an operator has switched it off.
+    /// Whether an operator has disabled the resource.
     pub is_disabled: bool,
 }
 
-/// A version of a prompt or skill, with all that a copy needs.
+/// A version of a prompt or skill, with all data needed to copy it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VersionCopy {
     /// Prompt or skill.
     pub kind: Kind,
-    /// Id of the namespace; empty for the default one.
+    /// Namespace ID; empty for the default namespace.
     pub namespace: String,
     /// Name of the prompt or skill.
     pub name: String,
-    /// What its versions have in common.
+    /// Settings shared by all versions.
     pub settings: Settings,
-    /// Number of the version.
+    /// Version number.
     pub version: String,
     /// State of the version.
     pub state: State,
-    /// The labels that point to it, sorted.
+    /// The labels that point to this version, sorted.
     pub labels: Vec<Box<str>>,
-    /// Who made it.
+    /// Author of the version.
     pub author: String,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: String,
-    /// When it was made, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
     /// MD5 of the content, if the source lists it.
     #[serde(skip)]
     pub md5: Option<Md5>,
-    /// The content as it is stored; empty until it was read.
+    /// The stored content; empty until it has been fetched.
     #[serde(serialize_with = "write_content", deserialize_with = "read_content")]
     pub content: Bytes,
 }
@@ -69,10 +72,10 @@ fn read_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::
 }
 
 impl VersionCopy {
-    /// Checks the content and the texts, which anybody may have made. Unpacks a skill, so it can take a second.
+    /// Validates the content and metadata, which are untrusted. Unpacks a skill, so it can take a second.
     ///
     /// # Errors
-    /// The reason why this registry cannot store it.
+    /// The reason why this registry cannot store the version.
     pub fn check(&self) -> Result<(), String> {
         if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
             return Err("the version is not a semantic version such as 1.0.0".to_owned());
@@ -91,7 +94,7 @@ impl VersionCopy {
                 Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
-            Kind::Skill => match Skill::of_packed(&self.content) {
+            Kind::Skill => match Skill::from_packed(&self.content) {
                 Ok(skill) if skill.name == self.name => Ok(()),
                 Ok(skill) => Err(format!("SKILL.md declares a different name: {}", skill.name)),
                 Err(error) => Err(error.to_string()),
@@ -103,15 +106,16 @@ impl VersionCopy {
     pub fn has_content(&self, other: &[u8]) -> bool {
         let skills = || {
             Some((
-                Skill::of_packed(&self.content).ok()?,
-                Skill::of_packed(other).ok()?,
+                Skill::from_packed(&self.content).ok()?,
+                Skill::from_packed(other).ok()?,
             ))
         };
         self.content == other
-            || (self.kind == Kind::Skill && skills().is_some_and(|(own, other)| own.has_contents_of(&other)))
+            || (self.kind == Kind::Skill
+                && skills().is_some_and(|(own, other)| own.has_same_contents(&other)))
     }
 
-    /// Names what differs in another version of this number, apart from the content.
+    /// Lists the properties, other than content, that differ from another version with the same number.
     pub fn differences(&self, state: State, labels: &[Box<str>], settings: &Settings) -> Vec<&'static str> {
         let own = &self.settings;
         let all = [
@@ -136,7 +140,8 @@ impl std::fmt::Display for VersionCopy {
 }
 
 impl Resource {
-    /// Names what differs from a version whose content has this MD5; `None` if there is no version of that number.
+    /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if there is no version with
+    /// that number.
     pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self
@@ -155,12 +160,12 @@ impl Resource {
         Some(content.into_iter().chain(others).collect())
     }
 
-    /// Adds a version from elsewhere, or replaces the one of its number. Without `overwrites`, the settings of a resource
-    /// that is there stay, and so do its labels.
+    /// Imports a version, replacing any version with the same number. Without `overwrites`, an existing resource keeps
+    /// its settings and labels.
     ///
     /// # Errors
-    /// It is a second draft, or exceeds a limit. The resource must not be stored then.
-    pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, ResourceRefusal> {
+    /// The version is a second draft, or exceeds a limit. The resource must not be stored in that case.
+    pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, AiResourceError> {
         let version: Box<str> = copy.version.as_str().into();
         if self.revision == 0 {
             self.owner = copy.author.as_str().into();
@@ -173,10 +178,10 @@ impl Resource {
         let place = self.versions.iter().position(|stored| stored.version == version);
         self.versions.retain(|stored| stored.version != version);
         if let Some(draft) = self.draft().filter(|_| copy.state == State::Draft) {
-            return Err(ResourceRefusal::HasDraft(draft.version.clone()));
+            return Err(AiResourceError::HasDraft(draft.version.clone()));
         }
-        self.check_room()?;
-        let stored = Stored {
+        self.check_version_limit()?;
+        let stored = StoredVersion {
             version: version.clone(),
             state: copy.state,
             md5: Md5::of(&copy.content),
@@ -221,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_changes_settings_and_labels_only_if_it_may_overwrite() {
+    fn copy_changes_settings_and_labels_only_with_overwrite() {
         let (first, mut second) = (copy("1.0.0", State::Online), copy("2.0.0", State::Offline));
         second.settings.is_disabled = true;
         let mut resource = Resource::default();
@@ -241,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_checked_like_an_upload() {
+    fn copy_is_validated_like_upload() {
         let good = copy("1.0.0", State::Online);
         let sent = serde_json::to_string(&good).expect("JSON");
         assert_eq!(

@@ -4,13 +4,14 @@
 //! draft ──submit──▶ online ◀──▶ offline
 //! ```
 //!
-//! There is one draft at a time. A version that was submitted never changes again. `latest` is the greatest online
-//! version; other labels are free. Nacos has a review between submitting and publishing, which this server lacks: its
-//! states never occur here, and publishing a version that is online already succeeds, because scripts do both.
+//! There is at most one draft. A submitted version is immutable. `latest` is the highest online version; other labels
+//! are user-defined. Nacos has a review step between submitting and publishing, which this server does not have: the
+//! review states never occur, and publishing a version that is already online succeeds, because scripts perform both
+//! steps.
 //!
-//! [`Resource`] has one method for each change. It returns the contents to be stored or removed. The server proposes the
-//! changed resource as a whole, on the condition that nobody has changed it meanwhile ([`Put`]), so that the replicated
-//! state needs to know none of these rules.
+//! [`Resource`] has one method for each change, which returns the contents to store or remove. The server proposes the
+//! entire changed resource, on the condition that it was not modified in the meantime ([`Put`]), so that the state
+//! machine needs none of these rules.
 
 use std::collections::BTreeMap;
 
@@ -28,16 +29,16 @@ pub const LABELS_MAX: usize = 100;
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
 pub const TEXT_MAX: usize = 2_048;
-/// The label that belongs to the server.
+/// The label reserved by the server.
 pub const LATEST: &str = "latest";
 
 /// Kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// A text with variables, for a language model.
+    /// A text template for a language model.
     Prompt,
-    /// A folder with instructions, packed as a zip file.
+    /// A directory of instructions, packed as a zip file.
     Skill,
 }
 
@@ -45,7 +46,7 @@ impl Kind {
     /// Both kinds.
     pub const ALL: [Kind; 2] = [Kind::Prompt, Kind::Skill];
 
-    /// Reads what [`Kind::as_str`] writes.
+    /// Parses the output of [`Kind::as_str`].
     pub fn parse(text: &str) -> Option<Kind> {
         Kind::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
@@ -59,7 +60,7 @@ impl Kind {
     }
 }
 
-/// Names a resource.
+/// Identifies a resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// Kind of the resource.
@@ -74,16 +75,16 @@ pub struct Key {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It can still be changed, and only people who edit it see it.
+    /// Still editable, and visible only to editors.
     Draft,
-    /// Clients get it.
+    /// Served to clients.
     Online,
-    /// It was published, and clients do not get it any more.
+    /// Published earlier, but no longer served to clients.
     Offline,
 }
 
 impl State {
-    /// The name of the state in the API of Nacos.
+    /// The name of the state in the Nacos API.
     pub fn as_str(self) -> &'static str {
         match self {
             State::Draft => "draft",
@@ -95,7 +96,7 @@ impl State {
 
 /// A version of a resource, without its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stored {
+pub struct StoredVersion {
     /// The version number, such as `1.0.0`.
     pub version: Box<str>,
     /// State of the version.
@@ -104,49 +105,49 @@ pub struct Stored {
     pub md5: Md5,
     /// Size of the content in bytes.
     pub bytes: u64,
-    /// Who made it; empty without a login.
+    /// Author of the version; empty without a login.
     pub author: Box<str>,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: Box<str>,
-    /// When it was made, ms since the epoch.
+    /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// When its content or state changed last, ms since the epoch.
+    /// Time of the last content or state change, as Unix time in milliseconds.
     pub modified_ms: i64,
 }
 
 /// A prompt or a skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resource {
-    /// Index of the log entry that changed it last; 0 for a new one.
+    /// Index of the log entry that last changed the resource; 0 for a new one.
     pub revision: u64,
-    /// What it is for.
+    /// Description of the resource.
     pub description: Box<str>,
-    /// Whether clients cannot get it, whatever its versions say.
+    /// Whether the resource is unavailable to clients, regardless of the states of its versions.
     pub is_disabled: bool,
-    /// Whether strangers may read it, where the server allows that at all.
+    /// Whether the resource is publicly readable, if the server allows public access.
     pub is_public: bool,
-    /// Who made it; empty without a login.
+    /// The user who created the resource; empty without a login.
     pub owner: Box<str>,
-    /// Words to search by.
+    /// Search tags.
     pub tags: Vec<Box<str>>,
     /// Versions by label, without [`LATEST`].
     pub labels: BTreeMap<Box<str>, Box<str>>,
-    /// In the order in which they were made.
-    pub versions: Vec<Stored>,
+    /// Versions in creation order.
+    pub versions: Vec<StoredVersion>,
 }
 
-/// A new content.
+/// New content for a version.
 #[derive(Clone, Debug)]
 pub struct Content {
-    /// As it is stored.
+    /// The bytes to store.
     pub bytes: Bytes,
     /// MD5 that clients compare.
     pub md5: Md5,
-    /// Who made it.
+    /// Author of the content.
     pub author: Box<str>,
-    /// What the author says about it.
+    /// The author's commit message.
     pub message: Box<str>,
-    /// Now, ms since the epoch.
+    /// Current time, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
@@ -155,7 +156,7 @@ pub struct Content {
 pub struct Put {
     /// The resource.
     pub key: Key,
-    /// Revision that the change was made from; 0 if there was none. Another one refuses the change.
+    /// Revision that the change is based on; 0 for a new resource. The change is rejected if the revision differs.
     pub expected: u64,
     /// The resource after the change; `None` removes it with all contents.
     pub resource: Option<Resource>,
@@ -166,81 +167,81 @@ pub struct Put {
 /// Contents by version that a change stores; `None` removes one.
 pub type Contents = Vec<(Box<str>, Option<Bytes>)>;
 
-/// Why a change is refused.
+/// Reason why a change is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ResourceRefusal {
+pub enum AiResourceError {
     /// There is no such version.
     #[error("version {0} not found")]
     NoVersion(Box<str>),
     /// There is no draft.
     #[error("no draft version exists")]
     NoDraft,
-    /// There is a draft already.
+    /// A draft already exists.
     #[error("version {0} is still a draft: submit or delete it first")]
     HasDraft(Box<str>),
-    /// There is such a version already.
+    /// The version already exists.
     #[error("version {0} already exists")]
     Exists(Box<str>),
-    /// The state of the version does not allow this.
+    /// The state of the version does not allow this change.
     #[error("version {version} is {}: this operation requires {wanted}", state.as_str())]
     State {
         /// The version.
         version: Box<str>,
         /// State of the version.
         state: State,
-        /// What the change needs.
+        /// The state that the change requires.
         wanted: &'static str,
     },
-    /// A version is not written as Semantic Versioning asks.
+    /// The version is not a valid semantic version.
     #[error("version {0} is not a semantic version such as 1.0.0")]
     Version(Box<str>),
     /// A label points to the version.
     #[error("version {0} has the label {1}: move or remove the label first")]
     Labelled(Box<str>, Box<str>),
-    /// A limit.
+    /// A limit is exceeded.
     #[error("{0}")]
     Limit(String),
 }
 
-impl ResourceRefusal {
-    /// Whether the change fails because of what is stored, and not because of the request.
+impl AiResourceError {
+    /// Whether the error is a conflict with the stored state, rather than an invalid request.
     pub fn is_conflict(&self) -> bool {
-        matches!(self, ResourceRefusal::HasDraft(_) | ResourceRefusal::Exists(_))
+        matches!(self, AiResourceError::HasDraft(_) | AiResourceError::Exists(_))
     }
 
-    /// Whether something is missing.
+    /// Whether this is a "not found" error.
     pub fn is_missing(&self) -> bool {
-        matches!(self, ResourceRefusal::NoVersion(_) | ResourceRefusal::NoDraft)
+        matches!(self, AiResourceError::NoVersion(_) | AiResourceError::NoDraft)
     }
 }
 
 impl Resource {
     /// A version by its number.
-    pub fn version(&self, version: &str) -> Option<&Stored> {
+    pub fn version(&self, version: &str) -> Option<&StoredVersion> {
         self.versions.iter().find(|stored| &*stored.version == version)
     }
 
     /// The draft, if there is one.
-    pub fn draft(&self) -> Option<&Stored> {
+    pub fn draft(&self) -> Option<&StoredVersion> {
         self.versions.iter().find(|stored| stored.state == State::Draft)
     }
 
-    /// Versions that clients get.
-    pub fn online(&self) -> impl Iterator<Item = &Stored> {
+    /// The versions that are served to clients.
+    pub fn online(&self) -> impl Iterator<Item = &StoredVersion> {
         self.versions
             .iter()
             .filter(|stored| stored.state == State::Online)
     }
 
-    /// The greatest online version.
-    pub fn latest(&self) -> Option<&Stored> {
+    /// The highest online version.
+    pub fn latest(&self) -> Option<&StoredVersion> {
         self.online()
             .max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
-    /// The version for a client, which names one, or a label, or none. An unknown label means the latest version for
-    /// prompts, and nothing for skills.
-    pub fn select(&self, kind: Kind, version: Option<&str>, label: Option<&str>) -> Option<&Stored> {
+    /// Selects the version for a client that specifies a version, a label or neither. An unknown label selects the
+    /// latest version for prompts, and no version for skills.
+    pub fn select(&self, kind: Kind, version: Option<&str>, label: Option<&str>) -> Option<&StoredVersion> {
         if self.is_disabled {
             return None;
         }
@@ -258,26 +259,26 @@ impl Resource {
         }
     }
 
-    /// Makes a draft. Without `wanted` its version is the next patch version. With `overwrite` it replaces a draft that is
-    /// there. Returns the version.
+    /// Creates a draft and returns its version. Without `wanted`, this is the next patch version. With `overwrite`, an
+    /// existing draft is replaced.
     ///
     /// # Errors
-    /// See [`ResourceRefusal`].
-    pub fn make_draft(
+    /// See [`AiResourceError`].
+    pub fn create_draft(
         &mut self,
         wanted: Option<&str>,
         overwrite: bool,
         content: Content,
-    ) -> Result<(Box<str>, Contents), ResourceRefusal> {
+    ) -> Result<(Box<str>, Contents), AiResourceError> {
         let draft = self
             .versions
             .iter()
             .position(|stored| stored.state == State::Draft);
         if let Some(at) = draft.filter(|_| !overwrite) {
-            return Err(ResourceRefusal::HasDraft(self.versions[at].version.clone()));
+            return Err(AiResourceError::HasDraft(self.versions[at].version.clone()));
         }
         let replaced = draft.map(|at| (at, self.versions.remove(at)));
-        let version = match self.free_version(wanted) {
+        let version = match self.available_version(wanted) {
             Ok(version) => version,
             Err(refusal) => {
                 if let Some((at, draft)) = replaced {
@@ -290,7 +291,7 @@ impl Resource {
             .into_iter()
             .map(|(_, draft)| (draft.version, None))
             .collect();
-        self.versions.push(Stored {
+        self.versions.push(StoredVersion {
             version: version.clone(),
             state: State::Draft,
             md5: content.md5,
@@ -305,45 +306,47 @@ impl Resource {
         Ok((version, contents))
     }
 
-    /// The wanted version, or the next one, if another version can be added under it.
-    fn free_version(&self, wanted: Option<&str>) -> Result<Box<str>, ResourceRefusal> {
+    /// Returns the requested version number, or the next one, if it is available.
+    fn available_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
         let version: Box<str> = match wanted {
             Some(text) => {
-                let version = Version::parse(text).ok_or_else(|| ResourceRefusal::Version(cut(text)))?;
+                let version = Version::parse(text)
+                    .ok_or_else(|| AiResourceError::Version(truncate_for_message(text)))?;
                 version.to_string().into()
             }
             None => self.next_version().to_string().into(),
         };
         if self.version(&version).is_some() {
-            return Err(ResourceRefusal::Exists(version));
+            return Err(AiResourceError::Exists(version));
         }
-        self.check_room()?;
+        self.check_version_limit()?;
         Ok(version)
     }
 
     /// Checks that another version can be added.
-    pub(super) fn check_room(&self) -> Result<(), ResourceRefusal> {
+    pub(super) fn check_version_limit(&self) -> Result<(), AiResourceError> {
         if self.versions.len() < VERSIONS_MAX {
             return Ok(());
         }
-        Err(ResourceRefusal::Limit(format!(
+        Err(AiResourceError::Limit(format!(
             "a resource can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
              rm` and --keep"
         )))
     }
 
-    /// The greatest version that was published. It may be offline now.
-    pub fn newest(&self) -> Option<&Stored> {
+    /// The highest version that was ever published. It may be offline now.
+    pub fn newest(&self) -> Option<&StoredVersion> {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         published.max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
-    /// The version whose description a skill has: the latest, or while clients get none, the one that was made last.
-    pub fn described(&self) -> Option<&Stored> {
+    /// The version that provides a skill's description: the latest or, if none is online, the most recently created.
+    pub fn description_version(&self) -> Option<&StoredVersion> {
         self.latest().or(self.versions.last())
     }
 
-    /// The version of a skill's upload, which may name one. One that is not above the published ones becomes the next one.
+    /// Chooses the version for a skill upload, which may specify one. If that is not higher than all published
+    /// versions, the next version is used.
     pub fn upload_version(&self, named: Option<Version>) -> Version {
         let newest = self
             .newest()
@@ -360,17 +363,17 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or a label points to it.
-    pub fn delete_version(&mut self, version: &str) -> Result<Contents, ResourceRefusal> {
+    pub fn delete_version(&mut self, version: &str) -> Result<Contents, AiResourceError> {
         self.version(version)
-            .ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+            .ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
         if let Some((label, _)) = self.labels.iter().find(|(_, labelled)| ***labelled == *version) {
-            return Err(ResourceRefusal::Labelled(version.into(), label.clone()));
+            return Err(AiResourceError::Labelled(version.into(), label.clone()));
         }
         self.versions.retain(|stored| &*stored.version != version);
         Ok(vec![(version.into(), None)])
     }
 
-    /// Deletes all published versions but the `kept` greatest ones. The latest one stays, and so do those with a label.
+    /// Deletes all published versions except the `kept` highest ones, the latest one, and those with a label.
     pub fn delete_old(&mut self, kept: usize) -> Contents {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         let mut old: Vec<_> = published.map(|stored| stored.version.clone()).collect();
@@ -382,7 +385,7 @@ impl Resource {
         old.into_iter().map(|version| (version, None)).collect()
     }
 
-    /// The version after the greatest one.
+    /// The version that follows the highest one.
     pub fn next_version(&self) -> Version {
         let versions = self.versions.iter();
         let greatest = versions
@@ -394,13 +397,13 @@ impl Resource {
     /// Replaces the content of the draft.
     ///
     /// # Errors
-    /// There is none.
-    pub fn change_draft(&mut self, content: Content) -> Result<Contents, ResourceRefusal> {
+    /// There is no draft.
+    pub fn change_draft(&mut self, content: Content) -> Result<Contents, AiResourceError> {
         let draft = self
             .versions
             .iter_mut()
             .find(|stored| stored.state == State::Draft);
-        let draft = draft.ok_or(ResourceRefusal::NoDraft)?;
+        let draft = draft.ok_or(AiResourceError::NoDraft)?;
         draft.md5 = content.md5;
         draft.bytes = content.bytes.len() as u64;
         draft.modified_ms = content.now_ms;
@@ -413,34 +416,34 @@ impl Resource {
     /// Deletes the draft.
     ///
     /// # Errors
-    /// There is none.
-    pub fn delete_draft(&mut self) -> Result<Contents, ResourceRefusal> {
-        let draft = self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone();
+    /// There is no draft.
+    pub fn delete_draft(&mut self) -> Result<Contents, AiResourceError> {
+        let draft = self.draft().ok_or(AiResourceError::NoDraft)?.version.clone();
         self.versions.retain(|stored| stored.version != draft);
         Ok(vec![(draft, None)])
     }
 
-    /// Submits a version, or the draft if none is named. It is online afterwards. Returns its number.
+    /// Submits a version, or the draft if none is specified, and brings it online. Returns its number.
     ///
     /// # Errors
     /// There is no such version, or it is not a draft.
-    pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, ResourceRefusal> {
+    pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, AiResourceError> {
         let version = match version {
             Some(version) => version.into(),
-            None => self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone(),
+            None => self.draft().ok_or(AiResourceError::NoDraft)?.version.clone(),
         };
-        self.turn(&version, now_ms, State::Online, "a draft", |state| {
+        self.transition(&version, now_ms, State::Online, "a draft", |state| {
             state == State::Draft
         })?;
         Ok(version)
     }
 
-    /// Publishes a version that was submitted. It is online already, unless somebody took it offline.
+    /// Publishes a submitted version. It is already online, unless it was taken offline.
     ///
     /// # Errors
     /// There is no such version, or it was not submitted.
-    pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
-        self.turn(version, now_ms, State::Online, "a submitted version", |state| {
+    pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
+        self.transition(version, now_ms, State::Online, "a submitted version", |state| {
             state != State::Draft
         })
     }
@@ -449,35 +452,35 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version.
-    pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
-        self.turn(version, now_ms, State::Online, "", |_| true)
+    pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
+        self.transition(version, now_ms, State::Online, "", |_| true)
     }
 
     /// Takes a published version offline.
     ///
     /// # Errors
     /// There is no such version, or it was not published.
-    pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
-        self.turn(version, now_ms, State::Offline, "a published version", |state| {
+    pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
+        self.transition(version, now_ms, State::Offline, "a published version", |state| {
             state != State::Draft
         })
     }
 
-    fn turn(
+    fn transition(
         &mut self,
         version: &str,
         now_ms: i64,
         into: State,
         wanted: &'static str,
         allows: impl Fn(State) -> bool,
-    ) -> Result<(), ResourceRefusal> {
+    ) -> Result<(), AiResourceError> {
         let stored = self
             .versions
             .iter_mut()
             .find(|stored| &*stored.version == version);
-        let stored = stored.ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+        let stored = stored.ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
         if !allows(stored.state) {
-            return Err(ResourceRefusal::State {
+            return Err(AiResourceError::State {
                 version: stored.version.clone(),
                 state: stored.state,
                 wanted,
@@ -490,11 +493,11 @@ impl Resource {
         Ok(())
     }
 
-    /// Replaces the labels. [`LATEST`] is ignored, because it belongs to the server.
+    /// Replaces the labels. [`LATEST`] is reserved and ignored.
     ///
     /// # Errors
-    /// A label names no published version, or there are too many.
-    pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), ResourceRefusal> {
+    /// A label does not point to a published version, or there are too many labels.
+    pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), AiResourceError> {
         let labels: BTreeMap<_, _> = labels
             .into_iter()
             .filter(|(label, _)| &**label != LATEST)
@@ -504,16 +507,16 @@ impl Resource {
                 .keys()
                 .any(|label| label.is_empty() || label.len() > NAME_BYTES_MAX)
         {
-            return Err(ResourceRefusal::Limit(format!(
+            return Err(AiResourceError::Limit(format!(
                 "a resource can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
             )));
         }
         for version in labels.values() {
             let stored = self
                 .version(version)
-                .ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+                .ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
             if stored.state == State::Draft {
-                return Err(ResourceRefusal::State {
+                return Err(AiResourceError::State {
                     version: version.clone(),
                     state: stored.state,
                     wanted: "a published version",
@@ -533,7 +536,7 @@ impl Resource {
     }
 }
 
-/// Reads tags, separated by commas or as a JSON list.
+/// Parses tags from a comma-separated list or a JSON array.
 pub fn read_tags(text: &str) -> Vec<Box<str>> {
     let listed: Option<Vec<String>> = serde_json::from_str(text).ok();
     let listed = listed.unwrap_or_else(|| text.split(',').map(str::to_owned).collect());
@@ -544,18 +547,18 @@ pub fn read_tags(text: &str) -> Vec<Box<str>> {
 /// Checks the tags of a resource.
 ///
 /// # Errors
-/// One is too long, or there are too many.
-pub fn check_tags(tags: &[Box<str>]) -> Result<(), ResourceRefusal> {
+/// A tag is too long, or there are too many.
+pub fn check_tags(tags: &[Box<str>]) -> Result<(), AiResourceError> {
     if tags.len() <= LABELS_MAX && tags.iter().all(|tag| tag.len() <= NAME_BYTES_MAX) {
         return Ok(());
     }
-    Err(ResourceRefusal::Limit(format!(
+    Err(AiResourceError::Limit(format!(
         "bizTags can have at most {LABELS_MAX} tags of up to {NAME_BYTES_MAX} bytes"
     )))
 }
 
-/// A text of a client, cut for an error message.
-fn cut(text: &str) -> Box<str> {
+/// Truncates client input for an error message.
+fn truncate_for_message(text: &str) -> Box<str> {
     text.chars()
         .take(super::version::LENGTH_MAX)
         .collect::<String>()
@@ -577,13 +580,15 @@ mod tests {
     }
 
     fn drafted(resource: &mut Resource, wanted: Option<&str>) -> String {
-        let (version, contents) = resource.make_draft(wanted, false, content("x")).expect("a draft");
+        let (version, contents) = resource
+            .create_draft(wanted, false, content("x"))
+            .expect("a draft");
         assert_eq!(contents, [(version.clone(), Some(Bytes::from_static(b"x")))]);
         version.to_string()
     }
 
     #[test]
-    fn a_version_goes_from_draft_to_online_and_offline() {
+    fn version_moves_from_draft_to_online_to_offline() {
         let mut resource = Resource::default();
         assert_eq!(drafted(&mut resource, None), "0.0.1");
         assert_eq!(
@@ -591,8 +596,8 @@ mod tests {
             None,
             "nobody sees a draft"
         );
-        let second = resource.make_draft(None, false, content("y"));
-        assert_eq!(second, Err(ResourceRefusal::HasDraft("0.0.1".into())));
+        let second = resource.create_draft(None, false, content("y"));
+        assert_eq!(second, Err(AiResourceError::HasDraft("0.0.1".into())));
         assert!(resource.publish("0.0.1", 2).is_err(), "it was not submitted");
         assert_eq!(resource.submit(None, 2), Ok("0.0.1".into()));
         assert!(
@@ -618,36 +623,36 @@ mod tests {
         resource.take_offline("0.0.1", 5).expect("it was published");
         assert!(resource.labels_with_latest().is_empty());
         assert_eq!(
-            resource.make_draft(Some("1.0.0"), false, content("z")),
-            Err(ResourceRefusal::Exists("1.0.0".into()))
+            resource.create_draft(Some("1.0.0"), false, content("z")),
+            Err(AiResourceError::Exists("1.0.0".into()))
         );
         assert!(matches!(
-            resource.make_draft(Some("2"), false, content("z")),
-            Err(ResourceRefusal::Version(_))
+            resource.create_draft(Some("2"), false, content("z")),
+            Err(AiResourceError::Version(_))
         ));
     }
 
     #[test]
-    fn a_draft_can_be_replaced_and_deleted() {
+    fn draft_can_be_replaced_and_deleted() {
         let mut resource = Resource::default();
         drafted(&mut resource, Some("2.0.0"));
         let (version, contents) = resource
-            .make_draft(Some("2.0.1"), true, content("y"))
+            .create_draft(Some("2.0.1"), true, content("y"))
             .expect("replaces it");
         assert_eq!((&*version, contents.len()), ("2.0.1", 2));
         let (version, contents) = resource
-            .make_draft(None, true, content("y"))
+            .create_draft(None, true, content("y"))
             .expect("replaces it");
         assert_eq!((&*version, contents.len()), ("0.0.1", 2));
         let changed = resource.change_draft(content("w")).expect("a draft");
         assert_eq!(changed, [("0.0.1".into(), Some(Bytes::from_static(b"w")))]);
         assert_eq!(resource.delete_draft(), Ok(vec![("0.0.1".into(), None)]));
-        assert_eq!(resource.delete_draft(), Err(ResourceRefusal::NoDraft));
+        assert_eq!(resource.delete_draft(), Err(AiResourceError::NoDraft));
         assert!(resource.versions.is_empty());
     }
 
     #[test]
-    fn old_versions_go_but_none_that_clients_ask_for_by_a_label() {
+    fn pruning_keeps_labelled_versions() {
         let mut resource = Resource::default();
         for version in ["1.10.0", "1.2.0", "1.3.0", "1.4.0", "2.0.0"] {
             drafted(&mut resource, Some(version));
@@ -658,7 +663,7 @@ mod tests {
         resource.labels.insert("stable".into(), "1.2.0".into());
         assert!(matches!(
             resource.delete_version("1.2.0"),
-            Err(ResourceRefusal::Labelled(..))
+            Err(AiResourceError::Labelled(..))
         ));
         assert!(resource.delete_version("9.0.0").is_err());
         assert_eq!(resource.delete_version("1.3.0"), Ok(vec![("1.3.0".into(), None)]));
@@ -668,7 +673,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_names_a_published_version() {
+    fn label_requires_published_version() {
         let mut resource = Resource::default();
         drafted(&mut resource, Some("1.0.0"));
         let labels = |label: &str, version: &str| BTreeMap::from([(Box::from(label), Box::from(version))]);

@@ -1,10 +1,10 @@
-//! Several changes of configs that are made together: all of them, or none.
+//! Atomic batches of config changes: either all are applied, or none.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::change::{self, After, Before, Numbers, PublishRefusal};
-use super::{Authorship, Edit, Entry, GrayError, GrayVersions, Publish, Removal, Variant};
+use super::change::{self, ChangeIds, PublishRejection, VersionsAfter, VersionsBefore};
+use super::{Authorship, Edit, Entry, GrayError, GrayVersions, Publish, Removal, VersionSelector};
 use crate::model::{ConfigKey, Md5};
 
 /// One change of a batch.
@@ -12,57 +12,57 @@ use crate::model::{ConfigKey, Md5};
 pub struct Step {
     /// The change.
     pub change: StepChange,
-    /// What must be there before it.
+    /// Precondition of the change.
     pub expected: Expected,
 }
 
-/// What a step does to a version of a config.
+/// The operation that a step performs on a config version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepChange {
-    /// Publishes it. [`Publish::expectation`] and [`Publish::earlier`] are not used in a batch.
+    /// Publishes the version. [`Publish::expectation`] and [`Publish::earlier`] are not used in a batch.
     Publish(Box<Publish>),
-    /// Removes it. It is not an error if there is none, unless the step expects one.
+    /// Removes the version. A missing version is not an error, unless the step expects one.
     Remove(Removal),
 }
 
-/// What a step expects of the version that it changes. This is stricter than [`Expectation`](super::Expectation), which
+/// Precondition on the version that a step changes. This is stricter than [`Expectation`](super::Expectation), which
 /// accepts a missing version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expected {
-    /// Anything may be there, or nothing.
+    /// No precondition.
     #[default]
     Anything,
-    /// There is no such version.
+    /// The version must not exist.
     Nothing,
-    /// There is one, and its content has this MD5.
+    /// The version must exist, and its content must have this MD5.
     Content(Md5),
 }
 
-/// Reason why a step, and with it the whole batch, changes nothing.
+/// Reason why a step, and with it the entire batch, is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum StepRefusal {
-    /// Something else is there than the step expects.
+pub enum BatchStepError {
+    /// The precondition of the step is not met.
     #[error("somebody has changed it meanwhile")]
     Unexpected,
-    /// The variant cannot be published.
+    /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
 }
 
 /// The versions of a config.
 #[derive(Clone, Debug)]
-pub struct Stored {
-    /// The version for all clients, if there is one.
+pub struct StoredConfigVersions {
+    /// The stable version, if there is one.
     pub formal: Option<Arc<Entry>>,
-    /// The variants for some clients.
+    /// The gray versions.
     pub grays: GrayVersions,
 }
 
-/// A step that can be carried out.
+/// A validated step with its result.
 #[derive(Debug)]
-pub struct Decided<'a> {
-    /// The versions before it.
-    pub before: Stored,
+pub struct DecidedStep<'a> {
+    /// The versions before the step.
+    pub before: StoredConfigVersions,
     /// Result of the step.
     pub edit: Edit,
     /// Author, time, address and reason.
@@ -70,8 +70,8 @@ pub struct Decided<'a> {
 }
 
 impl Step {
-    /// Whether it removes a variant.
-    pub fn removes_variant(&self) -> bool {
+    /// Whether the step removes a gray version.
+    pub fn removes_gray_version(&self) -> bool {
         matches!(&self.change, StepChange::Remove(removal) if removal.variant.is_some())
     }
 
@@ -91,7 +91,7 @@ impl Step {
         }
     }
 
-    /// The config that it changes.
+    /// The config that the step changes.
     pub fn key(&self) -> &ConfigKey {
         match &self.change {
             StepChange::Publish(publish) => &publish.key,
@@ -114,27 +114,27 @@ impl Step {
         }
     }
 
-    /// Name of the variant that it changes; `None` for the formal version.
+    /// Name of the gray version that the step changes; `None` for the stable version.
     pub fn variant(&self) -> Option<&str> {
         match &self.change {
             StepChange::Publish(publish) => match &publish.variant {
-                Variant::Formal => None,
-                Variant::Gray { name, .. } => Some(name),
+                VersionSelector::Formal => None,
+                VersionSelector::Gray { name, .. } => Some(name),
             },
             StepChange::Remove(removal) => removal.variant.as_deref(),
         }
     }
 
-    /// MD5 of the version that it changes.
-    fn found(&self, Stored { formal, grays }: &Stored) -> Option<Md5> {
+    /// MD5 of the version that the step changes.
+    fn current_md5(&self, StoredConfigVersions { formal, grays }: &StoredConfigVersions) -> Option<Md5> {
         match self.variant() {
             None => formal.as_ref().map(|entry| entry.md5),
             Some(name) => grays.by_name(name).map(|gray| gray.md5),
         }
     }
 
-    fn is_expected(&self, stored: &Stored) -> bool {
-        let found = self.found(stored);
+    fn is_expected(&self, stored: &StoredConfigVersions) -> bool {
+        let found = self.current_md5(stored);
         match self.expected {
             Expected::Anything => true,
             Expected::Nothing => found.is_none(),
@@ -143,8 +143,12 @@ impl Step {
     }
 
     /// The result of this step; `None` if there is nothing to remove.
-    fn edit(&self, Stored { formal, grays }: &Stored, numbers: Numbers) -> Result<Option<Edit>, StepRefusal> {
-        let before = Before {
+    fn edit(
+        &self,
+        StoredConfigVersions { formal, grays }: &StoredConfigVersions,
+        numbers: ChangeIds,
+    ) -> Result<Option<Edit>, BatchStepError> {
+        let before = VersionsBefore {
             formal: formal.as_deref(),
             grays,
             keeps_all: true,
@@ -153,29 +157,29 @@ impl Step {
             StepChange::Remove(removal) => Ok(change::remove(before, removal, numbers)),
             StepChange::Publish(publish) => match change::publish(before, publish, numbers) {
                 Ok(edit) => Ok(Some(edit)),
-                Err(PublishRefusal::CasMismatch) => Err(StepRefusal::Unexpected),
-                Err(PublishRefusal::Gray(error)) => Err(StepRefusal::Gray(error)),
+                Err(PublishRejection::CasMismatch) => Err(BatchStepError::Unexpected),
+                Err(PublishRejection::Gray(error)) => Err(BatchStepError::Gray(error)),
             },
         }
     }
 }
 
-/// Computes the results of all steps in their order. Each one sees the results of those before it. `stored` returns the
-/// present versions of a config, and `numbers` the ids for the step at a position.
+/// Computes the results of all steps in order. Each step sees the results of the previous ones. `stored` returns the
+/// current versions of a config, and `numbers` the IDs for the step at a position.
 ///
 /// # Errors
-/// A step is refused: its position and the reason. Then nothing may be changed.
+/// The position of the rejected step, and the reason. No change may be applied in that case.
 pub fn decide(
     steps: &[Step],
-    stored: impl Fn(&ConfigKey) -> Stored,
-    numbers: impl Fn(usize) -> Numbers,
-) -> Result<Vec<Decided<'_>>, (usize, StepRefusal)> {
-    let mut seen: HashMap<&ConfigKey, Stored> = HashMap::new();
+    stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
+    numbers: impl Fn(usize) -> ChangeIds,
+) -> Result<Vec<DecidedStep<'_>>, (usize, BatchStepError)> {
+    let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
     for (position, step) in steps.iter().enumerate() {
         let now = seen.entry(step.key()).or_insert_with(|| stored(step.key()));
         if !step.is_expected(now) {
-            return Err((position, StepRefusal::Unexpected));
+            return Err((position, BatchStepError::Unexpected));
         }
         let edit = step
             .edit(now, numbers(position))
@@ -183,11 +187,11 @@ pub fn decide(
         let Some(edit) = edit else { continue };
         let before = now.clone();
         match &edit.after {
-            After::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
-            After::NoFormal => now.formal = None,
-            After::Gray(_, all) | After::NoGray(_, all) => now.grays = all.clone(),
+            VersionsAfter::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
+            VersionsAfter::NoFormal => now.formal = None,
+            VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => now.grays = all.clone(),
         }
-        decided.push(Decided {
+        decided.push(DecidedStep {
             before,
             edit,
             authorship: step.authorship(),

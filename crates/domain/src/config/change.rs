@@ -1,57 +1,57 @@
 //! Rules for publishing and removing configs.
 //!
-//! The results depend only on the arguments: there is no clock, no random number and no lookup. So every node gets the
-//! same result from the same log.
+//! The functions are pure: they use no clock, random numbers or lookups. So every node gets the same result from the
+//! same log.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::gray::{NAME_MAX, VARIANTS_MAX};
+use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
 use super::{
-    ConfigId, Detail, Entry, Gray, GrayError, GrayRule, GrayVersions, History, HistoryId, HistoryMark,
-    Operation,
+    ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, History, HistoryId,
+    HistoryPosition, Operation,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 
-/// A version of a config: the formal one or a variant.
+/// Selects a version of a config: the stable version or a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Variant {
-    /// The version for all clients that no variant matches.
+pub enum VersionSelector {
+    /// The stable version, for all clients that match no gray version.
     #[default]
     Formal,
-    /// A variant, which only some clients see.
+    /// A gray version, which only some clients see.
     Gray {
-        /// Name of the variant.
+        /// Name of the gray version.
         name: Box<str>,
         /// Selects the clients that see it.
         rule: GrayRule,
     },
 }
 
-impl Variant {
-    /// The beta variant, for clients with one of these addresses (separated by commas).
-    pub fn beta(ips: &str) -> Variant {
-        Variant::Gray {
+impl VersionSelector {
+    /// The beta version, for clients with one of these comma-separated addresses.
+    pub fn beta(ips: &str) -> VersionSelector {
+        VersionSelector::Gray {
             name: super::gray::BETA.into(),
             rule: GrayRule::beta(ips),
         }
     }
 
-    /// The variant for clients with this tag.
-    pub fn tag(tag: &str) -> Variant {
+    /// The gray version for clients with this tag.
+    pub fn tag(tag: &str) -> VersionSelector {
         let name = format!("{}{tag}", super::gray::TAG_PREFIX).into();
-        Variant::Gray {
+        VersionSelector::Gray {
             name,
             rule: GrayRule::tag(tag),
         }
     }
 
-    /// Name of the variant; empty for the formal version, as in history rows.
+    /// Name of the gray version; empty for the stable version, as in history rows.
     pub fn gray_name(&self) -> &str {
         match self {
-            Variant::Formal => "",
-            Variant::Gray { name, .. } => name,
+            VersionSelector::Formal => "",
+            VersionSelector::Gray { name, .. } => name,
         }
     }
 }
@@ -59,13 +59,13 @@ impl Variant {
 /// Author, time, address and reason of a change. Set by the proposer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authorship {
-    /// Milliseconds since the epoch.
+    /// Unix time in milliseconds.
     pub now_ms: i64,
     /// User, empty when unknown.
     pub user: String,
     /// Client's address, empty when unknown.
     pub ip: String,
-    /// Message of the author; empty for none.
+    /// The author's message; empty if there is none.
     pub message: String,
     /// Number of history rows to keep for the config after this change; 0 keeps none.
     pub history_max: u32,
@@ -74,16 +74,16 @@ pub struct Authorship {
 /// Condition for a publish.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expectation {
-    /// None: any existing version is replaced.
+    /// No condition: any existing version is replaced.
     #[default]
     None,
-    /// An existing version must have this MD5. If there is no version, it is created all the same, because the Java
-    /// server only checks the MD5 in its UPDATE statement.
+    /// An existing version must have this MD5. If there is no version, it is still created, because the Java server
+    /// only checks the MD5 in its UPDATE statement.
     Md5(Md5),
 }
 
-/// A publish. Attributes that are not given become empty, except for `app_name` and `tags`, which keep their values
-/// (nacos-protocol.md, "Configs over HTTP").
+/// A request to publish a config. Omitted attributes become empty, except for `app_name` and `tags`, which keep their
+/// values (nacos-protocol.md, "Configs over HTTP").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
     /// The config.
@@ -98,7 +98,7 @@ pub struct Publish {
     pub app_name: Option<String>,
     /// Tags; `None` keeps the current ones.
     pub tags: Option<Vec<Box<str>>>,
-    /// `desc`; `None` if it was not given, like the following texts. Empty texts need feature level 3.
+    /// `desc`; `None` if omitted, as for the following fields. Empty strings require feature level 3.
     pub description: Option<String>,
     /// `use`
     pub purpose: Option<String>,
@@ -111,24 +111,24 @@ pub struct Publish {
     /// Condition for the publish (compare and set).
     pub expectation: Expectation,
     /// The version to publish.
-    pub variant: Variant,
-    /// What another registry knows of the config's past, oldest first. It becomes the beginning of the history of a config
-    /// that has none. Needs feature level 3.
-    pub earlier: Vec<EarlierChange>,
+    pub variant: VersionSelector,
+    /// History imported from another registry, oldest first. It becomes the start of the config's history if that is
+    /// empty. Requires feature level 3.
+    pub earlier: Vec<ImportedChange>,
     /// Author, time, address and reason.
     pub authorship: Authorship,
 }
 
-/// A change that another registry has made to a config.
+/// A config change recorded by another registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EarlierChange {
+pub struct ImportedChange {
     /// Kind of the change.
     pub operation: Operation,
     /// The content, see [`Operation`].
     pub content: Bytes,
-    /// What the version had beside the content. `purpose`, `effect` and `schema` are not kept.
+    /// Attributes of the version. `purpose`, `effect` and `schema` are not stored.
     pub attributes: Attributes,
-    /// Time of the change, ms since the epoch.
+    /// Time of the change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.
     pub user: Box<str>,
@@ -136,15 +136,15 @@ pub struct EarlierChange {
     pub ip: Box<str>,
 }
 
-impl EarlierChange {
-    /// The history row of the change, as if it had been made here.
-    pub fn row(&self, key: &ConfigKey, numbers: Numbers) -> History {
+impl ImportedChange {
+    /// Converts the change into a local history row.
+    pub fn row(&self, key: &ConfigKey, numbers: ChangeIds) -> History {
         History {
             id: numbers.history,
             key: key.clone(),
             config_id: numbers.config,
             operation: self.operation,
-            variant: Variant::Formal,
+            variant: VersionSelector::Formal,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
             attributes: self.attributes.clone().shared(),
@@ -159,7 +159,7 @@ impl EarlierChange {
 }
 
 impl Publish {
-    /// A publish of the formal version with a content and no attributes. Computes the MD5.
+    /// Creates a request to publish the stable version without attributes. Computes the MD5.
     pub fn new(key: ConfigKey, content: impl Into<Bytes>, authorship: Authorship) -> Publish {
         let content = content.into();
         let md5 = Md5::of(&content);
@@ -176,14 +176,15 @@ impl Publish {
             schema: None,
             encrypted_data_key: String::new(),
             expectation: Expectation::None,
-            variant: Variant::Formal,
+            variant: VersionSelector::Formal,
             earlier: Vec::new(),
             authorship,
         }
     }
 
-    /// Whether a text was given as an empty one. Feature levels below 3 do not tell it from a missing one.
-    pub fn has_empty_text(&self) -> bool {
+    /// Whether any attribute was given as an empty string. Feature levels below 3 do not distinguish empty from
+    /// missing.
+    pub fn has_empty_attribute(&self) -> bool {
         let texts = [&self.description, &self.purpose, &self.effect, &self.schema];
         texts.into_iter().flatten().any(String::is_empty)
     }
@@ -228,29 +229,29 @@ impl Publish {
 pub struct Removal {
     /// The config.
     pub key: ConfigKey,
-    /// Name of the gray variant; `None` for the formal version.
+    /// Name of the gray version; `None` for the stable version.
     pub variant: Option<String>,
     /// Author, time, address and reason.
     pub authorship: Authorship,
 }
 
-/// Ids available to a change. They are derived from its log index and its position within the entry.
+/// IDs available to a change. They are derived from its log index and its position within the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Numbers {
-    /// Id for a newly created config or variant.
+pub struct ChangeIds {
+    /// ID for a newly created config or gray version.
     pub config: ConfigId,
-    /// Id for the history row.
+    /// ID for the history row.
     pub history: HistoryId,
 }
 
 /// The versions of a config before a change.
 #[derive(Clone, Copy, Debug)]
-pub struct Before<'a> {
-    /// The formal version.
+pub struct VersionsBefore<'a> {
+    /// The stable version.
     pub formal: Option<&'a Entry>,
-    /// The variants.
+    /// The gray versions.
     pub grays: &'a GrayVersions,
-    /// Whether the rows of variants and of the history have all attributes. They do from feature level 3 on.
+    /// Whether gray version rows and history rows store all attributes. True from feature level 3.
     pub keeps_all: bool,
 }
 
@@ -258,33 +259,33 @@ pub struct Before<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edit {
     /// The versions to be stored.
-    pub after: After,
+    pub after: VersionsAfter,
     /// The history row of the change.
     pub history: History,
-    /// Whether clients can notice the change because a content or a rule differs.
+    /// Whether the change is visible to clients, because the content or a rule differs.
     pub noticeable: bool,
 }
 
 /// The versions to be stored after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum After {
-    /// The new formal version.
-    Formal(Box<Detail>),
-    /// The formal version is removed.
+pub enum VersionsAfter {
+    /// The new stable version.
+    Formal(Box<EntryWithAuthor>),
+    /// The stable version is removed.
     NoFormal,
-    /// The new variant, and all variants including it.
+    /// The new gray version, and all gray versions including it.
     Gray(Arc<Gray>, GrayVersions),
-    /// The name of the removed variant, and the remaining ones.
+    /// The name of the removed gray version, and the remaining ones.
     NoGray(Box<str>, GrayVersions),
 }
 
-/// Reason why a publish changes nothing.
+/// Reason why a publish is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PublishRefusal {
+pub enum PublishRejection {
     /// The MD5 of the existing version differs from the expected one.
     #[error("the stored MD5 does not match the expected MD5")]
     CasMismatch,
-    /// The variant cannot be published.
+    /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
 }
@@ -292,27 +293,31 @@ pub enum PublishRefusal {
 /// Computes the result of a publish.
 ///
 /// # Errors
-/// The publish is refused and nothing changes.
-pub fn publish(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Result<Edit, PublishRefusal> {
+/// The publish is rejected and nothing changes.
+pub fn publish(
+    before: VersionsBefore<'_>,
+    publish: &Publish,
+    numbers: ChangeIds,
+) -> Result<Edit, PublishRejection> {
     let mut edit = match &publish.variant {
-        Variant::Formal => publish_formal(before, publish, numbers),
-        Variant::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
+        VersionSelector::Formal => publish_formal(before, publish, numbers),
+        VersionSelector::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
     edit.history.is_whole = before.keeps_all;
     Ok(edit)
 }
 
 /// Computes the result of a removal; `None` if there is nothing to remove.
-pub fn remove(before: Before<'_>, removal: &Removal, numbers: Numbers) -> Option<Edit> {
+pub fn remove(before: VersionsBefore<'_>, removal: &Removal, numbers: ChangeIds) -> Option<Edit> {
     let (mut history, after) = match &removal.variant {
         None => {
             let history = history_of_formal(before.formal?, Operation::Delete, &removal.authorship, numbers);
-            (history, After::NoFormal)
+            (history, VersionsAfter::NoFormal)
         }
         Some(name) => {
             let gray = before.grays.by_name(name)?;
             let history = history_of_gray(gray, Operation::Delete, &removal.authorship, numbers);
-            let after = After::NoGray(name.as_str().into(), before.grays.with(name, None));
+            let after = VersionsAfter::NoGray(name.as_str().into(), before.grays.with(name, None));
             (history, after)
         }
     };
@@ -324,53 +329,57 @@ pub fn remove(before: Before<'_>, removal: &Removal, numbers: Numbers) -> Option
     })
 }
 
-fn publish_formal(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Result<Edit, PublishRefusal> {
+fn publish_formal(
+    before: VersionsBefore<'_>,
+    publish: &Publish,
+    numbers: ChangeIds,
+) -> Result<Edit, PublishRejection> {
     let old = before.formal;
     check_expectation(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
     let entry = Entry {
         key: old.map_or_else(|| publish.key.clone(), |entry| entry.key.clone()),
         id: old.map_or(numbers.config, |entry| entry.id),
-        content: own(&publish.content),
+        content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
         attributes: publish.attributes(old.map(|entry| &*entry.attributes)).shared(),
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
-        history: HistoryMark::default(),
+        history: HistoryPosition::default(),
     };
     let history = match old {
         Some(old) => history_of_formal(old, Operation::Update, &publish.authorship, numbers),
         None => history_of_formal(&entry, Operation::Insert, &publish.authorship, numbers),
     };
     let noticeable = old.is_none_or(|old| old.md5 != entry.md5);
-    let detail = Detail {
+    let detail = EntryWithAuthor {
         entry,
         user: publish.authorship.user.clone(),
         ip: publish.authorship.ip.clone(),
     };
     Ok(Edit {
-        after: After::Formal(Box::new(detail)),
+        after: VersionsAfter::Formal(Box::new(detail)),
         history,
         noticeable,
     })
 }
 
 fn publish_gray(
-    before: Before<'_>,
+    before: VersionsBefore<'_>,
     publish: &Publish,
     name: &str,
     rule: &GrayRule,
-    numbers: Numbers,
-) -> Result<Edit, PublishRefusal> {
+    numbers: ChangeIds,
+) -> Result<Edit, PublishRejection> {
     rule.check()?;
     if name.is_empty() || name.len() > NAME_MAX || name.contains(ConfigKey::SEPARATOR) {
         return Err(GrayError::RuleFormat.into());
     }
     let old = before.grays.by_name(name);
     check_expectation(publish, old.map(|gray| gray.md5))?;
-    if old.is_none() && before.grays.as_slice().len() >= VARIANTS_MAX {
+    if old.is_none() && before.grays.as_slice().len() >= GRAY_VERSIONS_MAX {
         return Err(GrayError::TooMany.into());
     }
     let now_ms = publish.authorship.now_ms;
@@ -388,7 +397,7 @@ fn publish_gray(
         name: name.into(),
         rule: rule.clone(),
         id: old.map_or(numbers.config, |gray| gray.id),
-        content: own(&publish.content),
+        content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
         attributes: attributes.shared(),
@@ -405,15 +414,17 @@ fn publish_gray(
     let noticeable = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
     let all = before.grays.with(name, Some(gray.clone()));
     Ok(Edit {
-        after: After::Gray(gray, all),
+        after: VersionsAfter::Gray(gray, all),
         history,
         noticeable,
     })
 }
 
-fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRefusal> {
+fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
     match (publish.expectation, stored) {
-        (Expectation::Md5(expected), Some(stored)) if expected != stored => Err(PublishRefusal::CasMismatch),
+        (Expectation::Md5(expected), Some(stored)) if expected != stored => {
+            Err(PublishRejection::CasMismatch)
+        }
         _ => Ok(()),
     }
 }
@@ -422,14 +433,14 @@ fn history_of_formal(
     entry: &Entry,
     operation: Operation,
     authorship: &Authorship,
-    numbers: Numbers,
+    numbers: ChangeIds,
 ) -> History {
     History {
         id: numbers.history,
         key: entry.key.clone(),
         config_id: entry.id,
         operation,
-        variant: Variant::Formal,
+        variant: VersionSelector::Formal,
         content: entry.content.clone(),
         md5: entry.md5,
         attributes: Arc::clone(&entry.attributes),
@@ -442,13 +453,18 @@ fn history_of_formal(
     }
 }
 
-fn history_of_gray(gray: &Gray, operation: Operation, authorship: &Authorship, numbers: Numbers) -> History {
+fn history_of_gray(
+    gray: &Gray,
+    operation: Operation,
+    authorship: &Authorship,
+    numbers: ChangeIds,
+) -> History {
     History {
         id: numbers.history,
         key: gray.key.clone(),
         config_id: gray.id,
         operation,
-        variant: Variant::Gray {
+        variant: VersionSelector::Gray {
             name: gray.name.clone(),
             rule: gray.rule.clone(),
         },
@@ -464,9 +480,9 @@ fn history_of_gray(gray: &Gray, operation: Operation, authorship: &Authorship, n
     }
 }
 
-/// Copies the content into an allocation of its own. The received bytes are often a slice of a large log entry or
-/// network frame, which would otherwise stay in memory as long as the config.
-fn own(content: &Bytes) -> Bytes {
+/// Copies the content into its own allocation. The received bytes are often a slice of a large log entry or network
+/// frame, which would otherwise stay in memory as long as the config.
+fn copy_content(content: &Bytes) -> Bytes {
     Bytes::copy_from_slice(content)
 }
 

@@ -1,8 +1,8 @@
-//! The configs of a namespace in the order of their ids, which is also the order of lists.
+//! The configs of a namespace ordered by ID, which is also the order of lists.
 //!
-//! The index is a sorted list, split into pieces of up to 512 names. The total is known, a page is found without
-//! visiting the names before it, and most names can be excluded by their hashes. Ids rise with the log index, so a new
-//! config is appended at the end and the pieces before are full.
+//! The index is a sorted list, split into chunks of up to 512 names. The total is known, a page is found without
+//! visiting the names before it, and most names can be excluded by their hashes. IDs increase with the log index, so a
+//! new config is appended at the end and the earlier chunks are full.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;
@@ -10,17 +10,17 @@ use std::hash::BuildHasher;
 use storage::SecretHash;
 
 use super::{ConfigId, Pattern, Query};
-use crate::access::{Resource, Visible};
+use crate::access::{Resource, VisibilityFilter};
 use crate::model::ConfigKey;
 
-/// Maximum number of names in a piece. A removal moves half of them on average (10 KiB). To find a page, the pieces
-/// before it are counted as a whole.
-const PIECE_MAX: usize = 512;
+/// Maximum number of names in a chunk. A removal moves half of them on average (10 KiB). Finding a page skips the
+/// earlier chunks by their lengths.
+const CHUNK_LEN_MAX: usize = 512;
 
-/// The names of a namespace.
+/// The config names of a namespace.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    /// In order. No piece is empty.
+    /// The chunks, in order. No chunk is empty.
     pieces: Vec<Vec<Name>>,
     len: usize,
     /// Number of configs in each group.
@@ -35,7 +35,7 @@ pub(super) struct Name {
     hashes: Hashes,
 }
 
-/// Hashes of group and data id. A search for one name among a million only reads these.
+/// Hashes of the group and the Data ID. A search for one name among a million reads only these.
 #[derive(Clone, Copy, Debug)]
 struct Hashes {
     group: u32,
@@ -44,20 +44,24 @@ struct Hashes {
 
 /// The conditions of a query on names, prepared for checking a large number of them.
 #[derive(Debug)]
-pub(super) struct Names<'a> {
+pub(super) struct NameMatcher<'a> {
     query: &'a Query,
-    visible: &'a Visible,
+    visible: &'a VisibilityFilter,
     group: Option<u32>,
     data_id: Option<u32>,
 }
 
-impl<'a> Names<'a> {
-    pub(super) fn new(query: &'a Query, visible: &'a Visible, hasher: &SecretHash) -> Names<'a> {
+impl<'a> NameMatcher<'a> {
+    pub(super) fn new(
+        query: &'a Query,
+        visible: &'a VisibilityFilter,
+        hasher: &SecretHash,
+    ) -> NameMatcher<'a> {
         let exact = |pattern: &Pattern| match pattern {
             Pattern::Exact(text) => Some(hash(hasher, text)),
             _ => None,
         };
-        Names {
+        NameMatcher {
             query,
             visible,
             group: exact(&query.group),
@@ -65,8 +69,8 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Returns whether group and data id match the conditions, and the config is visible.
-    pub(super) fn meet(&self, name: &Name) -> bool {
+    /// Returns whether group and Data ID match the conditions, and the config is visible.
+    pub(super) fn matches(&self, name: &Name) -> bool {
         self.data_id.is_none_or(|wanted| wanted == name.hashes.data_id)
             && self.group.is_none_or(|wanted| wanted == name.hashes.group)
             && self.query.matches_name(&name.key)
@@ -93,7 +97,7 @@ impl Index {
         (found.id == id).then_some(&found.key)
     }
 
-    /// Adds a config. Its id must not be in the index.
+    /// Adds a config. Its ID must not be in the index.
     pub(super) fn insert(&mut self, id: ConfigId, key: ConfigKey, hasher: &SecretHash) {
         match self.groups.get_mut(key.group()) {
             Some(count) => *count += 1,
@@ -107,15 +111,15 @@ impl Index {
         if self
             .pieces
             .get(number)
-            .is_none_or(|piece| piece.len() == PIECE_MAX)
+            .is_none_or(|piece| piece.len() == CHUNK_LEN_MAX)
         {
-            (number, place) = self.make_room(number, place);
+            (number, place) = self.reserve_slot(number, place);
         }
         self.pieces[number].insert(place, Name { id, key, hashes });
         self.len += 1;
     }
 
-    /// Removes the config with this id, if there is one.
+    /// Removes the config with this ID, if there is one.
     pub(super) fn remove(&mut self, id: ConfigId) {
         let (number, place) = self.place(id);
         let Some(piece) = self.pieces.get_mut(number) else {
@@ -132,10 +136,10 @@ impl Index {
                 self.groups.remove(name.key.group());
             }
         }
-        self.tidy(number);
+        self.compact_chunk(number);
     }
 
-    /// The config at this position, from 0.
+    /// The config at this zero-based position.
     pub(super) fn at(&self, position: usize) -> Option<&Name> {
         let mut rest = position;
         for piece in &self.pieces {
@@ -147,17 +151,17 @@ impl Index {
         None
     }
 
-    /// The configs from this id on that are in the same piece. Empty after the last one.
+    /// The configs from this ID to the end of their chunk. Empty after the last config.
     pub(super) fn from(&self, id: ConfigId) -> &[Name] {
         let (number, place) = self.place(id);
         match self.pieces.get(number) {
             Some(piece) if place < piece.len() => &piece[place..],
-            // The id is after the last one of its piece, so the result begins with the next piece.
+            // The ID is past the end of its chunk, so the result starts at the next chunk.
             _ => self.pieces.get(number + 1).map_or(&[], |next| next),
         }
     }
 
-    /// The piece to which an id belongs, and the position in it of the first id that is not lower.
+    /// The chunk to which an ID belongs, and the position in it of the first ID that is not lower.
     fn place(&self, id: ConfigId) -> (usize, usize) {
         let behind = self.pieces.partition_point(|piece| piece[0].id <= id);
         let number = behind.saturating_sub(1);
@@ -166,18 +170,18 @@ impl Index {
         (number, place)
     }
 
-    /// Makes room for a name if the piece is full or missing, and returns the position to insert it.
-    fn make_room(&mut self, number: usize, place: usize) -> (usize, usize) {
+    /// Adds or splits a chunk if the target is missing or full, and returns the insert position.
+    fn reserve_slot(&mut self, number: usize, place: usize) -> (usize, usize) {
         if self.pieces.is_empty() {
             self.pieces.push(Vec::new());
             return (0, 0);
         }
-        if place == PIECE_MAX {
-            // Appending at the end is the most frequent case. The full piece is not split, so that it stays full.
+        if place == CHUNK_LEN_MAX {
+            // Appending at the end is the most frequent case. The full chunk is not split, so that it stays full.
             self.pieces.insert(number + 1, Vec::new());
             return (number + 1, 0);
         }
-        let half = PIECE_MAX / 2;
+        let half = CHUNK_LEN_MAX / 2;
         let upper = self.pieces[number].split_off(half);
         self.pieces.insert(number + 1, upper);
         if place > half {
@@ -187,13 +191,13 @@ impl Index {
         }
     }
 
-    /// Called after a removal: merges the piece with the next one if both are small, and releases memory.
-    fn tidy(&mut self, number: usize) {
-        let next_len = self.pieces.get(number + 1).map_or(PIECE_MAX, Vec::len);
+    /// Called after a removal: merges the chunk with the next one if both are small, and releases memory.
+    fn compact_chunk(&mut self, number: usize) {
+        let next_len = self.pieces.get(number + 1).map_or(CHUNK_LEN_MAX, Vec::len);
         let piece = &mut self.pieces[number];
         if piece.is_empty() {
             self.pieces.remove(number);
-        } else if piece.len() + next_len <= PIECE_MAX / 2 {
+        } else if piece.len() + next_len <= CHUNK_LEN_MAX / 2 {
             let next = self.pieces.remove(number + 1);
             self.pieces[number].extend(next);
         } else if piece.len() <= piece.capacity() / 4 {
@@ -230,7 +234,7 @@ mod tests {
 
     /// Property: after any sequence of changes, the index equals an ordered map.
     #[test]
-    fn random_changes_look_like_a_map() {
+    fn random_changes_match_ordered_map() {
         for seed in 1..6u64 {
             let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
             let mut next = |below: u64| {
@@ -276,13 +280,13 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_in_order_fills_its_pieces() {
+    fn sequential_inserts_fill_chunks() {
         let (mut index, hasher) = (Index::default(), SecretHash::default());
-        for id in 0..10 * PIECE_MAX as u64 {
+        for id in 0..10 * CHUNK_LEN_MAX as u64 {
             index.insert(ConfigId(id), key(id), &hasher);
         }
         assert_eq!(index.pieces.len(), 10);
-        for id in 0..9 * PIECE_MAX as u64 {
+        for id in 0..9 * CHUNK_LEN_MAX as u64 {
             index.remove(ConfigId(id));
         }
         assert_eq!(index.pieces.len(), 1);

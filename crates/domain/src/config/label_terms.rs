@@ -1,7 +1,7 @@
 //! Conditions on the labels of a client, in the format of Nacos 3.2 (`tagv2`): `region=hz&&env=prod,pre||tenant=vip`.
 //!
 //! A term `name=value,value` is true if the label has one of the values. `&&` binds tighter than `||`. There are no
-//! brackets. Version `1.0.0` of the format has a single term.
+//! parentheses. Version `1.0.0` of the format has a single term.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ pub const ONE_TERM: &str = "1.0.0";
 /// Version of the format with `&&` and `||`.
 pub const MANY_TERMS: &str = "1.1.0";
 
-/// The version that an expression needs.
+/// The format version that an expression requires.
 pub fn version_of(expression: &str) -> &'static str {
     match expression.contains("&&") || expression.contains("||") {
         true => MANY_TERMS,
@@ -23,11 +23,11 @@ pub fn version_of(expression: &str) -> &'static str {
 /// Checks an expression before it is stored.
 ///
 /// # Errors
-/// The version is unknown, or the expression does not have its format.
+/// The version is unknown, or the expression is malformed.
 pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
     let is_right = match version {
         ONE_TERM => term(expression).is_some(),
-        MANY_TERMS => expression.split("||").all(is_group),
+        MANY_TERMS => expression.split("||").all(is_valid_conjunction),
         _ => return Err(GrayError::RuleVersion),
     };
     if is_right {
@@ -37,8 +37,8 @@ pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
     }
 }
 
-/// Terms that must all be true. A label may only occur once, since two terms would contradict each other.
-fn is_group(group: &str) -> bool {
+/// Validates a conjunction of terms. A label may only occur once, since two terms would contradict each other.
+fn is_valid_conjunction(group: &str) -> bool {
     let mut seen = BTreeSet::new();
     group
         .split("&&")
@@ -46,7 +46,7 @@ fn is_group(group: &str) -> bool {
 }
 
 /// Returns whether an expression is true. A missing label makes its term false. `label` returns the value of a label.
-pub fn holds<'a>(version: &str, expression: &str, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+pub fn evaluate<'a>(version: &str, expression: &str, label: impl Fn(&str) -> Option<&'a str>) -> bool {
     let holds = |text: &str| {
         term(text).is_some_and(|(name, values)| {
             let value = label(name);
@@ -77,16 +77,16 @@ fn term(text: &str) -> Option<(&str, &str)> {
 mod tests {
     use super::*;
 
-    fn holds_for(expression: &str, labels: &[(&str, &'static str)]) -> bool {
+    fn evaluate_for(expression: &str, labels: &[(&str, &'static str)]) -> bool {
         let label = |name: &str| {
             let found = labels.iter().find(|(own, _)| *own == name);
             found.map(|(_, value)| *value)
         };
-        holds(version_of(expression), expression, label)
+        evaluate(version_of(expression), expression, label)
     }
 
     #[test]
-    fn terms_are_joined_by_and_before_or() {
+    fn and_binds_tighter_than_or() {
         let expression = "region=hz && env=prod,pre || tenant = vip";
         assert_eq!(check(MANY_TERMS, expression), Ok(()));
         for labels in [
@@ -95,7 +95,7 @@ mod tests {
             &[("tenant", "vip")],
             &[("region", "sh"), ("tenant", "vip")],
         ] {
-            assert!(holds_for(expression, labels), "{labels:?}");
+            assert!(evaluate_for(expression, labels), "{labels:?}");
         }
         for labels in [
             &[][..],
@@ -104,17 +104,17 @@ mod tests {
             &[("region", "hz"), ("env", "test")],
             &[("region", "hz,sh"), ("env", "prod")],
         ] {
-            assert!(!holds_for(expression, labels), "{labels:?}");
+            assert!(!evaluate_for(expression, labels), "{labels:?}");
         }
     }
 
     #[test]
-    fn each_version_has_its_format() {
+    fn syntax_depends_on_format_version() {
         assert_eq!(check(ONE_TERM, "region=hz, sh"), Ok(()));
         assert_eq!(check(MANY_TERMS, "region=hz"), Ok(()));
         assert_eq!(check(ONE_TERM, "region=hz&&env=prod"), Err(GrayError::RuleFormat));
         assert_eq!(check("2.0.0", "region=hz"), Err(GrayError::RuleVersion));
-        assert!(!holds("2.0.0", "region=hz", |_| Some("hz")));
+        assert!(!evaluate("2.0.0", "region=hz", |_| Some("hz")));
         for wrong in [
             "",
             "region",
@@ -134,10 +134,10 @@ mod tests {
         }
     }
 
-    /// Any mixture of the parts is accepted or refused without a panic, and an accepted expression is true for the labels
-    /// of its first alternative.
+    /// Property: any combination of the parts is accepted or rejected without a panic, and an accepted expression is
+    /// true for the labels of its first alternative.
     #[test]
-    fn accepted_expressions_can_be_true() {
+    fn accepted_expressions_are_satisfiable() {
         let pieces = [
             "a", "b", "=", ",", "&&", "||", "1", "2", " ", "&", "|", "(", "\u{e9}",
         ];
@@ -161,7 +161,7 @@ mod tests {
                 let (_, values) = terms.iter().find(|(own, _)| *own == name)?;
                 values.split(',').next().map(str::trim)
             };
-            assert!(holds(MANY_TERMS, &text, value), "{text:?}");
+            assert!(evaluate(MANY_TERMS, &text, value), "{text:?}");
         }
         assert!(accepted > 100, "{accepted}");
     }

@@ -1,7 +1,7 @@
 //! Conditions for searching configs.
 
 use super::Entry;
-use crate::model::{ConfigKey, ConfigType, NamespaceId};
+use crate::model::{ConfigKey, ConfigType, NamespaceId, wildcard};
 
 /// A condition on one field.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -9,14 +9,14 @@ pub enum Pattern {
     /// No condition.
     #[default]
     Any,
-    /// The text must be equal.
+    /// Exact match.
     Exact(Box<str>),
-    /// `*` stands for any number of characters; all other characters match themselves.
+    /// `*` matches any number of characters; all other characters match themselves.
     Glob(Box<str>),
 }
 
 impl Pattern {
-    /// For `search=accurate`: the text must be equal; a blank one matches everything.
+    /// For `search=accurate`: exact match. A blank pattern matches everything.
     pub fn accurate(text: &str) -> Pattern {
         if text.trim().is_empty() {
             Pattern::Any
@@ -25,7 +25,8 @@ impl Pattern {
         }
     }
 
-    /// For `search=blur`: `*` is a wildcard, and a text without one must be equal; a blank one matches everything.
+    /// For `search=blur`: `*` is a wildcard, and a pattern without one must match exactly. A blank pattern matches
+    /// everything.
     pub fn blur(text: &str) -> Pattern {
         let wild = text.contains('*');
         match text.trim() {
@@ -36,7 +37,7 @@ impl Pattern {
         }
     }
 
-    /// The text must occur somewhere; `*` is a wildcard, and a blank text matches everything.
+    /// Substring match, with `*` as a wildcard. A blank pattern matches everything.
     pub fn contains(text: &str) -> Pattern {
         if text.trim().is_empty() {
             Pattern::Any
@@ -55,7 +56,7 @@ impl Pattern {
         match self {
             Pattern::Any => true,
             Pattern::Exact(wanted) => wanted.as_bytes() == text,
-            Pattern::Glob(pattern) => glob(pattern.as_bytes(), text),
+            Pattern::Glob(pattern) => wildcard::matches_bytes(pattern.as_bytes(), text),
         }
     }
 }
@@ -65,7 +66,7 @@ impl Pattern {
 pub struct Query {
     /// The namespace to search.
     pub namespace: NamespaceId,
-    /// Condition on the data id.
+    /// Condition on the Data ID.
     pub data_id: Pattern,
     /// Condition on the group.
     pub group: Pattern,
@@ -73,7 +74,7 @@ pub struct Query {
     pub app_name: Pattern,
     /// At least one of the config's tags must match one of these patterns; empty for no condition.
     pub tags: Vec<Pattern>,
-    /// The type must have one of these names, in any case; empty for no condition. No config has an unknown one.
+    /// The type must have one of these names, ignoring case; empty for no condition. An unknown name matches no config.
     pub kinds: Vec<String>,
     /// Condition on the content.
     pub content: Pattern,
@@ -88,13 +89,13 @@ impl Query {
         }
     }
 
-    /// Returns whether data id and group match.
+    /// Returns whether Data ID and group match.
     pub fn matches_name(&self, key: &ConfigKey) -> bool {
         self.data_id.matches(key.data_id()) && self.group.matches(key.group())
     }
 
     /// Returns whether all conditions are about the name, so that the config itself need not be read.
-    pub fn is_of_names(&self) -> bool {
+    pub fn has_only_name_conditions(&self) -> bool {
         self.app_name == Pattern::Any
             && self.tags.is_empty()
             && self.kinds.is_empty()
@@ -130,48 +131,10 @@ impl Query {
 /// Group of configs that describe the tools of MCP servers, with their credentials.
 const TOOLS: &str = "mcp-tools";
 
-/// Returns whether searches look into the content of a config. Otherwise anybody could find out a credential letter by
-/// letter, and searches for a word would show lines with credentials.
+/// Returns whether searches may inspect the content of a config. Otherwise a user could discover a credential character
+/// by character, and searches for a word would show lines with credentials.
 pub fn has_searchable_content(key: &ConfigKey) -> bool {
     key.group() != TOOLS
-}
-
-/// Splits the pattern at its `*`. The first piece must be at the start of the text and the last one at the end. Those
-/// in between are searched for in order, each at its earliest position. Later positions need not be tried: if they lead
-/// to a match, so do the earliest ones.
-fn glob(pattern: &[u8], text: &[u8]) -> bool {
-    let mut pieces = pattern.split(|&byte| byte == b'*');
-    let Some(first) = pieces.next() else {
-        return text.is_empty();
-    };
-    let Some(mut rest) = text.strip_prefix(first) else {
-        return false;
-    };
-    let Some(last) = pieces.next_back() else {
-        return rest.is_empty();
-    };
-    for piece in pieces {
-        let Some(at) = find(rest, piece) else { return false };
-        rest = &rest[at + piece.len()..];
-    }
-    rest.ends_with(last)
-}
-
-/// Position of the first occurrence of `needle`. The first byte is searched for separately, because the compiler
-/// vectorises that loop; contents can be large.
-fn find(text: &[u8], needle: &[u8]) -> Option<usize> {
-    let Some((&first, tail)) = needle.split_first() else {
-        return Some(0);
-    };
-    let mut from = 0;
-    while let Some(at) = text.get(from..)?.iter().position(|&byte| byte == first) {
-        let start = from + at;
-        if text[start + 1..].starts_with(tail) {
-            return Some(start);
-        }
-        from = start + 1;
-    }
-    None
 }
 
 #[cfg(test)]
@@ -179,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_anything() {
+    fn wildcard_matches_any_characters() {
         let cases = [
             ("a*c", "abc", true),
             ("a*c", "ac", true),
@@ -196,7 +159,7 @@ mod tests {
         ];
         for (pattern, text, expected) in cases {
             assert_eq!(
-                glob(pattern.as_bytes(), text.as_bytes()),
+                wildcard::matches_bytes(pattern.as_bytes(), text.as_bytes()),
                 expected,
                 "{pattern} {text}"
             );
@@ -204,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_type_is_no_text() {
+    fn unknown_type_does_not_match_text() {
         let query = |names: &[&str]| Query {
             kinds: names.iter().map(|name| (*name).to_owned()).collect(),
             ..Query::default()
@@ -223,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_follow_the_kind_of_search() {
+    fn patterns_depend_on_search_mode() {
         assert_eq!(Pattern::accurate(" "), Pattern::Any);
         assert_eq!(Pattern::accurate("a*"), Pattern::Exact("a*".into()));
         assert_eq!(Pattern::blur("*"), Pattern::Any);
@@ -232,38 +195,5 @@ mod tests {
         assert!(Pattern::blur("a*").matches("ab"));
         assert!(Pattern::contains("b").matches("abc"));
         assert!(!Pattern::contains("d").matches("abc"));
-    }
-
-    /// Compares with a direct implementation of the definition, for all short patterns and texts over a small alphabet.
-    #[test]
-    fn glob_agrees_with_its_definition() {
-        fn naive(pattern: &[u8], text: &[u8]) -> bool {
-            match pattern.split_first() {
-                None => text.is_empty(),
-                Some((b'*', rest)) => (0..=text.len()).any(|skip| naive(rest, &text[skip..])),
-                Some((byte, rest)) => text.first() == Some(byte) && naive(rest, &text[1..]),
-            }
-        }
-        fn words(alphabet: &[u8], length_max: usize) -> Vec<Vec<u8>> {
-            let mut all = vec![vec![]];
-            let mut last = all.clone();
-            for _ in 0..length_max {
-                last = last
-                    .iter()
-                    .flat_map(|word: &Vec<u8>| alphabet.iter().map(|&c| [&word[..], &[c]].concat()))
-                    .collect();
-                all.extend(last.clone());
-            }
-            all
-        }
-        for pattern in words(b"ab*", 5) {
-            for text in words(b"ab", 6) {
-                assert_eq!(
-                    glob(&pattern, &text),
-                    naive(&pattern, &text),
-                    "{pattern:?} {text:?}"
-                );
-            }
-        }
     }
 }

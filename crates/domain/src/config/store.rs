@@ -10,23 +10,24 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use storage::SecretHash;
 
-use super::index::{Index, Name, Names};
+use super::index::{Index, Name, NameMatcher};
 use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
-use crate::access::{Resource, Visible};
+use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 
 /// Number of shards of the map, a power of two. With one writer (the applier) and many readers, this many shards hardly
 /// ever cause contention, and a growing shard blocks only a small part of the keys.
 const SHARDS: usize = 64;
 
-/// Maximum number of groups that are tried one by one to find a data id. In a namespace with more groups, all names are
-/// searched.
-const GROUPS_TRIED_MAX: usize = 1_024;
+/// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
+/// are scanned.
+const GROUPS_PROBED_MAX: usize = 1_024;
 
-/// Memory of a config or variant without its content, with its share of the tables' indexes (docs/benchmarks.md).
+/// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
+/// (docs/benchmarks.md).
 const CONFIG_BYTES: usize = 700;
 
-/// All applied configs and variants.
+/// All applied configs and gray versions.
 ///
 /// Reads are frequent (each client request for a config ends here) and wait at most for one insertion into a small map.
 /// There is a single writer. It publishes a change here only after it was written to the tables, so the tables are
@@ -37,7 +38,7 @@ pub struct Store {
     shards: Vec<RwLock<HashSet<ByKey, SecretHash>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
-    /// Variants of the configs that have any. The formal version may be missing.
+    /// Gray versions of the configs that have any. The stable version may be missing.
     grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
     /// Number of keys in `grays`. While it is 0, which is usual, reads skip the lookup there.
     grays_len: AtomicUsize,
@@ -46,7 +47,7 @@ pub struct Store {
 }
 
 /// Allows a set of entries to be searched by name. A map from names to entries would store each name twice, which
-/// together with the spare room of the hash table costs 3 MiB for 100,000 configs.
+/// together with the spare capacity of the hash table costs 3 MiB for 100,000 configs.
 #[derive(Debug)]
 struct ByKey(Arc<Entry>);
 
@@ -72,10 +73,10 @@ impl Eq for ByKey {}
 
 /// The version of a config that a client sees.
 #[derive(Clone, Debug)]
-pub enum Selected {
-    /// The formal version.
+pub enum SelectedVersion {
+    /// The stable version.
     Formal(Arc<Entry>),
-    /// A variant.
+    /// A gray version.
     Gray(Arc<Gray>),
 }
 
@@ -93,12 +94,12 @@ impl Default for Store {
 }
 
 impl Store {
-    /// The formal version.
+    /// The stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
         read(self.shard(key)).get(key).map(|found| found.0.clone())
     }
 
-    /// The variants of a config. Most configs have none.
+    /// The gray versions of a config. Most configs have none.
     pub fn grays(&self, key: &ConfigKey) -> GrayVersions {
         if self.grays_len.load(Ordering::Acquire) == 0 {
             return GrayVersions::default();
@@ -106,20 +107,20 @@ impl Store {
         read(&self.grays).get(key).cloned().unwrap_or_default()
     }
 
-    /// The configs with variants.
+    /// The configs with gray versions.
     pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
         read(&self.grays).keys().cloned().collect()
     }
 
-    /// The version for this client: the first variant whose rule matches, otherwise the formal version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
+    /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
+    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
         if let Some(gray) = self.grays(key).select(client) {
-            return Some(Selected::Gray(gray.clone()));
+            return Some(SelectedVersion::Gray(gray.clone()));
         }
-        self.get(key).map(Selected::Formal)
+        self.get(key).map(SelectedVersion::Formal)
     }
 
-    /// The config with this id, in any namespace.
+    /// The config with this ID, in any namespace.
     pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
         let key = read(&self.index)
             .values()
@@ -142,35 +143,40 @@ impl Store {
         read(&self.index).values().map(Index::len).sum()
     }
 
-    /// Approximate memory of all configs and variants.
+    /// Approximate memory usage of all configs and gray versions, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// True when there is no config.
+    /// Returns whether there are no configs.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Number of configs with variants.
+    /// Number of configs with gray versions.
     pub fn gray_count(&self) -> usize {
         self.grays_len.load(Ordering::Acquire)
     }
 
-    /// The configs that match the query, by id, oldest first. Concurrent changes may or may not be included.
+    /// The configs that match the query, ordered by ID, oldest first. Concurrent changes may or may not be included.
     ///
-    /// The cost depends on the query. Without conditions, or with conditions that the index can answer, it is
-    /// proportional to the page. An exact data id needs a lookup in each group. Wildcards are compared with every name
-    /// of the namespace, and other conditions with every config whose name matches. If `visible` is a restriction, it is
-    /// applied to every name that matches.
-    pub fn search(&self, query: &Query, visible: &Visible, request: PageRequest) -> Page<Arc<Entry>> {
+    /// The cost depends on the query. Without conditions, or with conditions that the index covers, it is proportional
+    /// to the page size. An exact Data ID needs a lookup in each group. Wildcards are compared with every name of the
+    /// namespace, and other conditions with every config whose name matches. If `visible` is restricted, it is applied
+    /// to every name that matches.
+    pub fn search(
+        &self,
+        query: &Query,
+        visible: &VisibilityFilter,
+        request: PageRequest,
+    ) -> Page<Arc<Entry>> {
         let wanted = request.offset()..request.offset().saturating_add(request.size);
-        if let Some(found) = self.named(query, visible) {
+        if let Some(found) = self.find_by_data_id(query, visible) {
             let total = found.len();
             let items = found.into_iter().skip(wanted.start).take(request.size).collect();
             return Page::new(request, total, items);
         }
-        if query.is_of_names() {
+        if query.has_only_name_conditions() {
             let (total, items) = self.page_of_names(query, visible, wanted);
             return Page::new(request, total, items);
         }
@@ -184,23 +190,23 @@ impl Store {
         Page::new(request, total, items)
     }
 
-    /// Calls `found` for each visible config that matches the query, by id, until it returns an error. No lock is held
-    /// during the calls, and none of the others is missed when configs are deleted meanwhile.
+    /// Calls `found` for each visible config that matches the query, in ID order, until it returns an error. No lock is
+    /// held during the calls, and concurrent deletions do not cause other configs to be skipped.
     pub fn try_for_each<E>(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         mut found: impl FnMut(Arc<Entry>) -> Result<(), E>,
     ) -> Result<(), E> {
-        if let Some(entries) = self.named(query, visible) {
+        if let Some(entries) = self.find_by_data_id(query, visible) {
             return entries.into_iter().try_for_each(found);
         }
-        let names = Names::new(query, visible, &self.hasher);
+        let names = NameMatcher::new(query, visible, &self.hasher);
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
             let mut keys = Vec::new();
-            from = self.visit_piece(&query.namespace, id, |piece| {
-                let wanted = piece.iter().filter(|name| names.meet(name));
+            from = self.visit_chunk(&query.namespace, id, |piece| {
+                let wanted = piece.iter().filter(|name| names.matches(name));
                 keys.extend(wanted.map(|name| name.key.clone()));
             });
             let entries = keys.iter().filter_map(|key| self.get(key));
@@ -210,8 +216,8 @@ impl Store {
         Ok(())
     }
 
-    /// As [`Store::try_for_each`], to the end.
-    pub fn for_each(&self, query: &Query, visible: &Visible, mut found: impl FnMut(Arc<Entry>)) {
+    /// Infallible version of [`Store::try_for_each`].
+    pub fn for_each(&self, query: &Query, visible: &VisibilityFilter, mut found: impl FnMut(Arc<Entry>)) {
         let found = |entry| {
             found(entry);
             Ok::<_, Infallible>(())
@@ -220,19 +226,20 @@ impl Store {
             .unwrap_or_else(|never| match never {});
     }
 
-    /// Calls `found` with the name of each config in a namespace, by id. `found` must be quick: it is called for up to
-    /// 512 names under a lock that blocks the creation of configs.
+    /// Calls `found` with the name of each config in a namespace, in ID order. `found` must be fast: it is called for
+    /// up to 512 names under a lock that blocks the creation of configs.
     pub fn for_each_key(&self, namespace: &NamespaceId, mut found: impl FnMut(&ConfigKey)) {
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
-            from = self.visit_piece(namespace, id, |piece| {
+            from = self.visit_chunk(namespace, id, |piece| {
                 piece.iter().for_each(|name| found(&name.key))
             });
         }
     }
 
-    /// All visible configs that match a query for one data id, by id. `None` if all names must be searched instead.
-    fn named(&self, query: &Query, visible: &Visible) -> Option<Vec<Arc<Entry>>> {
+    /// All visible configs that match a query for one Data ID, in ID order. `None` if all names must be scanned
+    /// instead.
+    fn find_by_data_id(&self, query: &Query, visible: &VisibilityFilter) -> Option<Vec<Arc<Entry>>> {
         let Pattern::Exact(data_id) = &query.data_id else {
             return None;
         };
@@ -243,8 +250,8 @@ impl Store {
                 let groups = index.get(&query.namespace).map(Index::groups);
                 let groups = groups.into_iter().flat_map(HashMap::keys);
                 let groups = groups.filter(|group| pattern.matches(group)).cloned();
-                let groups: Vec<_> = groups.take(GROUPS_TRIED_MAX + 1).collect();
-                (groups.len() <= GROUPS_TRIED_MAX).then_some(groups)?
+                let groups: Vec<_> = groups.take(GROUPS_PROBED_MAX + 1).collect();
+                (groups.len() <= GROUPS_PROBED_MAX).then_some(groups)?
             }
         };
         let keys = groups
@@ -262,11 +269,11 @@ impl Store {
     fn page_of_names(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         wanted: Range<usize>,
     ) -> (usize, Vec<Arc<Entry>>) {
-        let names = Names::new(query, visible, &self.hasher);
-        let all_are_visible = visible.is_everything();
+        let names = NameMatcher::new(query, visible, &self.hasher);
+        let all_are_visible = visible.is_unrestricted();
         let known = all_are_visible.then(|| self.known_count(query)).flatten();
         if let Some(total) = known.filter(|total| wanted.start >= *total) {
             return (total, Vec::new());
@@ -277,27 +284,27 @@ impl Store {
         }
         let mut items = Vec::new();
         while let Some(id) = from {
-            // If the total is known, the search can end with the page.
+            // If the total is known, the scan can stop at the end of the page.
             if known.is_some_and(|total| count >= total || items.len() == wanted.len()) {
                 break;
             }
             let mut keys = Vec::new();
-            from = self.visit_piece(&query.namespace, id, |piece| {
-                for name in piece.iter().filter(|name| names.meet(name)) {
+            from = self.visit_chunk(&query.namespace, id, |piece| {
+                for name in piece.iter().filter(|name| names.matches(name)) {
                     if count >= wanted.start && items.len() + keys.len() < wanted.len() {
                         keys.push(name.key.clone());
                     }
                     count += 1;
                 }
             });
-            // A config may have been deleted since then. The page is filled up, because clients take a short page for
-            // the last one.
+            // A config may have been deleted in the meantime. The page is refilled, because clients treat a short page
+            // as the last one.
             items.extend(keys.iter().filter_map(|key| self.get(key)));
         }
         (known.unwrap_or(count), items)
     }
 
-    /// Number of configs that match a query without a condition on the data id, if the index knows it.
+    /// Number of configs that match a query without a Data ID condition, if the index has that count.
     fn known_count(&self, query: &Query) -> Option<usize> {
         let index = read(&self.index);
         let Some(configs) = index.get(&query.namespace) else {
@@ -315,9 +322,9 @@ impl Store {
         index.get(namespace)?.at(position).map(|name| name.id)
     }
 
-    /// Calls `seen` with the names of one piece from an id on, and returns the id at which the next piece begins. The
-    /// lock is released in between, so that the applier can continue.
-    fn visit_piece(
+    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next chunk. The
+    /// lock is released between chunks, so that the applier can continue.
+    fn visit_chunk(
         &self,
         namespace: &NamespaceId,
         from: ConfigId,
@@ -329,7 +336,7 @@ impl Store {
         Some(ConfigId(piece.last()?.id.0.checked_add(1)?))
     }
 
-    /// Makes a new formal version, or its removal, visible to readers. Only called by the single writer.
+    /// Makes a new stable version, or its removal, visible to readers. Only called by the single writer.
     pub(crate) fn publish(&self, key: &ConfigKey, entry: Option<Arc<Entry>>) {
         let new = entry.as_ref().map(|entry| entry.id);
         let bytes_of = |entry: &Entry| CONFIG_BYTES + entry.content.len();
@@ -365,7 +372,7 @@ impl Store {
         }
     }
 
-    /// Makes the variants of a config visible to readers. Only called by the single writer.
+    /// Makes the gray versions of a config visible to readers. Only called by the single writer.
     pub(crate) fn publish_grays(&self, key: &ConfigKey, versions: GrayVersions) {
         let mut grays = write(&self.grays);
         let bytes_of = |versions: &GrayVersions| -> usize {
@@ -404,18 +411,18 @@ fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::change::{After, Before, Numbers};
+    use crate::config::change::{ChangeIds, VersionsAfter, VersionsBefore};
     use crate::config::{Authorship, HistoryId, Publish, change};
 
     fn entry(namespace: &str, data_id: &str, content: &str, id: u64) -> Arc<Entry> {
         let key = ConfigKey::new(&NamespaceId::new(namespace), "g", data_id);
         let publish = Publish::new(key, content.to_owned(), Authorship::default());
-        let before = Before {
+        let before = VersionsBefore {
             formal: None,
             grays: &GrayVersions::default(),
             keeps_all: true,
         };
-        let numbers = Numbers {
+        let numbers = ChangeIds {
             config: ConfigId(id),
             history: HistoryId(id),
         };
@@ -423,7 +430,7 @@ mod tests {
             .expect("publishes")
             .after
         {
-            After::Formal(detail) => Arc::new(detail.entry),
+            VersionsAfter::Formal(detail) => Arc::new(detail.entry),
             other => panic!("{other:?}"),
         }
     }
@@ -433,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_of_configs_is_counted() {
+    fn memory_usage_is_tracked() {
         let store = Store::default();
         let (long, short) = (entry("dev", "a", "a long text", 1), entry("dev", "a", "short", 1));
         let key = long.key.clone();
@@ -448,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn search_goes_by_id_within_the_namespace() {
+    fn search_orders_by_id_within_namespace() {
         let store = Store::default();
         for id in 0..3_000 {
             let entry = entry("dev", &format!("d{id}"), &format!("content {id}"), 10_000 - id);
@@ -457,7 +464,7 @@ mod tests {
         let other = entry("", "d1", "other", 1);
         store.publish(&other.key.clone(), Some(other.clone()));
         let query = Query::all(NamespaceId::new("dev"));
-        let found = store.search(&query, &Visible::everything(), page(2, 1_000));
+        let found = store.search(&query, &VisibilityFilter::everything(), page(2, 1_000));
         assert_eq!(
             (found.total, found.available, found.items.len()),
             (3_000, 3, 1_000)
@@ -469,7 +476,7 @@ mod tests {
         };
         assert_eq!(
             store
-                .search(&by_content, &Visible::everything(), page(1, 10))
+                .search(&by_content, &VisibilityFilter::everything(), page(1, 10))
                 .total,
             111
         );
@@ -478,12 +485,17 @@ mod tests {
             group: Pattern::accurate("g"),
             ..query
         };
-        assert_eq!(store.search(&exact, &Visible::everything(), page(1, 10)).total, 1);
+        assert_eq!(
+            store
+                .search(&exact, &VisibilityFilter::everything(), page(1, 10))
+                .total,
+            1
+        );
         assert_eq!(
             store
                 .search(
                     &Query::all(NamespaceId::default()),
-                    &Visible::everything(),
+                    &VisibilityFilter::everything(),
                     page(1, 10)
                 )
                 .items,
@@ -493,7 +505,7 @@ mod tests {
 
     /// Property: every page is the corresponding part of the list made by a plain search over all configs.
     #[test]
-    fn pages_are_parts_of_the_whole_list() {
+    fn pages_are_slices_of_full_result() {
         let store = Store::default();
         let mut all = Vec::new();
         for id in 0..2_500u64 {
@@ -522,9 +534,9 @@ mod tests {
             .iter()
             .flat_map(|id| groups.iter().map(move |group| (id, group)))
         {
-            let some = Visible::matching("dev:*e*:config/*1*");
+            let some = VisibilityFilter::matching("dev:*e*:config/*1*");
             let contents = [Pattern::Any, Pattern::contains("t 1")].into_iter();
-            let everything = Visible::everything();
+            let everything = VisibilityFilter::everything();
             for (content, visible) in
                 contents.flat_map(|content| [(content.clone(), &some), (content, &everything)])
             {
@@ -562,7 +574,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_removed_is_in_no_index() {
+    fn removed_config_leaves_all_indexes() {
         let store = Store::default();
         let entry = entry("dev", "d", "x", 5);
         store.publish(&entry.key, Some(entry.clone()));

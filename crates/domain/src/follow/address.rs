@@ -1,27 +1,27 @@
-//! The address of a followed registry, which must not carry a login into messages.
+//! The address of the remote registry. Credentials in it must not leak into messages.
 
 use std::borrow::Cow;
 
-use crate::model::without_login;
+use crate::model::without_credentials;
 
-/// Reason in the history for a config that was copied. The address follows.
-pub const COPIED_FROM: &str = "copied from ";
-/// Reason in the history for a content that has lost against ours. The address follows.
-pub const LOST_FROM: &str = "lost against the config here; from ";
+/// Prefix of the history reason for a copied config. The address is appended.
+pub const COPIED_REASON_PREFIX: &str = "copied from ";
+/// Prefix of the history reason for remote content that lost a conflict. The address is appended.
+pub const CONFLICT_REASON_PREFIX: &str = "lost against the config here; from ";
 
-/// An address in which it is not clear where the login ends.
+/// An address whose credentials cannot be separated from its host unambiguously.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the URL contains an @ after the host: specify the username and password separately")]
-pub struct UnclearAddress;
+pub struct AmbiguousAddress;
 
-/// The address that is stored for what an operator has typed. A login in it is never used, so it is dropped.
+/// Normalizes an address entered by an operator for storage. Credentials in it are never used, so they are dropped.
 ///
 /// # Errors
-/// The text after the last `@` may not be the host that was meant.
-pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
+/// The text after the last `@` might not be the intended host.
+pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
     let one = |typed: &str| match after_authority(typed).contains('@') {
-        true => Err(UnclearAddress),
-        false => Ok(without_login(typed.trim())),
+        true => Err(AmbiguousAddress),
+        false => Ok(without_credentials(typed.trim())),
     };
     // A password may contain a comma.
     if typed.contains('@') {
@@ -31,24 +31,24 @@ pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
     Ok(all.map(one).collect::<Result<Vec<_>, _>>()?.join(","))
 }
 
-/// The reason of a change without the login of a followed registry. Version 0.3 wrote the address as it was typed.
-pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
-    let begin = [COPIED_FROM, LOST_FROM]
+/// Strips the credentials of the remote registry from a change reason. Version 0.3 stored the address verbatim.
+pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
+    let begin = [COPIED_REASON_PREFIX, CONFLICT_REASON_PREFIX]
         .iter()
         .find_map(|words| Some(reason.find(words)? + words.len()));
     let Some((before, rest)) = begin.map(|begin| reason.split_at(begin)) else {
         return reason.into();
     };
     let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
-    // The colon tells a login from a mail address.
+    // The colon distinguishes credentials from an email address.
     let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
     match has_login && !after_authority(url).contains('@') {
-        true => format!("{before}{}{after}", without_login(url)).into(),
+        true => format!("{before}{}{after}", without_credentials(url)).into(),
         false => reason.into(),
     }
 }
 
-/// Path, query and fragment.
+/// Returns the path, query and fragment of a URL.
 fn after_authority(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     rest.split_once(['/', '?', '#']).map_or("", |(_, after)| after)
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_is_not_stored() {
+    fn credentials_are_not_stored() {
         assert_eq!(
             address_to_store("http://ann:secret@host:1/n"),
             Ok("http://host:1/n".to_owned())
@@ -70,11 +70,11 @@ mod tests {
             Ok("a:1,http://b:2".to_owned())
         );
         assert_eq!(address_to_store("host:1"), Ok("host:1".to_owned()));
-        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(UnclearAddress));
+        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(AmbiguousAddress));
     }
 
     #[test]
-    fn stored_reasons_lose_the_login_and_nothing_else() {
+    fn only_credentials_are_stripped_from_reasons() {
         for (stored, expected) in [
             (
                 "copied from http://ann:secret@host:1",
@@ -93,7 +93,7 @@ mod tests {
                 "lost against the config here; from https://host/nacos",
             ),
         ] {
-            assert_eq!(reason_without_login(stored), expected);
+            assert_eq!(reason_without_credentials(stored), expected);
         }
         for kept in [
             "",
@@ -101,7 +101,7 @@ mod tests {
             "copied from https://example.com/@ann",
             "ask a:b@c",
         ] {
-            assert_eq!(reason_without_login(kept), kept);
+            assert_eq!(reason_without_credentials(kept), kept);
         }
     }
 }

@@ -1,23 +1,24 @@
-//! The sync base: the MD5s that this cluster and another registry had when they last agreed on a config, a persistent
-//! instance or a namespace. Import, `follow` and export read and update the same notes, so each of them knows which side
-//! has changed since any of the others ran.
+//! The sync base: the MD5s of a config, persistent instance or namespace when it was last in sync between this cluster
+//! and a remote registry. Import, `follow` and export share the same sync records, so each of them can detect which
+//! side has changed since any of them last ran.
 
 use std::collections::BTreeMap;
 
-use super::{Agreed, Followed};
-use crate::model::{ConfigKey, Md5, without_login};
+use super::{BaseMd5s, SyncKey};
+use crate::model::{ConfigKey, Md5, without_credentials};
 
-/// Identifies the registry of a note by a hash of its address. It is stored, so all versions must compute the same.
+/// Identifies the registry of a sync record by a hash of its address. The hash is persisted, so it must be stable
+/// across versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RegistryId(pub u64);
 
 impl RegistryId {
-    /// The registry of the current follow task, whichever address it has.
+    /// The registry of the current sync task, regardless of its address.
     pub const FOLLOWED: RegistryId = RegistryId(0);
 
-    /// The ID for an address. Scheme, login, the default port and the default path do not affect it.
+    /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
     pub fn of(address: &str) -> RegistryId {
-        let address = without_login(address.trim()).to_lowercase();
+        let address = without_credentials(address.trim()).to_lowercase();
         let place = address.split_once("://").map_or(&*address, |(_, place)| place);
         let place = place.trim_end_matches('/');
         let place = place.strip_suffix("/nacos").unwrap_or(place);
@@ -30,7 +31,8 @@ impl RegistryId {
         RegistryId(hash.max(1))
     }
 
-    /// Parses what [`std::fmt::Display`] writes. [`RegistryId::FOLLOWED`] is refused: it is internal to the follower.
+    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::FOLLOWED`], which is internal to the sync
+    /// worker.
     pub fn from_hex(text: &str) -> Option<RegistryId> {
         u64::from_str_radix(text, 16)
             .ok()
@@ -45,35 +47,36 @@ impl std::fmt::Display for RegistryId {
     }
 }
 
-/// The base of one config, persistent instance or namespace.
+/// The sync base of one config, persistent instance or namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BaseEntry {
     /// The config, instance or namespace.
-    pub about: Followed,
+    pub about: SyncKey,
     /// The MD5s of both sides.
-    pub agreed: Agreed,
-    /// The other side.
+    pub agreed: BaseMd5s,
+    /// The remote registry.
     pub registry: RegistryId,
 }
 
-impl Agreed {
-    /// The base of a namespace, which records only that both sides had it.
-    pub const EXISTS: Agreed = Agreed::on(Md5([0; 16]));
+impl BaseMd5s {
+    /// The sync base of a namespace, which records only that it existed on both sides.
+    pub const EXISTS: BaseMd5s = BaseMd5s::on(Md5([0; 16]));
 
-    /// Both sides have this MD5.
-    pub const fn on(md5: Md5) -> Agreed {
-        Agreed {
+    /// Creates a sync base with the same MD5 on both sides.
+    pub const fn on(md5: Md5) -> BaseMd5s {
+        BaseMd5s {
             theirs: md5,
             ours: md5,
         }
     }
 }
 
-/// Selects the IDs in a base that denote the registry at `addresses`, whose configs have the MD5s that `md5_there` returns.
+/// Selects the IDs in a sync base that refer to the registry at `addresses`. `remote_md5` returns the MD5s of that
+/// registry's configs.
 ///
-/// Nacos has no cluster ID, and one registry is reached through its nodes, a load balancer and its database. So another ID
-/// also counts if most of its configs are unchanged there. An unrelated or empty registry fails that test, and its missing
-/// configs are not taken for deletions.
+/// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So
+/// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry
+/// fails that test, so its missing configs are not mistaken for deletions.
 pub fn matching_registries(
     base: &[BaseEntry],
     addresses: &[RegistryId],
@@ -82,7 +85,7 @@ pub fn matching_registries(
     let mut majorities = BTreeMap::<RegistryId, i64>::new();
     for entry in base {
         let majority = majorities.entry(entry.registry).or_default();
-        if let Followed::Config(key) = &entry.about {
+        if let SyncKey::Config(key) = &entry.about {
             *majority += if md5_there(key) == Some(entry.agreed.theirs) {
                 1
             } else {
@@ -100,7 +103,7 @@ mod tests {
     use crate::model::NamespaceId;
 
     #[test]
-    fn spellings_of_an_address_have_one_id() {
+    fn equivalent_addresses_have_same_id() {
         let id = RegistryId::of("http://nacos.example:8848");
         for same in ["Nacos.example", "http://ann:secret@nacos.example:8848/nacos/"] {
             assert_eq!(RegistryId::of(same), id, "{same}");
@@ -114,8 +117,8 @@ mod tests {
         let (database, node) = (RegistryId::of("db:3306/nacos"), RegistryId::of("node"));
         let md5 = Md5::of(b"content");
         let base = ["a", "b", "c"].map(|data_id| BaseEntry {
-            about: Followed::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
-            agreed: Agreed::on(md5),
+            about: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
+            agreed: BaseMd5s::on(md5),
             registry: database,
         });
         let matching = |address, present: &[&str]| {

@@ -6,7 +6,7 @@ use md5::Digest;
 
 use super::Md5Hex;
 
-/// MD5 of a content's UTF-8 bytes. SDKs compare it to detect changes; it gives no security.
+/// MD5 of the UTF-8 bytes of a config's content. SDKs compare it to detect changes; it provides no security.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Md5(pub [u8; 16]);
 
@@ -16,7 +16,7 @@ impl Md5 {
         Md5(md5::Md5::digest(content).into())
     }
 
-    /// Reads 32 hexadecimal digits in upper or lower case; `None` for any other text.
+    /// Parses 32 hexadecimal digits in upper or lower case; `None` for any other string.
     pub fn from_hex(text: &str) -> Option<Md5> {
         let digits = text.as_bytes();
         if digits.len() != 32 {
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hex_comes_back() {
+    fn hex_round_trips() {
         let md5 = Md5::of(b"k=v");
         assert_eq!(md5.to_string(), "5a8a83c40ada249c61f6b20210c9448c");
         assert_eq!(Md5::from_hex("5A8A83C40ADA249C61F6B20210C9448C"), Some(md5));

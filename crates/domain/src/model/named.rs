@@ -5,12 +5,12 @@ use std::hash::Hash;
 
 use super::{ConfigKey, NamespaceId, ServiceKey};
 
-/// A name of three parts. Clones share the text.
+/// A three-part name. Clones share the string.
 pub trait Named: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static {
     /// The namespace.
     fn namespace_id(&self) -> NamespaceId;
 
-    /// Namespace id; empty for the default namespace.
+    /// Namespace ID; empty for the default namespace.
     fn namespace(&self) -> &str;
 
     /// The group.
@@ -25,7 +25,7 @@ pub trait Named: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static
     /// The form used by fuzzy watches, where the default namespace is `public`.
     fn group_key(&self) -> String;
 
-    /// Reverse of [`Named::group_key`]; `None` if the text is not a name.
+    /// Inverse of [`Named::group_key`]; `None` if the string is not a valid key.
     fn from_group_key(text: &str) -> Option<Self>;
 }
 
@@ -107,8 +107,8 @@ impl Named for ServiceKey {
     }
 
     fn from_group_key(text: &str) -> Option<ServiceKey> {
-        let (namespace, grouped) = text.split_once(ServiceKey::JOINT)?;
-        let (group, name) = grouped.split_once(ServiceKey::JOINT)?;
+        let (namespace, grouped) = text.split_once(ServiceKey::GROUP_SEPARATOR)?;
+        let (group, name) = grouped.split_once(ServiceKey::GROUP_SEPARATOR)?;
         let key = ServiceKey::new(&NamespaceId::new(namespace), group, name);
         key.is_storable().then_some(key)
     }
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn group_keys_of_configs_come_back() {
+    fn config_group_keys_round_trip() {
         let key = |namespace: &str, group: &str, data_id: &str| {
             ConfigKey::new(&NamespaceId::new(namespace), group, data_id)
         };
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn group_keys_of_services_come_back() {
+    fn service_group_keys_round_trip() {
         let key = |namespace: &str, group: &str, name: &str| {
             ServiceKey::new(&NamespaceId::new(namespace), group, name)
         };

@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::followed::beside_copy;
 use super::instance::Instance;
 use super::overlay::Overlay;
 use super::record::{Body, Origin, Owner, Record};
 use super::registry::Kind;
 use super::stamp::Stamp;
+use super::synced::merged_with_copy;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceView {
-    /// What the client registered, overridden by settings of operators.
+    /// The client's registration, with operator overrides applied.
     pub instance: Arc<Instance>,
     /// True if the instance may get traffic.
     pub healthy: bool,
@@ -28,8 +28,8 @@ pub struct InstanceView {
 
 /// An instance in the replicated state: a persistent one, or the copy of one that is registered in another registry.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Persistent {
-    /// What was registered.
+pub struct StoredInstance {
+    /// The registered settings.
     pub instance: Arc<Instance>,
     /// Result of the last health check.
     pub healthy: bool,
@@ -40,16 +40,16 @@ pub struct Persistent {
 pub(crate) struct Entry {
     /// Records of all origins. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
-    pub(super) persistent: Option<Persistent>,
-    /// A copy of an ephemeral instance that is registered in another registry (`crate::follow`). Readers see it as long
-    /// as no client has registered the instance here.
-    pub(super) copy: Option<Box<Persistent>>,
-    /// See [`HealthFacts::since_ms`](super::health::HealthFacts::since_ms).
+    pub(super) persistent: Option<StoredInstance>,
+    /// A copy of an ephemeral instance from a remote registry (`crate::follow`). It is visible as long as no client has
+    /// registered the instance locally.
+    pub(super) copy: Option<Box<StoredInstance>>,
+    /// See [`HealthDetails::since_ms`](super::health::HealthDetails::since_ms).
     pub(super) health_since_ms: Option<NonZeroU64>,
 }
 
 impl Entry {
-    /// The valid record: the one with the highest rank.
+    /// Returns the winning record: the one with the highest rank.
     pub(super) fn winner(&self) -> Option<&Record> {
         self.records.iter().max_by_key(|record| record.rank())
     }
@@ -78,7 +78,7 @@ impl Entry {
     }
 
     /// The highest stamp of all records of the instance.
-    pub(super) fn highest(&self) -> Stamp {
+    pub(super) fn highest_stamp(&self) -> Stamp {
         let stamps = self.records.iter().map(|record| record.stamp);
         stamps.max().unwrap_or_default()
     }
@@ -88,13 +88,13 @@ impl Entry {
     }
 }
 
-/// What a change of an entry means for readers.
+/// The visible effect of a change to an entry.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Edited {
+pub(super) struct EditOutcome {
     /// True if readers see a difference.
     pub(super) differs: bool,
-    /// True if the instance is gone because somebody has deregistered it. Otherwise its beats or its connection have
-    /// ended. Meaningless while there is an instance.
+    /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
+    /// while the instance exists.
     pub(super) is_deregistered: bool,
     /// True if readers now see a registration instead of a copy, or the reverse.
     pub(super) is_replaced: bool,
@@ -115,10 +115,9 @@ pub(super) struct Service {
     /// Number of entries with a persistent instance.
     pub(super) persistent: usize,
     pub(super) overlay: Overlay,
-    /// Time since which the service has no instance, monotonic ms; `None` while it has one.
+    /// Monotonic time since which the service has had no instances, in milliseconds; `None` while it has any.
     pub(super) empty_since: Option<u64>,
-    /// Kind of the last instance if it was removed a moment ago. Lists show the service for some more time, as in
-    /// Nacos.
+    /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
     pub(super) was: Option<Kind>,
 }
 
@@ -139,23 +138,28 @@ impl Service {
     }
 
     /// Changes the entry of an instance.
-    pub(super) fn edit(&mut self, endpoint: &Endpoint, now_ms: u64, edit: impl FnOnce(&mut Entry)) -> Edited {
-        let held = self.holds_ephemeral().map(Kind::of);
+    pub(super) fn edit(
+        &mut self,
+        endpoint: &Endpoint,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry),
+    ) -> EditOutcome {
+        let held = self.is_ephemeral().map(Kind::of);
         let Service { entries, overlay, .. } = self;
         let (stood, stands);
         let mut is_deregistered = false;
         let (before, after) = match entries.get_mut(endpoint) {
             Some(entry) => {
-                let before = seen_of(overlay, endpoint, entry);
+                let before = instance_view_of(overlay, endpoint, entry);
                 let said = entry.winner().map(|record| record.stamp);
                 stood = entry.persistent.is_some();
                 edit(entry);
                 stands = entry.persistent.is_some();
-                // The tombstone of a deregistration ranks above the record that it hides. Records that end by themselves
-                // are only removed. An older tombstone may then be left.
+                // The tombstone of a deregistration ranks above the record that it hides. An expired record is simply
+                // removed, which may expose an older tombstone.
                 is_deregistered = stood || entry.winner().map(|record| record.stamp) > said;
-                let after = seen_of(overlay, endpoint, entry);
-                entry.note_health(now_ms, before.as_ref(), after.as_ref());
+                let after = instance_view_of(overlay, endpoint, entry);
+                entry.record_health_change(now_ms, before.as_ref(), after.as_ref());
                 if entry.is_empty() {
                     entries.remove(endpoint);
                 }
@@ -165,8 +169,8 @@ impl Service {
                 let mut entry = Entry::default();
                 edit(&mut entry);
                 (stood, stands) = (false, entry.persistent.is_some());
-                let after = seen_of(overlay, endpoint, &entry);
-                entry.note_health(now_ms, None, after.as_ref());
+                let after = instance_view_of(overlay, endpoint, &entry);
+                entry.record_health_change(now_ms, None, after.as_ref());
                 if !entry.is_empty() {
                     entries.insert(endpoint.clone(), entry);
                 }
@@ -179,14 +183,14 @@ impl Service {
         self.was = if self.live == 0 { held.or(self.was) } else { None };
         let is_copy = |seen: &Option<InstanceView>| seen.as_ref().map(|seen| seen.is_copy);
         let is_replaced = is_copy(&before) != is_copy(&after);
-        // Only operators see who has registered an instance, and subscribers need not be told.
+        // Only operators see the source of an instance, so subscribers need no notification.
         let shown = |seen: Option<InstanceView>| {
             seen.map(|seen| InstanceView {
                 is_copy: false,
                 ..seen
             })
         };
-        Edited {
+        EditOutcome {
             differs: shown(before) != shown(after),
             is_deregistered,
             is_replaced,
@@ -199,15 +203,15 @@ impl Service {
     }
 
     /// An instance as readers see it.
-    pub(super) fn seen(&self, endpoint: &Endpoint) -> Option<InstanceView> {
-        seen_of(&self.overlay, endpoint, self.entries.get(endpoint)?)
+    pub(super) fn instance_view(&self, endpoint: &Endpoint) -> Option<InstanceView> {
+        instance_view_of(&self.overlay, endpoint, self.entries.get(endpoint)?)
     }
 
     /// True if the instances are ephemeral, false if any is persistent, `None` if there are none. See
     /// [`Registry::kind`].
     ///
     /// [`Registry::kind`]: super::registry::Registry::kind
-    pub(super) fn holds_ephemeral(&self) -> Option<bool> {
+    pub(super) fn is_ephemeral(&self) -> Option<bool> {
         (self.live > 0).then_some(self.persistent == 0)
     }
 
@@ -219,14 +223,16 @@ impl Service {
     /// All instances, as readers see them.
     pub(super) fn instances(&self) -> impl Iterator<Item = (&Endpoint, InstanceView)> {
         let entries = self.entries.iter();
-        entries.filter_map(|(endpoint, entry)| Some((endpoint, seen_of(&self.overlay, endpoint, entry)?)))
+        entries.filter_map(|(endpoint, entry)| {
+            Some((endpoint, instance_view_of(&self.overlay, endpoint, entry)?))
+        })
     }
 }
 
-fn seen_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<InstanceView> {
+fn instance_view_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winner().map(|record| &record.body) {
         Some(Body::Live { instance, healthy }) => (
-            beside_copy(instance, entry.copy.as_deref()),
+            merged_with_copy(instance, entry.copy.as_deref()),
             *healthy,
             true,
             false,
@@ -238,7 +244,7 @@ fn seen_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<Inst
         },
     };
     let instance = match overlay.instances.get(endpoint) {
-        Some(set) => set.over(&instance),
+        Some(set) => set.apply_to(&instance),
         None => instance,
     };
     Some(InstanceView {

@@ -1,4 +1,4 @@
-//! What readers see of a service.
+//! Filtered views of a service, as returned to readers.
 
 use std::sync::Arc;
 
@@ -7,19 +7,19 @@ use crate::model::Endpoint;
 use super::service::{InstanceView, Service};
 use super::stamp::Stamp;
 
-/// Which instances a reader asks for.
+/// Selects the instances that a reader requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Filter {
     /// Cluster names separated by commas, as the client sent them. Blank means all clusters.
     pub clusters: Box<str>,
-    /// If true, unhealthy instances are left out.
+    /// If true, unhealthy instances are omitted.
     pub healthy_only: bool,
     /// If true, disabled instances are included. Only operators see them.
     pub with_disabled: bool,
 }
 
 impl Filter {
-    fn takes(&self, endpoint: &Endpoint, seen: &InstanceView) -> bool {
+    fn matches(&self, endpoint: &Endpoint, seen: &InstanceView) -> bool {
         let cluster = self.clusters.trim().is_empty()
             || self
                 .clusters
@@ -42,17 +42,17 @@ pub struct View {
 }
 
 impl Service {
-    /// See [`Whole::view`].
+    /// See [`ServiceSnapshot::view`].
     pub(super) fn view(&self, filter: &Filter) -> View {
         let seen = self.instances();
-        let taken = seen.filter(|(endpoint, seen)| filter.takes(endpoint, seen));
+        let taken = seen.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
         let hosts = taken.map(|(endpoint, seen)| (endpoint.clone(), seen)).collect();
-        protected(self.stamp, self.protect_threshold(), hosts)
+        apply_protection_threshold(self.stamp, self.protect_threshold(), hosts)
     }
 
-    pub(super) fn whole(&self) -> Whole {
+    pub(super) fn snapshot(&self) -> ServiceSnapshot {
         let seen = self.instances();
-        Whole {
+        ServiceSnapshot {
             stamp: self.stamp,
             hosts: seen.map(|(endpoint, seen)| (endpoint.clone(), seen)).collect(),
             threshold: self.protect_threshold(),
@@ -65,24 +65,24 @@ impl Service {
     }
 }
 
-/// All visible instances of a service. Creating this copies a few reference-counted pointers for each instance.
-/// Filtering and rendering cost a hundred times as much and can then be done without access to the registry.
+/// A snapshot of all visible instances of a service. Creating it copies a few reference-counted pointers per instance.
+/// Filtering and rendering cost a hundred times as much, and can then be done without access to the registry.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Whole {
+pub struct ServiceSnapshot {
     stamp: Stamp,
     /// Sorted by endpoint.
     hosts: Vec<(Endpoint, InstanceView)>,
     threshold: f64,
 }
 
-impl Whole {
+impl ServiceSnapshot {
     /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to the
     /// remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`). In contrast
     /// to Nacos, a threshold of 0 never protects, so that a service whose instances are all unhealthy is shown as such.
     pub fn view(&self, filter: &Filter) -> View {
         let taken = self.hosts.iter();
-        let taken = taken.filter(|(endpoint, seen)| filter.takes(endpoint, seen));
-        protected(self.stamp, self.threshold, taken.cloned().collect())
+        let taken = taken.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
+        apply_protection_threshold(self.stamp, self.threshold, taken.cloned().collect())
     }
 
     /// Number of instances.
@@ -90,7 +90,7 @@ impl Whole {
         self.hosts.len()
     }
 
-    /// Additional memory used by this copy, in bytes.
+    /// Returns the additional memory used by this snapshot, in bytes.
     pub fn bytes(&self) -> usize {
         size_of_val(&*self.hosts)
     }
@@ -101,7 +101,11 @@ impl Whole {
     }
 }
 
-fn protected(stamp: Stamp, threshold: f64, mut hosts: Vec<(Endpoint, InstanceView)>) -> View {
+fn apply_protection_threshold(
+    stamp: Stamp,
+    threshold: f64,
+    mut hosts: Vec<(Endpoint, InstanceView)>,
+) -> View {
     let healthy = hosts.iter().filter(|(_, seen)| seen.healthy).count();
     let share = healthy as f64 / hosts.len() as f64;
     let reach_protection = threshold > 0.0 && !hosts.is_empty() && share <= threshold;
@@ -117,31 +121,31 @@ fn protected(stamp: Stamp, threshold: f64, mut hosts: Vec<(Endpoint, InstanceVie
     }
 }
 
-/// Numbers that lists of services show.
+/// The instance and cluster counts shown in service lists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct ServiceCounts {
     /// Number of instances.
     pub instances: usize,
     /// Number of healthy instances.
     pub healthy: usize,
-    /// Number of healthy instances that callers get, which are those that nobody has taken out.
+    /// Number of healthy instances that receive traffic because they are not offline.
     pub serving: usize,
-    /// Number of instances that were taken out of service.
+    /// Number of instances that were taken offline.
     pub out: usize,
     /// Number of clusters with an instance.
     pub clusters: usize,
 }
 
-impl Tally {
-    /// Number of instances that are unhealthy although nobody has taken them out of service.
+impl ServiceCounts {
+    /// Returns the number of unhealthy instances that were not taken offline.
     pub fn failing(&self) -> usize {
         self.instances - self.serving - self.out
     }
 }
 
 impl Service {
-    pub(super) fn tally(&self) -> Tally {
-        let mut tally = Tally::default();
+    pub(super) fn service_counts(&self) -> ServiceCounts {
+        let mut tally = ServiceCounts::default();
         let mut clusters: Vec<Arc<str>> = Vec::new();
         for (endpoint, seen) in self.instances() {
             tally.instances += 1;

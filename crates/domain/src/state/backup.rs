@@ -1,11 +1,11 @@
-//! Which parts of the state a backup contains, how they change when a new cluster is made from it, and how its rows are
-//! read.
+//! Defines which parts of the state a backup contains, how they change when restored into a new cluster, and how backup
+//! rows are decoded.
 //!
-//! [`StoredKind`] says which backups contain a kind, and whether it has a secret.
+//! [`StoredKind`] defines which backups contain a kind, and whether it has secrets.
 //!
-//! From feature level 3 on, a backup contains the secrets that sign login tokens, because applications keep their tokens
-//! for hours ([`crate::access::TokenSecrets`]). Clusters below that level cannot tell tokens of the cluster before a
-//! restore from their own, so a new password would not end them.
+//! Since feature level 3, a backup contains the secrets that sign login tokens, because applications keep their tokens
+//! for hours ([`crate::access::TokenSecrets`]). A cluster below that level cannot distinguish tokens issued before a
+//! restore from its own, so a password change would not revoke them.
 
 use std::io;
 
@@ -14,43 +14,45 @@ use raft::{Configuration, LogBase};
 use storage::Table;
 use storage::backup::Row;
 
+use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
 use super::rows::{self, RowError, access, audit, follow, naming, proposal};
-use super::{FEATURE_LEVEL_MIN, LEVEL_3};
 use crate::access::DirectoryChange;
-use crate::config::{Detail, Gray, History};
-use crate::kinds::{InBackups, Secret, StoredKind};
+use crate::config::{EntryWithAuthor, Gray, History};
+use crate::kinds::{BackupInclusion, SecretPart, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
+use crate::state::Feature;
 
 /// What a backup contains besides configs, namespaces and services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackupScope {
     /// Users, their permissions, API tokens and the audit log.
     pub users: bool,
-    /// Everything that [`has_secret`] finds. Counts only with `users`.
+    /// Everything that [`has_secret`] detects. Ignored unless `users` is set.
     pub secrets: bool,
 }
 
 impl BackupScope {
-    /// Whether the backup contains secrets. One without users is made for others, so it never does.
+    /// Whether the backup contains secrets. A backup without users is meant for sharing, so it never does.
     pub fn has_secrets(self) -> bool {
         self.users && self.secrets
     }
 }
 
-/// A row of a backup.
+/// A decoded row of a backup.
 #[derive(Debug)]
-pub enum Stored {
-    /// Formal version of a config.
-    Config(Box<Detail>),
-    /// Variant of a config.
+pub enum BackupRow {
+    /// Stable version of a config.
+    Config(Box<EntryWithAuthor>),
+    /// Gray version of a config.
     Variant(Box<Gray>),
-    /// Earlier change of a config. The rows of a config follow each other, oldest first.
+    /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
         /// The change; without its content if `content_follows`.
         row: Box<History>,
-        /// The content is that of the next change of the formal version, or that of the config if there is none.
+        /// The content is that of the next change to the stable version, or that of the current config if there is
+        /// none.
         content_follows: bool,
     },
     /// A namespace created by a user.
@@ -64,13 +66,13 @@ pub enum Stored {
 }
 
 impl Reader {
-    /// When the cluster was restored from a backup, ms since the epoch; 0 if it never was.
+    /// Returns when the cluster was restored from a backup, as Unix time in milliseconds; 0 if never.
     ///
     /// # Errors
     /// See [`ReadError`].
     pub fn restored_ms(&self) -> Result<u64, ReadError> {
         Ok(rows::read_restored_ms(
-            self.view_of_tables()?.get(rows::LEVEL, rows::ONLY)?,
+            self.view_of_tables()?.get(rows::LEVEL, rows::SINGLETON_KEY)?,
         )?)
     }
 
@@ -78,7 +80,7 @@ impl Reader {
     /// feature level at it.
     ///
     /// # Errors
-    /// An error of `out`, or tables that cannot be read.
+    /// Writing to `out` or reading the tables failed.
     pub fn write_backup(
         &self,
         out: impl io::Write,
@@ -86,12 +88,16 @@ impl Reader {
         manifest: impl FnOnce(LogBase, u32) -> Vec<u8>,
     ) -> io::Result<()> {
         let view = self.view_of_tables().map_err(io::Error::other)?;
-        let membership = view.get(rows::MEMBERSHIP, rows::ONLY).map_err(io::Error::other)?;
+        let membership = view
+            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)
+            .map_err(io::Error::other)?;
         let configuration = match membership {
             Some(row) => rows::read_membership(row).map_err(io::Error::other)?.1,
             None => return Err(io::Error::other("this node has no data yet")),
         };
-        let level = view.get(rows::LEVEL, rows::ONLY).map_err(io::Error::other)?;
+        let level = view
+            .get(rows::LEVEL, rows::SINGLETON_KEY)
+            .map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
         let level = level.map_err(io::Error::other)?;
         storage::backup::write(
@@ -99,13 +105,13 @@ impl Reader {
             &manifest(view.applied(), level),
             &view,
             &configuration,
-            |table, key, value| in_backup(scope, level, table, key, value).map_err(io::Error::other),
+            |table, key, value| row_for_backup(scope, level, table, key, value).map_err(io::Error::other),
         )
     }
 }
 
-/// What a backup has of a row; `None` if it leaves the row out.
-fn in_backup(
+/// Returns the row as it appears in a backup; `None` if it is omitted.
+fn row_for_backup(
     scope: BackupScope,
     level: u32,
     table: Table,
@@ -113,12 +119,12 @@ fn in_backup(
     row: Bytes,
 ) -> Result<Option<Bytes>, RowError> {
     let kind = kind_of(table, key)?;
-    let is_included = match kind.in_backups() {
-        InBackups::All => true,
-        InBackups::WithUsers => scope.users,
-        InBackups::None => false,
+    let is_included = match kind.backup_inclusion() {
+        BackupInclusion::All => true,
+        BackupInclusion::WithUsers => scope.users,
+        BackupInclusion::None => false,
     };
-    if !is_included || (kind == StoredKind::SigningSecret && level < LEVEL_3) {
+    if !is_included || (kind == StoredKind::SigningSecret && !Feature::SecretRotation.is_enabled_at(level)) {
         return Ok(None);
     }
     match scope.has_secrets() {
@@ -127,7 +133,7 @@ fn in_backup(
     }
 }
 
-/// A row of no known kind is an error, because it may hold a secret.
+/// Returns the kind of a row. An unknown kind is an error, because the row may contain a secret.
 fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     StoredKind::of_row(table, key).ok_or_else(|| RowError {
         table: "(unknown)",
@@ -135,82 +141,82 @@ fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     })
 }
 
-/// A row without its secret; `None` if nothing of it is left.
+/// Strips the secret from a row; `None` if nothing remains.
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
-    Ok(match (kind.secret(), table) {
-        (Secret::None, _) => Some(row),
-        (Secret::Part(_), access::USERS) => Some(access::without_password(row)?),
-        (Secret::Part(_), follow::TASK) => Some(follow::without_password(row)?),
-        (Secret::Part(_), rows::HISTORY) => Some(rows::history_without_login(row)?),
-        (Secret::Part(_), audit::AUDIT) => Some(audit::without_login(row)?),
+    Ok(match (kind.secret_part(), table) {
+        (SecretPart::None, _) => Some(row),
+        (SecretPart::Part(_), access::USERS) => Some(access::without_password(row)?),
+        (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::without_password(row)?),
+        (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
+        (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
         // The other tables of these kinds.
         (
-            Secret::Part(_),
-            proposal::LOGINS
-            | follow::NOTES
+            SecretPart::Part(_),
+            proposal::CREDENTIAL_INDEXES
+            | follow::SYNC_RECORDS
             | follow::COPIES
             | rows::HISTORY_HEADS
             | rows::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
-        // A secret that no arm above takes out of its row must not be given away either.
-        (Secret::Whole | Secret::Part(_), _) => None,
+        // If no arm above strips the secret, omit the row so that the secret cannot leak.
+        (SecretPart::Whole | SecretPart::Part(_), _) => None,
     })
 }
 
-/// Whether a row of a backup has a secret, see [`StoredKind::secret`].
+/// Whether a row of a backup has a secret, see [`StoredKind::secret_part`].
 ///
 /// # Errors
-/// A row that this version cannot read.
+/// This version cannot decode the row.
 pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
     Ok(without_secret(kind_of(*table, key)?, *table, row.clone())?.as_ref() != Some(row))
 }
 
 /// The row to store in a new cluster whose log begins at `point` with the given membership. `now_ms` is the time of
 /// the restore.
-pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
+pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
         (rows::LEVEL, _, row) => match rows::read_level(row.clone()) {
             Ok(level) => rows::level(level, now_ms),
-            // The node refuses to start with this row, and says why.
+            // The node fails to start with this row and reports the reason.
             Err(_) => row.clone(),
         },
         (rows::MEMBERSHIP, ..) => rows::membership(point.id.index, configuration),
-        (follow::TASK, _, row) => follow::at_rest(row),
+        (follow::SYNC_TASK, _, row) => follow::paused_after_restore(row),
         (naming::SWITCHES, key, row)
             if StoredKind::of_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
         {
-            naming::at_rest(key, row)
+            naming::disabled_after_restore(key, row)
         }
-        (proposal::PROPOSALS, _, row) => proposal::at_rest(row),
+        (proposal::PROPOSALS, _, row) => proposal::unscheduled_after_restore(row),
         (_, _, value) => value.clone(),
     }
 }
 
-/// Reads a row of a backup.
+/// Decodes a row of a backup.
 ///
 /// # Errors
-/// A row that this version cannot read.
-pub fn stored((table, key, value): Row) -> Result<Stored, RowError> {
+/// This version cannot decode the row.
+pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError> {
     Ok(match table {
-        rows::CONFIGS => Stored::Config(Box::new(rows::read_config(&key, value)?)),
-        rows::GRAYS => Stored::Variant(Box::new(rows::read_gray(&key, value)?)),
+        rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
+        rows::GRAYS => BackupRow::Variant(Box::new(rows::read_gray(&key, value)?)),
         rows::HISTORY => {
             let rows::StoredHistory { row, content_follows } =
                 rows::read_history(&rows::config_of_history(&key)?, value)?;
-            Stored::History {
+            BackupRow::History {
                 row: Box::new(row),
                 content_follows,
             }
         }
         rows::NAMESPACES => {
             let id = NamespaceId::from(std::str::from_utf8(&key).ok());
-            Stored::Namespace(id, rows::read_namespace(value)?)
+            BackupRow::Namespace(id, rows::read_namespace(value)?)
         }
-        naming::INSTANCES => Stored::Instance,
+        naming::INSTANCES => BackupRow::Instance,
         access::USERS | access::ROLES | access::PERMISSIONS => {
-            Stored::Access(access::read(table, &key, value)?)
+            BackupRow::Access(access::read(table, &key, value)?)
         }
-        _ => Stored::Other,
+        _ => BackupRow::Other,
     })
 }

@@ -2,8 +2,8 @@
 
 mod access;
 mod batch;
-mod earlier;
 mod follow;
+mod imported_history;
 mod lock;
 mod naming;
 mod proposal;
@@ -16,7 +16,7 @@ use raft::{Boot, Incarnation, NodeId};
 
 pub(super) use access::{account_from_wire, account_to_wire};
 pub(super) use batch::{from_wire as batch_from_wire, to_wire as batch_to_wire};
-pub(super) use follow::{memory_from_wire, memory_to_wire, task_from_wire, task_to_wire};
+pub(super) use follow::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
 pub use naming::NamingCommand;
 pub(super) use naming::{
     cluster_from_wire, cluster_to_wire, instance_from_wire, instance_to_wire, metadata_from_wire,
@@ -30,31 +30,18 @@ pub(super) use resource::{
 use crate::access::Edit;
 use crate::ai::resource::Put;
 use crate::config::batch::{Step, StepChange};
-use crate::config::{Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, Variant};
+use crate::config::{
+    Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, VersionSelector,
+};
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
+use crate::state::Feature;
 
 /// Version of the envelope: the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
 
-/// Feature level of the commands in the first release. Later commands need a higher level; `command.proto` explains
-/// why.
-pub const COMMAND_LEVEL: u32 = 1;
-
-/// Feature level that adds authors to the envelope, and users, roles and permissions.
-pub const ACCESS_LEVEL: u32 = 2;
-
-/// Feature level of all commands, fields and rows that version 0.2 does not know.
-pub const LEVEL_3: u32 = 3;
-
-/// Feature level of all commands, fields, rows and decisions that version 0.3 does not know.
-pub const LEVEL_4: u32 = 4;
-
-/// Feature level of all commands, fields, rows and decisions that version 0.4 does not know.
-pub const LEVEL_5: u32 = 5;
-
-// The limits below are part of the log format, see the note in `state/mod.rs`.
+// The limits below are part of the log format, see the note in `state.rs`.
 
 /// Maximum number of configs that one command removes.
 pub const REMOVE_BATCH_MAX: usize = 4_096;
@@ -62,10 +49,10 @@ pub const REMOVE_BATCH_MAX: usize = 4_096;
 /// Maximum number of instances, services or check results in one naming command. Each is read from the tables while
 /// applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
-/// Maximum number of leases, waits and offers that one command ends.
+/// Maximum number of leases, waits and offers that one command can end.
 pub const LOCK_ENDS_MAX: usize = 1_024;
-/// Maximum number of earlier changes that a publish brings with it.
-pub const EARLIER_MAX: usize = 1_000;
+/// Maximum number of imported history entries in one publish.
+pub const IMPORTED_HISTORY_MAX: usize = 1_000;
 /// Maximum number of changes in a batch of configs.
 pub const BATCH_STEPS_MAX: usize = 1_000;
 /// Maximum length in bytes of a naming switch's value.
@@ -73,30 +60,29 @@ pub const NAMING_SWITCH_BYTES_MAX: usize = 16 << 10;
 
 /// A change of the replicated state.
 ///
-/// Commands are deterministic. The proposer puts times, hashes and random ids into the command; applying it depends
-/// only on these, on the state and on the log index.
+/// Commands are deterministic. The proposer puts times, hashes and random IDs into the command; applying it depends
+/// only on these, the state and the log index.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
-    /// Opens the session named by the operation id. Must be the first command of a session.
+    /// Opens the session identified by the operation ID. Must be the first command of a session.
     OpenSession,
-    /// Publishes a config or a variant of it.
+    /// Publishes the stable version or a gray version of a config.
     ConfigPut(Box<Publish>),
-    /// Removes a config or a variant of it.
+    /// Removes the stable version or a gray version of a config.
     ConfigRemove(Removal),
-    /// Removes the formal versions of several configs, as chosen from a listing.
+    /// Removes the stable versions of several configs that were selected from a listing.
     ConfigRemoveBatch {
-        /// At most [`REMOVE_BATCH_MAX`]. A config whose id differs was deleted and created again after the listing; it
+        /// At most [`REMOVE_BATCH_MAX`]. A config with a different ID was deleted and recreated after the listing, and
         /// is kept.
         configs: Vec<(ConfigKey, ConfigId)>,
         /// Author, time, address and reason.
         authorship: Authorship,
     },
-    /// Publishes and removes versions of configs together, or changes nothing: at most [`BATCH_STEPS_MAX`]. Needs feature
-    /// level 3.
+    /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
     ConfigBatch(Vec<Step>),
     /// Changes a prompt or a skill. Needs feature level 3.
     Resource(Box<Put>),
-    /// Changes a proposal, or the rules that ask for proposals. Needs feature level 3.
+    /// Changes a proposal or the approval rules. Requires feature level 3.
     Proposal(Box<ProposalEdit>),
     /// Creates a namespace.
     NamespaceCreate(NamespaceData),
@@ -106,11 +92,11 @@ pub enum Command {
     NamespaceDelete(NamespaceId),
     /// Removes history rows by age.
     TrimHistory {
-        /// Removes rows of whole days (UTC) that ended before this time.
+        /// Removes the rows of full days (UTC) that ended before this time.
         before_ms: i64,
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
-        /// Rows from this one on are kept, whatever their time. Needs feature level 5.
+        /// This row and all later ones are kept, regardless of their time. Requires feature level 5.
         retained: Option<RetainedRow>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
@@ -121,8 +107,8 @@ pub enum Command {
     Access(Box<Edit>),
     /// Acquires, renews, releases or expires locks. Needs feature level 2.
     Lock(Box<crate::lock::Edit>),
-    /// Changes what the cluster remembers of a registry that it follows. Needs feature level 3.
-    Follow(Box<crate::follow::Edit>),
+    /// Changes the sync task or its records. Requires feature level 3.
+    Follow(Box<crate::follow::SyncEdit>),
     /// Removes audit rows by age. Needs feature level 2.
     TrimAudit {
         /// Removes rows of changes made before this time.
@@ -136,50 +122,50 @@ pub enum Command {
 /// wrong clock, or was imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetainedRow {
-    /// Id of the row.
+    /// ID of the row.
     pub id: u64,
     /// Day of the row, counted from the epoch.
     pub day: u64,
 }
 
-/// What the author of a command is, as far as approvals depend on it.
+/// The type of a command's author, which determines how approval rules apply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Standing {
-    /// A program, a client without a login, the server itself, or not known.
+pub enum AuthorType {
+    /// An application, an unauthenticated client, the server itself, or unknown.
     #[default]
     Program,
     /// A user who has logged in.
     Person,
-    /// The server while it copies what another registry has.
+    /// The server, when it syncs changes from a remote registry.
     Follower,
 }
 
-/// The user behind a command.
+/// The user who issued a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Author {
-    /// Time on the proposer's clock, ms since the epoch.
+    /// Time on the proposer's clock, as Unix time in milliseconds.
     pub now_ms: i64,
-    /// The authenticated user; empty without a login.
+    /// The authenticated user; empty for an unauthenticated request.
     pub user: String,
     /// Peer address of the client's connection; empty for commands of the server itself.
     pub address: String,
-    /// What the author is. Anything but a program needs feature level 3.
-    pub standing: Standing,
-    /// Why the author cannot wait for approvals; empty: there is no emergency. Needs feature level 3.
+    /// The type of the author. Any type other than a program requires feature level 3.
+    pub standing: AuthorType,
+    /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
-    /// Set if the author wants the id of the release: that of its first entry, or 0 in the first entry. The outcome is then
-    /// [`Outcome::Released`](super::Outcome::Released). Needs feature level 4.
+    /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
+    /// first entry. The outcome is then [`Outcome::Released`](super::Outcome::Released). Requires feature level 4.
     pub release: Option<u64>,
     /// The reason for a change of a prompt or a skill; changes of configs carry their own. Only together with `release`.
     pub reason: String,
 }
 
-/// A command with its operation id and author, as stored in the log.
+/// A command with its operation ID and author, as stored in the log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Envelope {
     /// Identifies the proposer and the operation.
     pub operation: Option<OperationId>,
-    /// All operations of the session below this counter have been answered and will not be proposed again.
+    /// All operations of the session below this counter have completed and will not be proposed again.
     pub low_watermark: u64,
     /// Feature level needed by the command.
     pub level: u32,
@@ -188,7 +174,7 @@ pub struct Envelope {
     /// The [revision](crate::access::Directory::revision) against which the proposer checked the author's permissions.
     /// Present from feature level 5 on.
     pub access_revision: Option<u64>,
-    /// The command, or the reason why it cannot be carried out.
+    /// The command, or the reason why it cannot be executed.
     pub command: Result<Command, CommandError>,
 }
 
@@ -210,16 +196,21 @@ pub enum CommandError {
 impl Command {
     /// Encodes the command for the log.
     pub fn encode(&self, operation: OperationId, low_watermark: u64) -> Bytes {
-        self.encode_by(None, operation, low_watermark)
+        self.encode_with_author(None, operation, low_watermark)
     }
 
-    /// Like [`Command::encode`], with an author. Needs [`ACCESS_LEVEL`].
-    pub fn encode_by(&self, author: Option<&Author>, operation: OperationId, low_watermark: u64) -> Bytes {
-        self.encode_checked(author, None, operation, low_watermark)
+    /// Like [`Command::encode`], with an author. Needs [`Feature::AuditLog`].
+    pub fn encode_with_author(
+        &self,
+        author: Option<&Author>,
+        operation: OperationId,
+        low_watermark: u64,
+    ) -> Bytes {
+        self.encode_with_access_revision(author, None, operation, low_watermark)
     }
 
-    /// Like [`Command::encode_by`], with an [`Envelope::access_revision`].
-    pub fn encode_checked(
+    /// Like [`Command::encode_with_author`], with an [`Envelope::access_revision`].
+    pub fn encode_with_access_revision(
         &self,
         author: Option<&Author>,
         access_revision: Option<u64>,
@@ -234,7 +225,7 @@ impl Command {
                 counter: operation.counter,
             }),
             low_watermark,
-            level: access_revision.map_or_else(|| self.level(author), |_| LEVEL_5),
+            level: access_revision.map_or_else(|| self.level(author), |_| Feature::AccessRevisions.level()),
             access_revision,
             author: author.map(|author| wire::Author {
                 now_ms: author.now_ms,
@@ -261,57 +252,62 @@ impl Command {
                 Command::TrimHistory {
                     retained: Some(_), ..
                 },
-            ) => LEVEL_5,
-            (_, Command::Follow(edit)) if edit.is_of_level_5() => LEVEL_5,
-            (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
-            (_, Command::Follow(edit)) if edit.is_of_level_4() => LEVEL_4,
-            (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
+            ) => Feature::OrderedRetention.level(),
+            (_, Command::Follow(edit)) if edit.requires_level_5() => Feature::SyncBase.level(),
+            (_, Command::Proposal(edit)) if edit.requires_level_4() => Feature::ProposalChecks.level(),
+            (_, Command::Follow(edit)) if edit.requires_level_4() => Feature::SyncOptions.level(),
+            (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => {
+                Feature::AccountStatus.level()
+            }
             (
                 _,
                 Command::Naming(NamingCommand::SwitchPut {
                     expected: Some(_), ..
                 }),
-            ) => LEVEL_4,
+            ) => Feature::CompareAndSet.level(),
             (
                 _,
                 Command::Naming(
                     NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
                 ),
-            ) if set.awaits_instances => LEVEL_4,
-            (Some(author), _) if author.release.is_some() => LEVEL_4,
+            ) if set.awaits_instances => Feature::ImportedServiceSettings.level(),
+            (Some(author), _) if author.release.is_some() => Feature::ReleaseIds.level(),
             (
                 _,
                 Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
-            ) => LEVEL_3,
-            (Some(author), _) if author.standing != Standing::Program || !author.emergency.is_empty() => {
-                LEVEL_3
+            ) => Feature::Proposals.level(),
+            (Some(author), _) if author.standing != AuthorType::Program || !author.emergency.is_empty() => {
+                Feature::AuditReasons.level()
             }
-            (_, Command::Access(edit)) if access::is_of_level_3(edit) => LEVEL_3,
+            (_, Command::Access(edit)) if access::requires_level_3(edit) => Feature::ExternalAccounts.level(),
             (_, Command::ConfigPut(publish))
-                if publish.has_empty_text() || has_label_terms(publish) || !publish.earlier.is_empty() =>
+                if publish.has_empty_attribute()
+                    || has_label_terms(publish)
+                    || !publish.earlier.is_empty() =>
             {
-                LEVEL_3
+                Feature::FullAttributes.level()
             }
             (Some(_), _) | (_, Command::Access(_) | Command::Lock(_) | Command::TrimAudit { .. }) => {
-                ACCESS_LEVEL
+                Feature::AccessControl.level()
             }
             (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
                 if patch.until_ms.is_some() || patch.over_ms.is_some() =>
             {
-                ACCESS_LEVEL
+                Feature::TimedMaintenance.level()
             }
-            (None, _) => COMMAND_LEVEL,
+            (None, _) => Feature::Core.level(),
         }
     }
 
     /// Returns whether the audit log records the author of this command: changes to namespaces, service settings,
     /// switches, users and permissions. Config commands carry their author in [`Authorship`] instead.
     pub fn is_administration(&self) -> bool {
-        super::audit::describe(self, LEVEL_3).is_some()
+        super::audit::describe(self, Feature::AuditReasons.level()).is_some()
     }
 
-    /// The namespaces whose configs or persistent instances this command changes, and a namespace that it deletes. Changes
-    /// of settings are not meant: each cluster has its own. Nor are removals of variants, which are never copied.
+    /// Returns the namespaces whose configs or persistent instances this command changes, and any namespace that it
+    /// deletes. Excludes changes to settings, which are local to each cluster, and removals of gray versions, which are
+    /// never copied.
     pub fn changed_namespaces(&self) -> Vec<NamespaceId> {
         match self {
             Command::ConfigPut(publish) => vec![publish.key.namespace_id()],
@@ -321,7 +317,7 @@ impl Command {
                 configs.iter().map(|(key, _)| key.namespace_id()).collect()
             }
             Command::ConfigBatch(steps) => {
-                let steps = steps.iter().filter(|step| !step.removes_variant());
+                let steps = steps.iter().filter(|step| !step.removes_gray_version());
                 steps.map(|step| step.key().namespace_id()).collect()
             }
             Command::NamespaceDelete(id) => vec![id.clone()],
@@ -354,12 +350,12 @@ impl Command {
             Command::Proposal(edit) => edit
                 .proposed()
                 .iter()
-                .map(crate::proposal::Proposed::namespace)
+                .map(crate::proposal::ProposedChange::namespace)
                 .collect(),
         }
     }
 
-    /// Returns whether this command changes configs, a prompt or a skill, so that its rows get the id of a release.
+    /// Returns whether this command changes configs, a prompt or a skill, so that its rows get a release ID.
     pub(super) fn is_release(&self) -> bool {
         match self {
             Command::ConfigPut(_)
@@ -372,7 +368,7 @@ impl Command {
         }
     }
 
-    /// Returns whether a rule may ask for approvals of this command.
+    /// Returns whether an approval rule can apply to this command.
     pub fn can_need_approval(&self) -> bool {
         matches!(
             self,
@@ -386,11 +382,11 @@ impl Command {
         )
     }
 
-    /// Returns whether the command is accepted when the disk is nearly full. This holds for commands that remove a kind
-    /// that [may be removed then](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could
-    /// not propose them.
+    /// Returns whether the command is accepted when the disk is nearly full. That is true for commands that delete a
+    /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could not
+    /// propose them.
     pub fn frees_space(&self) -> bool {
-        use crate::follow::Edit as FollowEdit;
+        use crate::follow::SyncEdit as FollowEdit;
         use StoredKind as K;
         let removes = StoredKind::is_removable_on_full_disk;
         match self {
@@ -421,7 +417,7 @@ impl Command {
             Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
                 value.is_empty() && removes(K::of_switch(name))
             }
-            Command::Access(edit) => access::taken_away(edit).is_some_and(removes),
+            Command::Access(edit) => access::removed_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
@@ -494,13 +490,13 @@ impl Command {
         }
     }
 
-    /// Below [`LEVEL_3`], rules in the format of Nacos 3.2 were of an unknown kind, and publishing them was refused. It must
-    /// still be, when an old log is applied again.
-    fn understood_at(mut self, level: u32) -> Command {
+    /// Without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
+    /// Replaying an old log must still reject them.
+    fn interpreted_at_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
-            && let Variant::Gray { rule, .. } = &mut publish.variant
+            && let VersionSelector::Gray { rule, .. } = &mut publish.variant
             && rule.kind == RuleKind::LabelTerms
-            && level < LEVEL_3
+            && !Feature::LabelTerms.is_enabled_at(level)
         {
             rule.kind = RuleKind::Other(rule.kind.as_str().into());
         }
@@ -564,8 +560,8 @@ impl Envelope {
     /// Decodes the payload of a log entry.
     ///
     /// # Errors
-    /// Only when not even the operation id can be read. An error in the command itself is returned inside the envelope,
-    /// because its operation id is still recorded.
+    /// Only if even the operation ID cannot be decoded. An error in the command itself is returned inside the envelope,
+    /// because its operation ID is still recorded.
     pub fn decode(payload: &Bytes) -> Result<Envelope, CommandError> {
         match payload.first() {
             Some(&ENVELOPE_VERSION) => {}
@@ -584,7 +580,7 @@ impl Envelope {
             .command
             .ok_or(CommandError::Kind)
             .and_then(Command::from_wire)
-            .map(|command| command.understood_at(envelope.level));
+            .map(|command| command.interpreted_at_level(envelope.level));
         Ok(Envelope {
             operation,
             low_watermark: envelope.low_watermark,
@@ -595,9 +591,9 @@ impl Envelope {
                 user: author.user,
                 address: author.address,
                 standing: match author.standing {
-                    1 => Standing::Person,
-                    2 => Standing::Follower,
-                    _ => Standing::Program,
+                    1 => AuthorType::Person,
+                    2 => AuthorType::Follower,
+                    _ => AuthorType::Program,
                 },
                 emergency: author.emergency,
                 release: author.release,
@@ -609,7 +605,7 @@ impl Envelope {
 }
 
 fn has_label_terms(publish: &Publish) -> bool {
-    matches!(&publish.variant, Variant::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
+    matches!(&publish.variant, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
 }
 
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
@@ -634,7 +630,7 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
         variant: variant_to_wire(&publish.variant),
-        earlier: publish.earlier.iter().map(earlier::to_wire).collect(),
+        earlier: publish.earlier.iter().map(imported_history::to_wire).collect(),
     }
 }
 
@@ -646,7 +642,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
     if std::str::from_utf8(&put.content).is_err() {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
-    if put.earlier.len() > EARLIER_MAX {
+    if put.earlier.len() > IMPORTED_HISTORY_MAX {
         return Err(CommandError::Malformed("too many earlier changes"));
     }
     Ok(Publish {
@@ -668,7 +664,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         earlier: put
             .earlier
             .into_iter()
-            .map(earlier::from_wire)
+            .map(imported_history::from_wire)
             .collect::<Result<_, _>>()?,
         authorship: authorship_from_wire(put.origin)?,
     })
@@ -739,24 +735,24 @@ fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, Comm
     })
 }
 
-pub(super) fn variant_to_wire(variant: &Variant) -> Option<wire::Variant> {
+pub(super) fn variant_to_wire(variant: &VersionSelector) -> Option<wire::Variant> {
     match variant {
-        Variant::Formal => None,
-        Variant::Gray { name, rule } => Some(wire::Variant {
+        VersionSelector::Formal => None,
+        VersionSelector::Gray { name, rule } => Some(wire::Variant {
             name: name.to_string(),
             rule: Some(rule_to_wire(rule)),
         }),
     }
 }
 
-pub(super) fn variant_from_wire(variant: Option<wire::Variant>) -> Result<Variant, CommandError> {
+pub(super) fn variant_from_wire(variant: Option<wire::Variant>) -> Result<VersionSelector, CommandError> {
     let Some(variant) = variant else {
-        return Ok(Variant::Formal);
+        return Ok(VersionSelector::Formal);
     };
     let rule = variant
         .rule
         .ok_or(CommandError::Malformed("a gray rule is missing"))?;
-    Ok(Variant::Gray {
+    Ok(VersionSelector::Gray {
         name: variant.name.into(),
         rule: rule_from_wire(rule),
     })

@@ -1,22 +1,22 @@
 //! A digest of the whole replicated state. Nodes compare digests to check that their states are equal.
 //!
-//! The digest is the wrapping 128-bit sum of the hashes of all included rows. A change subtracts the hash of what was
-//! there and adds that of what is there now, so a write costs two short hashes, however large the state is. The digest
-//! depends neither on the order of rows nor on how the log was split into ranges. After a start or the installation of
-//! a snapshot it is computed from all rows ([`super::Loaded`]).
+//! The digest is the wrapping 128-bit sum of the hashes of all included rows. A change subtracts the hash of the old
+//! row and adds that of the new one, so a write costs two short hashes regardless of the size of the state. The digest
+//! depends neither on the order of rows nor on how the log was split into ranges. After startup or a snapshot
+//! installation, it is computed from all rows ([`super::Loaded`]).
 //!
-//! | counts | by |
+//! | Included data | Hashed fields |
 //! |---|---|
-//! | configs, their variants | name, id, MD5, times, type, application, tags and encrypted data key |
-//! | namespaces, feature level, membership | all of it |
-//! | persistent instances, what is set for services, clusters, instances; switches of naming; users, roles, permissions, API tokens, access settings; locks | the stored row |
+//! | configs and their gray versions | key, ID, MD5, times, type, application, tags and encrypted data key |
+//! | namespaces, feature level, membership | all fields |
+//! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, access settings; locks | the stored row |
 //!
-//! Not included are history rows, the other attributes and the author of a config, and the outcomes of operations. The
-//! digest is always compared together with the checksum of the last applied entry ([`super::Point`]). That checksum
-//! depends on all entries before it, so two different *logs* are detected even if the digests are equal.
+//! The digest excludes history rows, the other attributes and the author of a config, and the outcomes of operations.
+//! It is always compared together with the checksum of the last applied entry ([`super::Point`]). That checksum depends
+//! on all earlier entries, so diverging *logs* are detected even if the digests are equal.
 //!
-//! IMPORTANT: nodes of different versions compare these numbers. Whoever changes what is hashed, or how, raises
-//! [`DEFINITION`]; the test of a fixed workload in `tests/digest.rs` fails otherwise.
+//! IMPORTANT: nodes of different versions compare these values. Increment [`DIGEST_VERSION`] when you change what is hashed
+//! or how; otherwise the fixed-workload test in `tests/digest.rs` fails.
 
 use std::ops::{AddAssign, SubAssign};
 
@@ -29,8 +29,8 @@ use crate::config::{Entry, Gray};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 
-/// Version of this definition. Digests made by different definitions cannot be compared.
-pub const DEFINITION: u32 = 1;
+/// Version of the digest algorithm. Digests of different versions cannot be compared.
+pub const DIGEST_VERSION: u32 = 1;
 
 /// A sum of hashes of rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -51,11 +51,11 @@ impl SubAssign for Digest {
 impl Digest {
     /// Hash of a row in its stored form.
     pub(super) fn of_row(table: Table, key: &[u8], row: &[u8]) -> Digest {
-        Fields::of(table).bytes(key).bytes(row).hash()
+        FieldEncoder::of(table).bytes(key).bytes(row).hash()
     }
 
     pub(super) fn of_config(entry: &Entry) -> Digest {
-        let mut fields = Fields::of(rows::CONFIGS)
+        let mut fields = FieldEncoder::of(rows::CONFIGS)
             .bytes(entry.key.as_bytes())
             .number(entry.id.0)
             .bytes(entry.md5.as_bytes())
@@ -71,7 +71,7 @@ impl Digest {
     }
 
     pub(super) fn of_gray(gray: &Gray) -> Digest {
-        Fields::of(rows::GRAYS)
+        FieldEncoder::of(rows::GRAYS)
             .bytes(gray.key.as_bytes())
             .text(&gray.name)
             .number(gray.id.0)
@@ -91,7 +91,7 @@ impl Digest {
     }
 
     pub(super) fn of_namespace(id: &NamespaceId, namespace: &Namespace) -> Digest {
-        Fields::of(rows::NAMESPACES)
+        FieldEncoder::of(rows::NAMESPACES)
             .text(id.as_str())
             .text(&namespace.name)
             .text(&namespace.description)
@@ -105,39 +105,38 @@ impl Digest {
         membership.map_or_else(Digest::default, |(index, configuration)| {
             Digest::of_row(
                 rows::MEMBERSHIP,
-                rows::ONLY,
+                rows::SINGLETON_KEY,
                 &rows::membership(*index, configuration),
             )
         })
     }
 
     pub(super) fn of_level(level: u32) -> Digest {
-        Fields::of(rows::LEVEL).number(level.into()).hash()
+        FieldEncoder::of(rows::LEVEL).number(level.into()).hash()
     }
 }
 
-/// The fields of a row, one after the other. Texts are preceded by their length, so that different rows never have the
-/// same encoding.
-struct Fields(Vec<u8>);
+/// The concatenated fields of a row. Strings are length-prefixed, so different rows never have the same encoding.
+struct FieldEncoder(Vec<u8>);
 
-impl Fields {
-    fn of(table: Table) -> Fields {
-        let mut fields = Vec::with_capacity(USUAL_BYTES);
+impl FieldEncoder {
+    fn of(table: Table) -> FieldEncoder {
+        let mut fields = Vec::with_capacity(INITIAL_CAPACITY);
         fields.push(table.0);
-        Fields(fields)
+        FieldEncoder(fields)
     }
 
-    fn bytes(mut self, bytes: &[u8]) -> Fields {
+    fn bytes(mut self, bytes: &[u8]) -> FieldEncoder {
         self.0.extend_from_slice(&(bytes.len() as u64).to_le_bytes());
         self.0.extend_from_slice(bytes);
         self
     }
 
-    fn text(self, text: &str) -> Fields {
+    fn text(self, text: &str) -> FieldEncoder {
         self.bytes(text.as_bytes())
     }
 
-    fn number(mut self, number: u64) -> Fields {
+    fn number(mut self, number: u64) -> FieldEncoder {
         self.0.extend_from_slice(&number.to_le_bytes());
         self
     }
@@ -148,4 +147,4 @@ impl Fields {
 }
 
 /// Initial capacity, enough for most configs.
-const USUAL_BYTES: usize = 256;
+const INITIAL_CAPACITY: usize = 256;

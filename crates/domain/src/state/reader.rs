@@ -2,9 +2,9 @@
 
 mod audit;
 mod follow;
-mod holdings;
 mod lock;
 mod naming;
+mod object_counts;
 mod proposal;
 mod release;
 mod resource;
@@ -12,7 +12,7 @@ mod trim;
 
 pub use audit::AuditRows;
 #[cfg(test)]
-pub(super) use naming::Overridden;
+pub(super) use naming::OverrideInfo;
 pub use trim::OldestHistory;
 
 use std::collections::HashMap;
@@ -28,18 +28,19 @@ use storage::{SecretHash, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
 use super::digest::Digest;
-use super::heads::{self, Orphans};
+use super::digest_history::{DigestHistory, DigestPoint};
+use super::heads::{self, OrphanedHistories};
 use super::rows::{self, HistoryHead, RowError, StoredHistory};
-use super::trail::{Point, Trail};
-use crate::access::{Directory, Visible};
+use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
-    Client, ConfigId, Detail, Entry, Gray, GrayVersions, History, HistoryId, Query, Selected, Store, Variant,
+    Client, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, History, HistoryId, Query, SelectedVersion,
+    Store, VersionSelector,
 };
-use crate::follow::Task;
+use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, Md5, NamespaceId, Page, PageRequest};
 use crate::namespace::{Namespaces, Summary};
-use crate::proposal::{Ledger, Rules};
+use crate::proposal::{ProposalIndex, Rules};
 
 /// The applied state, shared by any number of readers.
 ///
@@ -54,12 +55,12 @@ pub struct Reader {
     level: AtomicU32,
     /// Set while a snapshot replaces the tables, when they contain a mixture of both states.
     reloading: AtomicBool,
-    /// Which configs only change through approved proposals.
+    /// The approval rules: which configs can change only through approved proposals.
     rules: ArcSwap<Rules>,
     /// Authors and times of all proposals.
-    ledger: ArcSwap<Ledger>,
+    ledger: ArcSwap<ProposalIndex>,
     /// Locked for a few microseconds at a time.
-    trail: Mutex<Trail>,
+    trail: Mutex<DigestHistory>,
 }
 
 impl fmt::Debug for Reader {
@@ -70,21 +71,21 @@ impl fmt::Debug for Reader {
     }
 }
 
-/// The part of the state kept in memory. A snapshot replaces it as a whole.
+/// The in-memory part of the state. A snapshot replaces it atomically.
 #[derive(Debug, Default)]
 pub(super) struct View {
     store: Store,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
-    /// The registry that this cluster follows.
-    followed: ArcSwapOption<Task>,
+    /// The current sync task, if any.
+    followed: ArcSwapOption<SyncTask>,
     documents: ArcSwap<Documents>,
 }
 
 /// Reason why reading from the tables failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The tables failed.
+    /// The storage layer failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// A row cannot be decoded.
@@ -96,8 +97,8 @@ pub enum ReadError {
 }
 
 impl Reader {
-    pub(super) fn new(tables: Tables, view: View, point: Point, level: u32) -> Reader {
-        let mut trail = Trail::default();
+    pub(super) fn new(tables: Tables, view: View, point: DigestPoint, level: u32) -> Reader {
+        let mut trail = DigestHistory::default();
         trail.restart(point);
         Reader {
             view: ArcSwap::from_pointee(view),
@@ -116,6 +117,11 @@ impl Reader {
         Index(self.applied.load(Ordering::Acquire))
     }
 
+    /// Returns whether the feature level of the cluster enables a feature.
+    pub fn has(&self, feature: super::Feature) -> bool {
+        feature.is_enabled_at(self.feature_level())
+    }
+
     /// The feature level of the cluster.
     pub fn feature_level(&self) -> u32 {
         self.level.load(Ordering::Acquire)
@@ -123,78 +129,80 @@ impl Reader {
 
     /// The newest applied entry with the digest of the state after it. `None` while there is none, or while a snapshot
     /// is being installed.
-    pub fn newest_point(&self) -> Option<Point> {
-        self.whole(self.trail().newest()).ok().flatten()
+    pub fn newest_point(&self) -> Option<DigestPoint> {
+        self.check_not_reloading(self.trail().newest()).ok().flatten()
     }
 
     /// The digest of the state after this entry. `None` for entries that are too old or not applied yet.
-    pub fn point(&self, index: Index) -> Option<Point> {
-        self.whole(self.trail().at(index)).ok().flatten()
+    pub fn point(&self, index: Index) -> Option<DigestPoint> {
+        self.check_not_reloading(self.trail().at(index)).ok().flatten()
     }
 
     /// A consistent view of all rows at this moment.
     pub(super) fn view_of_tables(&self) -> Result<TablesView, ReadError> {
-        self.whole(self.tables.view())
+        self.check_not_reloading(self.tables.view())
     }
 
-    fn trail(&self) -> MutexGuard<'_, Trail> {
+    fn trail(&self) -> MutexGuard<'_, DigestHistory> {
         self.trail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The formal version of a config.
+    /// Returns the stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
         self.view.load().store.get(key)
     }
 
-    /// What a client sees under this name: the variant whose rule matches the client, otherwise the formal version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
+    /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
+    /// stable version.
+    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
         self.view.load().store.select(key, client)
     }
 
-    /// The variants of a config.
+    /// Returns the gray versions of a config.
     pub fn grays(&self, key: &ConfigKey) -> GrayVersions {
         self.view.load().store.grays(key)
     }
 
-    /// One variant of a config.
+    /// Returns one gray version of a config.
     pub fn gray(&self, key: &ConfigKey, name: &str) -> Option<Arc<Gray>> {
         self.grays(key).by_name(name).cloned()
     }
 
-    /// The config with this id.
+    /// Returns the config with this ID.
     pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
         self.view.load().store.by_id(id)
     }
 
-    /// A page of the visible configs that match the query, ordered by id.
-    pub fn search(&self, query: &Query, visible: &Visible, page: PageRequest) -> Page<Arc<Entry>> {
+    /// Returns a page of the visible configs that match the query, ordered by ID.
+    pub fn search(&self, query: &Query, visible: &VisibilityFilter, page: PageRequest) -> Page<Arc<Entry>> {
         self.view.load().store.search(query, visible, page)
     }
 
-    /// As [`Store::try_for_each`].
+    /// See [`Store::try_for_each`].
     ///
     /// # Errors
     /// The first error of `found`.
     pub fn try_for_each<E>(
         &self,
         query: &Query,
-        visible: &Visible,
+        visible: &VisibilityFilter,
         found: impl FnMut(Arc<Entry>) -> Result<(), E>,
     ) -> Result<(), E> {
         self.view.load_full().store.try_for_each(query, visible, found)
     }
 
-    /// Calls `found` for each visible config that matches the query, ordered by id.
-    pub fn for_each(&self, query: &Query, visible: &Visible, found: impl FnMut(Arc<Entry>)) {
+    /// Calls `found` for each visible config that matches the query, ordered by ID.
+    pub fn for_each(&self, query: &Query, visible: &VisibilityFilter, found: impl FnMut(Arc<Entry>)) {
         self.view.load_full().store.for_each(query, visible, found);
     }
 
-    /// Calls `found` with the name of each config in a namespace. `found` must be quick, see [`Store::for_each_key`].
+    /// Calls `found` with the key of each config in a namespace. `found` must return quickly; see
+    /// [`Store::for_each_key`].
     pub fn for_each_key(&self, namespace: &NamespaceId, found: impl FnMut(&ConfigKey)) {
         self.view.load_full().store.for_each_key(namespace, found);
     }
 
-    /// Namespaces that have configs, also those that nobody has created.
+    /// Returns the namespaces that have configs, including those that were never created explicitly.
     pub fn config_namespaces(&self) -> Vec<NamespaceId> {
         self.view.load().store.namespaces()
     }
@@ -204,12 +212,12 @@ impl Reader {
         self.view.load().store.len()
     }
 
-    /// Approximate memory of all configs and variants, bytes.
+    /// Returns the approximate memory usage of all configs and gray versions, in bytes.
     pub fn config_bytes(&self) -> usize {
         self.view.load().store.bytes()
     }
 
-    /// Number of configs with variants.
+    /// Returns the number of configs with gray versions.
     pub fn gray_count(&self) -> usize {
         self.view.load().store.gray_count()
     }
@@ -223,7 +231,7 @@ impl Reader {
             .collect()
     }
 
-    /// A namespace by its id, including the default one.
+    /// Returns a namespace by ID, including the default one.
     pub fn namespace(&self, id: &NamespaceId) -> Option<Summary> {
         let view = self.view.load();
         view.namespaces.load().summary(id, view.store.count(id))
@@ -233,15 +241,15 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn detail(&self, key: &ConfigKey) -> Result<Option<Detail>, ReadError> {
+    pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>, ReadError> {
         let row = self.tables.get(rows::CONFIGS, key.as_bytes())?;
-        self.whole(
+        self.check_not_reloading(
             row.map(|row| rows::read_config(key.as_bytes(), row))
                 .transpose()?,
         )
     }
 
-    /// A page of a config's history, newest first, including changes of its variants.
+    /// Returns a page of a config's history, newest first, including changes to its gray versions.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -254,14 +262,14 @@ impl Reader {
         for position in positions {
             items.extend(row(&tables, key, head, head.next - 1 - position as u64)?);
         }
-        self.whole(Page::new(page, total, items))
+        self.check_not_reloading(Page::new(page, total, items))
     }
 
-    /// The newest history row of each deleted config whose name satisfies `wanted`.
+    /// Returns the newest history row of each deleted config whose key satisfies `wanted`.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn deleted(&self, wanted: impl Fn(&ConfigKey) -> bool) -> Result<Vec<History>, ReadError> {
+    pub fn deleted_configs(&self, wanted: impl Fn(&ConfigKey) -> bool) -> Result<Vec<History>, ReadError> {
         let tables = self.tables()?;
         let mut found = Vec::new();
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
@@ -276,10 +284,10 @@ impl Reader {
                 found.extend(row(&tables, &key, head, head.next - 1)?);
             }
         }
-        self.whole(found)
+        self.check_not_reloading(found)
     }
 
-    /// A row of a config's history by its id. `None` if the config has no such row.
+    /// Returns a row of a config's history by ID; `None` if the config has no such row.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -289,21 +297,21 @@ impl Reader {
         let HistoryHead {
             mut oldest, mut next, ..
         } = head;
-        // Ids ascend within a history, so a binary search finds the row.
+        // IDs ascend within a history, so a binary search finds the row.
         while oldest < next {
             let middle = oldest + (next - oldest) / 2;
             match stored_rows(&tables, key, middle..next).next().transpose()? {
                 Some((sequence, found)) if found.row.id == id => {
-                    return self.whole(filled(&tables, head, sequence, found)?);
+                    return self.check_not_reloading(with_content(&tables, head, sequence, found)?);
                 }
                 Some((sequence, found)) if found.row.id < id => oldest = sequence + 1,
                 _ => next = middle,
             }
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 
-    /// The newest history row for the config or variant with this id.
+    /// Returns the newest history row for the config or gray version with this ID.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -313,13 +321,13 @@ impl Reader {
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.config_id == config {
-                return self.whole(filled(&tables, head, sequence, found)?);
+                return self.check_not_reloading(with_content(&tables, head, sequence, found)?);
             }
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 
-    /// Returns whether a config or one of its variants had this text before.
+    /// Returns whether a config or one of its gray versions previously had content with this MD5.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -328,26 +336,28 @@ impl Reader {
         let head = head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             if found?.1.row.md5 == md5 {
-                return self.whole(true);
+                return self.check_not_reloading(true);
             }
         }
-        self.whole(false)
+        self.check_not_reloading(false)
     }
 
-    /// The text with this MD5 that a config or one of its variants had before.
+    /// Returns the previous content with this MD5 of a config or one of its gray versions.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_text(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
+    pub fn history_content(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
         let head = head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.md5 == md5 {
-                return self.whole(filled(&tables, head, sequence, found)?.map(|row| row.content));
+                return self.check_not_reloading(
+                    with_content(&tables, head, sequence, found)?.map(|row| row.content),
+                );
             }
         }
-        self.whole(None)
+        self.check_not_reloading(None)
     }
 
     /// Users, roles and permissions.
@@ -360,7 +370,7 @@ impl Reader {
         self.view.load().access.load().revision()
     }
 
-    /// The verification of the tables of this node.
+    /// Returns the integrity verifier for the tables of this node.
     pub fn verifier(&self) -> &Verifier {
         self.tables.verifier()
     }
@@ -370,12 +380,12 @@ impl Reader {
         self.tables.size_bytes()
     }
 
-    /// The registry that this cluster follows, from memory.
-    pub fn follows(&self) -> Option<Arc<Task>> {
+    /// Returns the current sync task, from memory.
+    pub fn sync_task(&self) -> Option<Arc<SyncTask>> {
         self.view.load().followed.load_full()
     }
 
-    pub(super) fn follow(&self, task: Option<Arc<Task>>) {
+    pub(super) fn set_sync_task(&self, task: Option<Arc<SyncTask>>) {
         self.view.load().followed.store(task);
     }
 
@@ -388,19 +398,19 @@ impl Reader {
         self.view.load().documents.store(Arc::new(documents));
     }
 
-    pub(super) fn namespaces_now(&self) -> Arc<Namespaces> {
+    pub(super) fn current_namespaces(&self) -> Arc<Namespaces> {
         self.view.load().namespaces.load_full()
     }
 
     /// Records the digests after the newest entries.
-    pub(super) fn walked(&self, points: Vec<Point>) {
+    pub(super) fn record_points(&self, points: Vec<DigestPoint>) {
         let mut trail = self.trail();
         points.into_iter().for_each(|point| trail.push(point));
     }
 
     /// Makes the changes of a batch visible. The applied index is raised last, so a reader that sees the index also
     /// sees the changes.
-    pub(super) fn show(
+    pub(super) fn publish_changes(
         &self,
         configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
         grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
@@ -426,7 +436,7 @@ impl Reader {
         self.applied.store(applied.0, Ordering::Release);
     }
 
-    pub(super) fn replace(&self, view: View, point: Point, level: u32) {
+    pub(super) fn replace(&self, view: View, point: DigestPoint, level: u32) {
         self.trail().restart(point);
         self.view.store(Arc::new(view));
         self.level.store(level, Ordering::Release);
@@ -441,12 +451,12 @@ impl Reader {
     /// A consistent view of the tables at this moment.
     fn tables(&self) -> Result<TablesView, ReadError> {
         let view = self.tables.view();
-        self.whole(view)
+        self.check_not_reloading(view)
     }
 
-    /// Returns `read`, unless the installation of a snapshot has begun meanwhile: it may then be a mixture of both
+    /// Returns `read`, unless a snapshot installation has started in the meantime, in which case it may mix both
     /// states.
-    fn whole<T>(&self, read: T) -> Result<T, ReadError> {
+    fn check_not_reloading<T>(&self, read: T) -> Result<T, ReadError> {
         if self.reloading.load(Ordering::SeqCst) {
             Err(ReadError::Reloading)
         } else {
@@ -457,7 +467,10 @@ impl Reader {
 
 impl View {
     /// Loads the in-memory part from the tables and computes its digest.
-    pub(super) fn read(tables: &Tables, is_lone: bool) -> Result<(View, Orphans, Digest), OpenError> {
+    pub(super) fn read(
+        tables: &Tables,
+        is_lone: bool,
+    ) -> Result<(View, OrphanedHistories, Digest), OpenError> {
         let store = Store::default();
         let mut entries = Vec::new();
         let mut digest = Digest::default();
@@ -468,7 +481,7 @@ impl View {
             entries.push(Arc::new(entry));
         }
         let orphans = heads::load(tables, &mut entries, is_lone)?;
-        // Sorted as the index is, so that inserting moves nothing.
+        // Sort in index order, so that insertion moves no entries.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {
             store.publish(&entry.key.clone(), Some(entry));
@@ -503,7 +516,7 @@ impl View {
                 access.take(rows::access::read(table, &key, row)?);
             }
         }
-        let followed = tables.get(rows::follow::TASK, &rows::follow::task_key())?;
+        let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::task_key())?;
         let followed = followed.map(rows::follow::read_task).transpose()?;
         let mut documents = Documents::default();
         for row in tables.scan(rows::naming::SWITCHES, &[]) {
@@ -527,7 +540,7 @@ fn head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> 
     Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
 }
 
-/// `None` if the row or its content is lost.
+/// Reads a history row; `None` if the row or its content is lost.
 fn row(
     tables: &TablesView,
     key: &ConfigKey,
@@ -535,7 +548,7 @@ fn row(
     sequence: u64,
 ) -> Result<Option<History>, ReadError> {
     match stored_rows(tables, key, sequence..=sequence).next().transpose()? {
-        Some((_, stored)) => filled(tables, head, sequence, stored),
+        Some((_, stored)) => with_content(tables, head, sequence, stored),
         None => Ok(None),
     }
 }
@@ -554,8 +567,9 @@ fn stored_rows<'a>(
     sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// A history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if that is lost.
-fn filled(
+/// Returns a history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if the
+/// content is lost.
+fn with_content(
     tables: &TablesView,
     head: HistoryHead,
     sequence: u64,
@@ -565,20 +579,21 @@ fn filled(
     if !content_follows {
         return Ok(Some(row));
     }
-    let found = following(tables, &row.key, sequence + 1..head.next)?.filter(|(md5, _)| *md5 == row.md5);
+    let found =
+        next_stable_content(tables, &row.key, sequence + 1..head.next)?.filter(|(md5, _)| *md5 == row.md5);
     Ok(found.map(|(_, content)| History { content, ..row }))
 }
 
-/// The content of the first of these rows that belongs to the formal version, or the content of the current config if
-/// there is none.
-fn following(
+/// Returns the content of the first of these rows that belongs to the stable version, or the content of the current
+/// config if there is none.
+fn next_stable_content(
     tables: &TablesView,
     key: &ConfigKey,
     later: Range<u64>,
 ) -> Result<Option<(Md5, Bytes)>, ReadError> {
     for found in stored_rows(tables, key, later) {
         let StoredHistory { row, content_follows } = found?.1;
-        if row.variant == Variant::Formal && !content_follows {
+        if row.variant == VersionSelector::Formal && !content_follows {
             return Ok(Some((row.md5, row.content)));
         }
     }

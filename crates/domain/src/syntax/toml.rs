@@ -1,4 +1,5 @@
-//! TOML 1.1, as Jackson reads it: numbers of any size, and dotted keys that add to a table with a header of its own.
+//! TOML 1.1, as Jackson reads it: numbers may have any size, and dotted keys may extend a table that has its own
+//! header.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -8,16 +9,16 @@ use toml_parser::decoder::{Encoding, ScalarKind};
 use toml_parser::parser::{EventReceiver, ValidateWhitespace, parse_document};
 use toml_parser::{ErrorSink, Expected, ParseError, Raw, Source, Span};
 
-use super::Fault;
+use super::PositionedError;
 
-/// Larger texts are not checked: the parser takes up to 30 times their size in memory.
+/// Larger documents are not checked: the parser uses up to 30 times their size in memory.
 const BYTES_MAX: usize = 1 << 20;
-/// What is nested deeper in a value is not checked: the parser needs stack for each level.
+/// Values nested more deeply are not checked: the parser uses stack space for each level.
 const DEPTH_MAX: usize = 100;
-/// Keys with more parts are not compared with others, so that a megabyte of parts takes little time.
+/// Keys with more parts are not checked for duplicates, so that a megabyte of key parts is processed quickly.
 const PARTS_MAX: usize = 1_000;
 
-pub(super) fn check(text: &str) -> Result<(), Fault> {
+pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     if text.len() > BYTES_MAX {
         return Ok(());
     }
@@ -35,7 +36,7 @@ pub(super) fn check(text: &str) -> Result<(), Fault> {
         None => Ok(()),
         Some(error) => {
             let span = error.unexpected().or(error.context());
-            Err(Fault::at(
+            Err(PositionedError::at(
                 text,
                 span.map_or(0, |span| span.start()),
                 reason(&error),
@@ -58,28 +59,28 @@ fn reason(error: &ParseError) -> String {
     }
 }
 
-/// What a key stands for.
+/// The kind of item that a key refers to.
 #[derive(Clone, Copy, Debug)]
 enum Node {
     /// A value: nothing can be added to it, even if it is an array or a table.
     Value,
-    /// A table. Only one header (`[a]`) may name it, and none after a key was set in it.
+    /// A table. Only one header (`[a]`) may define it, and none after a key was set in it.
     Table { is_defined: bool },
     /// Tables with headers such as `[[a]]`. Keys are added to the last one.
     Array { last: usize },
 }
 
-/// The keys that the text has set so far. Values are checked, but not kept.
+/// The keys defined so far. Values are checked, but not stored.
 struct Tables<'s> {
     source: Source<'s>,
-    /// Whether there was an error. The parser goes on, but only the first one counts.
+    /// Whether an error has occurred. The parser continues, but only the first error is reported.
     has_failed: &'s Cell<bool>,
     nodes: Vec<Node>,
-    /// Nodes by the table that they are in and their key.
+    /// Nodes by parent table and key.
     keys: HashMap<(usize, Cow<'s, str>), usize>,
     /// The table of the last header.
     table: usize,
-    /// The arrays (`None`) and inline tables around this place, the innermost last.
+    /// The enclosing arrays (`None`) and inline tables, innermost last.
     around: Vec<Option<usize>>,
     /// The key that is being read, with its parts.
     path: Vec<(Cow<'s, str>, Span)>,
@@ -87,7 +88,7 @@ struct Tables<'s> {
     is_long: bool,
 }
 
-type Done<T> = Result<T, ParseError>;
+type TomlResult<T> = Result<T, ParseError>;
 
 impl<'s> Tables<'s> {
     fn new(source: Source<'s>, has_failed: &'s Cell<bool>) -> Tables<'s> {
@@ -108,7 +109,7 @@ impl<'s> Tables<'s> {
         text.unwrap_or_default()
     }
 
-    fn forget_key(&mut self) {
+    fn clear_key(&mut self) {
         self.path.clear();
         self.is_long = false;
     }
@@ -128,9 +129,13 @@ impl<'s> Tables<'s> {
         }
     }
 
-    /// Finds or makes the table that holds the last part of the key. Returns it with that part, and `None` if the key is too
-    /// long or missing.
-    fn enter(&mut self, mut table: usize, is_header: bool) -> Done<Option<(usize, Cow<'s, str>, Span)>> {
+    /// Finds or creates the table that contains the last part of the key. Returns it with that part, or `None` if the
+    /// key is too long or missing.
+    fn enter(
+        &mut self,
+        mut table: usize,
+        is_header: bool,
+    ) -> TomlResult<Option<(usize, Cow<'s, str>, Span)>> {
         let mut path = std::mem::take(&mut self.path);
         if std::mem::take(&mut self.is_long) {
             return Ok(None);
@@ -147,7 +152,7 @@ impl<'s> Tables<'s> {
                     self.keys.insert((table, part), new);
                     new
                 }
-                Some((_, Node::Value)) => return Err(wrong("this value cannot be extended", at)),
+                Some((_, Node::Value)) => return Err(parse_error("this value cannot be extended", at)),
                 Some((_, Node::Array { last })) => last,
                 Some((number, Node::Table { .. })) => {
                     if !is_header {
@@ -161,7 +166,7 @@ impl<'s> Tables<'s> {
     }
 
     /// A header: `[a.b]`, or `[[a.b]]` for an array.
-    fn begin_table(&mut self, is_array: bool) -> Done<()> {
+    fn begin_table(&mut self, is_array: bool) -> TomlResult<()> {
         let defined = Node::Table { is_defined: true };
         let Some((parent, name, at)) = self.enter(0, true)? else {
             self.table = self.add(defined);
@@ -188,12 +193,12 @@ impl<'s> Tables<'s> {
                 self.set(number, defined);
                 number
             }
-            _ => return Err(wrong("duplicate key", at)),
+            _ => return Err(parse_error("duplicate key", at)),
         };
         Ok(())
     }
 
-    fn begin_value(&mut self) -> Done<()> {
+    fn begin_value(&mut self) -> TomlResult<()> {
         let table = self.around.last().copied().flatten().unwrap_or(self.table);
         let Some((parent, name, at)) = self.enter(table, false)? else {
             return Ok(());
@@ -201,16 +206,16 @@ impl<'s> Tables<'s> {
         let value = self.add(Node::Value);
         match self.keys.insert((parent, name), value) {
             None => Ok(()),
-            Some(_) => Err(wrong("duplicate key", at)),
+            Some(_) => Err(parse_error("duplicate key", at)),
         }
     }
 }
 
-fn wrong(why: &'static str, at: Span) -> ParseError {
+fn parse_error(why: &'static str, at: Span) -> ParseError {
     ParseError::new(why).with_unexpected(at)
 }
 
-fn report(done: Done<()>, errors: &mut dyn ErrorSink) {
+fn report(done: TomlResult<()>, errors: &mut dyn ErrorSink) {
     if let Err(error) = done {
         errors.report_error(error);
     }
@@ -218,7 +223,7 @@ fn report(done: Done<()>, errors: &mut dyn ErrorSink) {
 
 impl EventReceiver for Tables<'_> {
     fn std_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        self.forget_key();
+        self.clear_key();
     }
 
     fn std_table_close(&mut self, _: Span, errors: &mut dyn ErrorSink) {
@@ -226,7 +231,7 @@ impl EventReceiver for Tables<'_> {
     }
 
     fn array_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        self.forget_key();
+        self.clear_key();
     }
 
     fn array_table_close(&mut self, _: Span, errors: &mut dyn ErrorSink) {
@@ -264,7 +269,7 @@ impl EventReceiver for Tables<'_> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-';
         let mut key = Cow::Borrowed("");
         if encoding.is_none() && !text.is_empty() && text.bytes().all(is_plain) {
-            // Most keys are as they are written. The decoder takes several times as long.
+            // Most keys need no decoding, which takes several times as long.
             key = Cow::Borrowed(text);
         } else {
             Raw::new_unchecked(text, encoding, span).decode_key(&mut key, errors);
@@ -283,30 +288,30 @@ impl EventReceiver for Tables<'_> {
         let mut value = Cow::Borrowed("");
         let raw = Raw::new_unchecked(self.text(span), encoding, span);
         let is_wrong = match raw.decode_scalar(&mut value, errors) {
-            ScalarKind::DateTime => !is_moment(&value),
+            ScalarKind::DateTime => !is_date_time(&value),
             ScalarKind::Float => value.parse::<f64>().is_err(),
             ScalarKind::Integer(radix) => !is_integer(&value, radix.value()),
             ScalarKind::String | ScalarKind::Boolean(_) => false,
         };
         if is_wrong {
-            errors.report_error(wrong("invalid number or date-time", span));
+            errors.report_error(parse_error("invalid number or date-time", span));
         }
     }
 
     fn newline(&mut self, _: Span, _: &mut dyn ErrorSink) {
-        // After an error, a key can be without a value.
-        self.forget_key();
+        // After an error, a key may have no value.
+        self.clear_key();
     }
 }
 
-/// The decoder lets other characters pass. The number may be of any size.
+/// The decoder accepts invalid digits, so they are checked here. The number may have any size.
 fn is_integer(text: &str, radix: u32) -> bool {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     !digits.is_empty() && digits.chars().all(|found| found.is_digit(radix))
 }
 
-/// Whether this looks like a date, a time or both. Jackson does not ask whether there is such a day.
-fn is_moment(text: &str) -> bool {
+/// Whether this looks like a date, a time or both. Jackson does not check that the date exists.
+fn is_date_time(text: &str) -> bool {
     let digit = |found: char| if found.is_ascii_digit() { '0' } else { found };
     let shape: String = text.to_ascii_uppercase().chars().map(digit).collect();
     let is_time = |shape: &str| match shape.strip_prefix("00:00").map(|rest| rest.strip_prefix(":00")) {

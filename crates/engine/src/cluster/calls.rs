@@ -1,4 +1,4 @@
-//! Calls: requests with a single answer on the peer port, such as joining, status queries and membership changes.
+//! Calls: unary requests on the peer port, such as joins, status queries and membership changes.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -11,66 +11,66 @@ use storage::ClusterId;
 use storage::recover::QuarantinedLog;
 
 use super::divergence::Divergence;
-use super::identity::{Identity, Kind, cluster_id, cluster_id_bytes};
+use super::identity::{CallerKind, Identity, cluster_id, cluster_id_bytes};
 use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
     refusal_to_proto, space_from_number, space_to_number,
 };
-use crate::capacity::Share;
+use crate::capacity::LimitUsage;
 use proto::cluster as pb;
 
-/// A call. It may be sent to any node; a node that cannot carry it out answers with the leader's address.
+/// A unary peer request. It may be sent to any node; a node that cannot execute it responds with the leader's address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
-    /// Adds the given node to the cluster as a learner. Repeating the call succeeds and changes nothing.
+    /// Adds the given node to the cluster as a learner. The call is idempotent.
     Join(Member),
-    /// Asks for the raft status of the called node.
+    /// Requests the raft status of the called node.
     Status,
     /// Changes the membership.
     Change(Change),
     /// Transfers leadership to the given node, or to the most suitable one.
     Transfer(Option<NodeId>),
-    /// Asks for the node's identity and the members it knows.
+    /// Requests the node's identity and the members it knows.
     WhoAreYou,
-    /// A question for the service layer, which alone interprets the bytes.
+    /// A peer query for the service layer. The bytes are opaque to this module.
     Ask(Bytes),
 }
 
 impl Call {
-    /// Returns whether a caller of this kind may make the call. A joining node may only ask who is there and join. An
-    /// operator's command may do everything except join and ask questions of the service layer.
-    pub fn is_allowed_for(&self, kind: Kind) -> bool {
+    /// Returns whether a caller of this kind may make the call. A joining node may only request the node's identity and
+    /// join. An operator command may make any call except joins and service-layer queries.
+    pub fn is_allowed_for(&self, kind: CallerKind) -> bool {
         match kind {
-            Kind::Member => true,
-            Kind::Joiner => matches!(self, Call::Join(_) | Call::WhoAreYou),
-            Kind::Operator => !matches!(self, Call::Join(_) | Call::Ask(_)),
+            CallerKind::Member => true,
+            CallerKind::Joiner => matches!(self, Call::Join(_) | Call::WhoAreYou),
+            CallerKind::Operator => !matches!(self, Call::Join(_) | Call::Ask(_)),
         }
     }
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum CallReply {
-    /// The change was made.
+    /// The change was applied.
     Done(MembershipChange),
-    /// Answer to [`Call::Status`].
+    /// Response to [`Call::Status`].
     Status(Box<StatusReport>),
-    /// Answer to [`Call::WhoAreYou`].
-    Presence(Presence),
-    /// Answer to [`Call::Ask`].
+    /// Response to [`Call::WhoAreYou`].
+    Presence(NodePresence),
+    /// Response to [`Call::Ask`].
     Answer(Bytes),
-    /// The call was refused and will not be carried out later.
-    Refused(CallRefused),
+    /// The call was rejected and will not be executed later.
+    Refused(CallRejection),
 }
 
-/// Result of a change.
+/// Result of a membership change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MembershipChange {
-    /// Log position of the change; `None` when nothing had to be changed.
+    /// Log position of the change; `None` if the change was a no-op.
     pub at: Option<EntryId>,
-    /// The cluster in which it was made.
+    /// The cluster in which the change was applied.
     pub cluster_id: Option<ClusterId>,
     /// The membership after the change.
     pub configuration: Configuration,
@@ -78,8 +78,8 @@ pub struct MembershipChange {
 
 /// Identity of a node and the members it knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Presence {
-    /// The answering node.
+pub struct NodePresence {
+    /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
     pub configuration: Configuration,
@@ -88,69 +88,69 @@ pub struct Presence {
 /// Status of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatusReport {
-    /// The answering node.
+    /// The responding node.
     pub identity: Identity,
-    /// Status of its raft core.
+    /// Status of the node's raft core.
     pub status: Status,
-    /// Free space on its data volume.
+    /// Free space on the node's data volume.
     pub space: Space,
-    /// Reason why its log has failed. Such a node accepts no writes and is about to stop.
+    /// The error with which the node's log failed. Such a node accepts no writes and is about to stop.
     pub failure: Option<String>,
-    /// Problems that the node has noticed, as sentences for the operator.
+    /// Problems that the node has detected, as messages for the operator.
     pub warnings: Vec<String>,
-    /// What an operator must do by a date, as sentences. Nothing fails yet.
+    /// Messages about actions that an operator must take by a deadline. Nothing has failed yet.
     pub notices: Vec<String>,
-    /// How much of each limit it uses. Versions before 0.4 report none.
-    pub shares: Vec<Share>,
-    /// Where it answers DNS, and for what, in words; `None` if it has no DNS port.
+    /// The node's usage of each limit. Versions before 0.4 do not report it.
+    pub shares: Vec<LimitUsage>,
+    /// Description of where the node serves DNS, and for which names; `None` if it has no DNS port.
     pub dns: Option<String>,
     /// Set when another node reported that it was recovered as a new cluster, while this node still belongs to the
-    /// previous cluster. Contains the report as a sentence.
+    /// previous cluster. Contains a human-readable message.
     pub left_behind: Option<String>,
-    /// Members whose data differ from those of others, as far as the node knows.
+    /// Members whose data has diverged from that of other members, as far as the node knows.
     pub divergences: Vec<Divergence>,
-    /// Whether its state is up to date. Versions before 0.5 do not report it.
+    /// Whether the node's state is up to date. Versions before 0.5 do not report it.
     pub replica_state: Option<ReplicaState>,
-    /// The logs that it has moved to `aside/`. Only a suspect node reports them.
+    /// The logs that the node has quarantined in `aside/`. Only a suspect node reports them.
     pub quarantined_logs: Vec<QuarantinedLog>,
 }
 
-/// Reason why a call was refused.
+/// Reason why a call was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{sentence}")]
-pub struct CallRefused {
-    /// The reason in a form for programs.
-    pub why: WhyRefused,
-    /// The reason in a form for people: what is wrong and what to do next.
+pub struct CallRejection {
+    /// The machine-readable reason.
+    pub why: CallRejectionReason,
+    /// The human-readable reason: what is wrong and what to do next.
     pub sentence: String,
 }
 
-/// See [`CallRefused`].
+/// The machine-readable reason in a [`CallRefused`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WhyRefused {
-    /// Another node is the leader; contains it if it is known.
+pub enum CallRejectionReason {
+    /// This node is not the leader. Contains the leader, if known.
     NotLeader(Option<Member>),
-    /// Refused by the raft core.
+    /// Rejected by the raft core.
     Core(Refusal),
-    /// Temporarily not possible.
+    /// Temporarily unavailable.
     Unavailable,
     /// Not allowed for this kind of caller.
     NotAllowed,
-    /// The called node runs an older version that does not know this call.
+    /// The called node runs an older version that does not support this call.
     UnknownCall,
 }
 
 impl CallReply {
-    /// Makes a [`CallReply::Refused`].
-    pub fn refused(why: WhyRefused, sentence: impl Into<String>) -> CallReply {
-        CallReply::Refused(CallRefused {
+    /// Creates a [`CallReply::Refused`].
+    pub fn rejected(why: CallRejectionReason, sentence: impl Into<String>) -> CallReply {
+        CallReply::Refused(CallRejection {
             why,
             sentence: sentence.into(),
         })
     }
 }
 
-/// Reason why bytes cannot be decoded as a call or its answer.
+/// Error when decoding a call or its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallDecodeError {
     /// The message was written by a newer version.
@@ -207,7 +207,7 @@ impl CallReply {
                 configuration: Some(configuration_to_proto(&presence.configuration)),
             }),
             CallReply::Answer(answer) => pb::call_reply::Body::Told(answer.clone()),
-            CallReply::Refused(refused) => pb::call_reply::Body::Refused(refused_to_proto(refused)),
+            CallReply::Refused(refused) => pb::call_reply::Body::Refused(rejection_to_proto(refused)),
         };
         pb::CallReply { body: Some(body) }.encode_to_vec()
     }
@@ -222,12 +222,12 @@ impl CallReply {
                 configuration: membership(done.configuration)?,
             }),
             pb::call_reply::Body::Status(status) => CallReply::Status(Box::new(status_from_proto(status)?)),
-            pb::call_reply::Body::Presence(presence) => CallReply::Presence(Presence {
+            pb::call_reply::Body::Presence(presence) => CallReply::Presence(NodePresence {
                 identity: identity(presence.identity)?,
                 configuration: membership(presence.configuration)?,
             }),
             pb::call_reply::Body::Told(answer) => CallReply::Answer(answer),
-            pb::call_reply::Body::Refused(refused) => CallReply::Refused(refused_from_proto(refused)?),
+            pb::call_reply::Body::Refused(refused) => CallReply::Refused(rejection_from_proto(refused)?),
         })
     }
 }
@@ -242,43 +242,43 @@ fn membership(configuration: Option<pb::Configuration>) -> Result<Configuration,
     configuration_from_proto(configuration.unwrap_or_default()).ok_or(CallDecodeError::Malformed)
 }
 
-fn refused_to_proto(refused: &CallRefused) -> pb::CallRefused {
+fn rejection_to_proto(refused: &CallRejection) -> pb::CallRefused {
     let mut result = pb::CallRefused {
         sentence: refused.sentence.clone(),
         ..Default::default()
     };
     result.kind = match &refused.why {
-        WhyRefused::NotLeader(leader) => {
+        CallRejectionReason::NotLeader(leader) => {
             result.leader = leader.as_ref().map(member_to_proto);
             1
         }
-        WhyRefused::Core(refusal) => {
+        CallRejectionReason::Core(refusal) => {
             result.refusal = Some(refusal_to_proto(*refusal));
             2
         }
-        WhyRefused::Unavailable => 3,
-        WhyRefused::NotAllowed => 4,
-        WhyRefused::UnknownCall => 5,
+        CallRejectionReason::Unavailable => 3,
+        CallRejectionReason::NotAllowed => 4,
+        CallRejectionReason::UnknownCall => 5,
     };
     result
 }
 
-/// A reason added by a newer version is decoded as [`WhyRefused::Unavailable`], with its sentence kept.
-fn refused_from_proto(refused: pb::CallRefused) -> Result<CallRefused, CallDecodeError> {
+/// A reason added by a newer version is decoded as [`CallRejectionReason::Unavailable`], and its message is preserved.
+fn rejection_from_proto(refused: pb::CallRefused) -> Result<CallRejection, CallDecodeError> {
     let why = match refused.kind {
-        1 => WhyRefused::NotLeader(match refused.leader {
+        1 => CallRejectionReason::NotLeader(match refused.leader {
             None => None,
             Some(leader) => Some(member_from_proto(leader).ok_or(CallDecodeError::Malformed)?),
         }),
         2 => refused
             .refusal
             .and_then(|refusal| refusal_from_proto(&refusal))
-            .map_or(WhyRefused::Unavailable, WhyRefused::Core),
-        4 => WhyRefused::NotAllowed,
-        5 => WhyRefused::UnknownCall,
-        _ => WhyRefused::Unavailable,
+            .map_or(CallRejectionReason::Unavailable, CallRejectionReason::Core),
+        4 => CallRejectionReason::NotAllowed,
+        5 => CallRejectionReason::UnknownCall,
+        _ => CallRejectionReason::Unavailable,
     };
-    Ok(CallRefused {
+    Ok(CallRejection {
         why,
         sentence: refused.sentence,
     })
@@ -333,7 +333,7 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
         warnings: report.warnings.clone(),
         notices: report.notices.clone(),
         shares: shares
-            .map(|Share { of, used, max }| pb::Share { of, used, max })
+            .map(|LimitUsage { of, used, max }| pb::Share { of, used, max })
             .collect(),
         dns: report.dns.clone().unwrap_or_default(),
         replica_state: report.replica_state.map_or("", ReplicaState::as_str).to_owned(),
@@ -388,7 +388,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
         warnings: status.warnings,
         notices: status.notices,
         shares: shares
-            .map(|pb::Share { of, used, max }| Share { of, used, max })
+            .map(|pb::Share { of, used, max }| LimitUsage { of, used, max })
             .collect(),
         dns: (!status.dns.is_empty()).then_some(status.dns),
         replica_state: ReplicaState::parse(&status.replica_state),

@@ -9,8 +9,7 @@
 //!          +--- idle, or the peer left: end the stream <-- carry: queue -> frames -> one HTTP/2 stream
 //! ```
 //!
-//! Each lane has its own connection. So a heartbeat never waits in a socket behind a piece of a snapshot or a long
-//! append.
+//! Each lane has its own connection, so a heartbeat never waits in a socket behind a snapshot chunk or a large append.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -24,48 +23,49 @@ use rand::RngExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, error, info, warn};
 
-use super::dial::{DialError, Dialled, dial, is_answer, open_stream};
-use super::door::RAFT_PATH;
+use super::dial::{DialError, PeerConnection, dial, is_peer_response, open_stream};
 use super::handshake::HandshakeError;
 use super::limits::{
     BACKOFF_MAX, BACKOFF_MIN, BULK_QUEUE_BYTES, CHUNK_BYTES, CHUNK_MESSAGES, CONTROL_QUEUE_BYTES,
-    DIAL_WITHIN, IDLE_LANE, LEAVE_WITHIN, LOG_QUEUE_BYTES, LOST_REPORT_EVERY, PING_EVERY, PING_WITHIN,
+    DIAL_TIMEOUT, LANE_IDLE_TIMEOUT, LEAVE_DRAIN_TIMEOUT, LOG_QUEUE_BYTES, LOSS_REPORT_INTERVAL,
+    PING_INTERVAL, PING_TIMEOUT,
 };
 use super::peer::{Peer, lock};
 use super::queue::Queue;
+use super::server::RAFT_PATH;
 use super::stream::{StreamError, capacity, next_chunk, send_all};
 use super::wire;
 use crate::clock;
 
 /// Class of a message. Messages of one class share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Class {
+pub enum MessageClass {
     /// Heartbeats, votes, acknowledgements and read indices: small messages on which leadership depends.
     Control,
     /// Appends and forwarded proposals.
     Log,
-    /// Pieces of snapshots.
+    /// Snapshot chunks.
     Bulk,
 }
 
-impl Class {
+impl MessageClass {
     /// All classes.
-    pub const ALL: [Class; 3] = [Class::Control, Class::Log, Class::Bulk];
+    pub const ALL: [MessageClass; 3] = [MessageClass::Control, MessageClass::Log, MessageClass::Bulk];
 
-    /// The class of a message. Order is kept within a lane only; the core accepts messages in any order.
-    pub(super) fn of(message: &Message) -> Class {
+    /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
+    pub(super) fn of(message: &Message) -> MessageClass {
         match &message.body {
-            Body::Append(_) | Body::Forward(_) => Class::Log,
-            Body::Snapshot(_) => Class::Bulk,
-            _ => Class::Control,
+            Body::Append(_) | Body::Forward(_) => MessageClass::Log,
+            Body::Snapshot(_) => MessageClass::Bulk,
+            _ => MessageClass::Control,
         }
     }
 
     fn queue_bytes(self) -> usize {
         match self {
-            Class::Control => CONTROL_QUEUE_BYTES,
-            Class::Log => LOG_QUEUE_BYTES,
-            Class::Bulk => BULK_QUEUE_BYTES,
+            MessageClass::Control => CONTROL_QUEUE_BYTES,
+            MessageClass::Log => LOG_QUEUE_BYTES,
+            MessageClass::Bulk => BULK_QUEUE_BYTES,
         }
     }
 }
@@ -73,17 +73,18 @@ impl Class {
 /// State of a lane that is shared with other tasks.
 #[derive(Debug)]
 pub(super) struct Lane {
-    pub(super) class: Class,
+    pub(super) class: MessageClass,
     pub(super) queue: Queue,
     /// Whether the lane has an authenticated connection.
     pub(super) connected: AtomicBool,
-    /// Set while it is connected in clear text although the peer has a certificate: the reason.
+    /// The reason why TLS is not used. Set while the lane is connected in plaintext although the peer has a
+    /// certificate.
     pub(super) clear_text: Mutex<Option<String>>,
-    /// Number of connections made.
+    /// Number of connections established.
     pub(super) connects: AtomicU64,
-    /// Messages handed to a connection.
+    /// Messages written to a connection.
     pub(super) messages: AtomicU64,
-    /// Bytes of their frames.
+    /// Total frame size of the written messages, in bytes.
     pub(super) bytes: AtomicU64,
     /// Messages dropped because they exceed the maximum size of a frame. Each is logged.
     pub(super) oversize: AtomicU64,
@@ -91,19 +92,19 @@ pub(super) struct Lane {
 
 /// Reason why a connection of a lane ended.
 #[derive(Debug)]
-enum End {
-    /// Everything was sent, and the peer has left the cluster or the lane was idle for long.
+enum LaneEndReason {
+    /// All messages were sent, and the peer has left the cluster or the lane reached its idle timeout.
     Finished,
     /// The connection or the stream failed, or the peer closed it.
     Broken(StreamError),
-    /// The peer does not answer pings.
+    /// The peer does not respond to pings.
     Silent,
-    /// The peer has a new address, or another lane found that it does not answer.
+    /// The peer has a new address, or another lane found it unresponsive.
     Renew,
 }
 
 impl Lane {
-    pub(super) fn new(class: Class) -> Lane {
+    pub(super) fn new(class: MessageClass) -> Lane {
         Lane {
             class,
             queue: Queue::new(class.queue_bytes()),
@@ -116,15 +117,15 @@ impl Lane {
         }
     }
 
-    /// The task of the lane. It ends after the peer has left the cluster, when everything was sent or [`LEAVE_WITHIN`]
-    /// has passed.
+    /// Runs the lane. After the peer has left the cluster, the task exits once all messages were sent or
+    /// [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
-            () = self.work(&peer) => {}
+            () = self.connection_loop(&peer) => {}
             () = self.report_losses(&peer) => {}
             () = async {
                 peer.left().await;
-                sleep(LEAVE_WITHIN).await;
+                sleep(LEAVE_DRAIN_TIMEOUT).await;
             } => {}
         }
         self.connected.store(false, Ordering::Release);
@@ -132,73 +133,80 @@ impl Lane {
         self.queue.drop_all(false);
     }
 
-    /// Reports lost messages to the core: the first one at once, further ones at most every [`LOST_REPORT_EVERY`].
+    /// Reports lost messages to the core: the first loss immediately, later ones at most every [`LOSS_REPORT_INTERVAL`].
     async fn report_losses(&self, peer: &Peer) {
         loop {
-            self.queue.lost().await;
+            self.queue.wait_for_loss().await;
             peer.service().unreachable(peer.id());
-            sleep(LOST_REPORT_EVERY).await;
+            sleep(LOSS_REPORT_INTERVAL).await;
         }
     }
 
-    async fn work(&self, peer: &Peer) {
+    async fn connection_loop(&self, peer: &Peer) {
         let mut failures = 0;
         loop {
             if !self.is_eager(peer) {
-                // A failed attempt to connect closes the queue. A lane that connects on demand starts again with the
-                // next message, so the queue must accept it.
+                // A failed connection attempt closes the queue. An on-demand lane retries on the next message, so the
+                // queue must accept that message.
                 self.queue.open();
             }
             tokio::select! {
                 biased;
-                () = self.queue.filled() => {}
+                () = self.queue.wait_non_empty() => {}
                 () = std::future::ready(()), if self.is_eager(peer) && !peer.has_left() => {}
                 () = peer.left() => return,
             }
             let started = clock::now();
-            let (renewal, calls) = (peer.renewal(), peer.calls());
-            match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_WITHIN).await {
+            let (renewal, calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
+            match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_TIMEOUT).await {
                 Err(error) => {
                     failures += 1;
                     self.queue.drop_all(false);
-                    // A node that stops accepts connections for another moment, and closes them. That is not news.
+                    // A node that is shutting down briefly keeps accepting connections and then closes them, so the
+                    // first failure is not worth reporting.
                     if failures > 1 {
                         self.log_failure(peer, &error);
                     }
-                    peer.note_failure(error);
+                    peer.record_failure(error);
                 }
                 Ok(dialled) => {
-                    if self.connect_and_carry(peer, dialled, renewal).await {
+                    if self.run_connection(peer, dialled, renewal).await {
                         failures = 0;
                         continue;
                     }
-                    // A connection that the peer accepts and closes at once also counts as a failure.
-                    failures = if clock::now() < started + DIAL_WITHIN {
+                    // A connection that the peer accepts and closes immediately also counts as a failure.
+                    failures = if clock::now() < started + DIAL_TIMEOUT {
                         failures + 1
                     } else {
                         0
                     };
                 }
             }
-            self.pause(peer, started + backoff(failures), calls).await;
+            self.wait_for_retry(peer, started + backoff(failures), calls)
+                .await;
         }
     }
 
-    /// Returns whether the lane stays connected without messages. This holds for members, on the lanes that determine
-    /// latency. All others connect when there is something to send.
+    /// Returns whether the lane stays connected while idle. This applies to the latency-critical lanes of members. All
+    /// other lanes connect on demand.
     fn is_eager(&self, peer: &Peer) -> bool {
-        self.class != Class::Bulk && !peer.is_guest()
+        self.class != MessageClass::Bulk && !peer.is_guest()
     }
 
     /// Returns true if the lane ended without an error.
-    async fn connect_and_carry(&self, peer: &Peer, dialled: Dialled, mut renewal: Renewal) -> bool {
+    async fn run_connection(
+        &self,
+        peer: &Peer,
+        dialled: PeerConnection,
+        mut renewal: ReconnectSignal,
+    ) -> bool {
         let identity = dialled.door.clone();
         self.connects.fetch_add(1, Ordering::Relaxed);
         self.connected.store(true, Ordering::Release);
         self.queue.open();
-        if self.class == Class::Control {
+        if self.class == MessageClass::Control {
             info!(peer = peer.id().0, remote = %identity.remote, "connected to peer");
-            peer.service().met(&identity);
+            peer.service().on_peer_authenticated(&identity);
             if let Some(why) = &dialled.clear_text {
                 warn!(
                     peer = peer.id().0,
@@ -206,37 +214,42 @@ impl Lane {
                 );
             }
         }
-        peer.forget_failure();
+        peer.clear_failure();
         lock(&self.clear_text).clone_from(&dialled.clear_text);
-        let end = self.carry(peer, dialled, &mut renewal).await;
+        let end = self.run_stream(peer, dialled, &mut renewal).await;
         self.connected.store(false, Ordering::Release);
         *lock(&self.clear_text) = None;
         match end {
-            End::Finished => return true,
-            End::Renew => {
+            LaneEndReason::Finished => return true,
+            LaneEndReason::Renew => {
                 debug!(peer = peer.id().0, class = ?self.class, "replacing peer connection")
             }
-            End::Silent => {
+            LaneEndReason::Silent => {
                 info!(
                     peer = peer.id().0,
                     "peer is not responding to pings; reconnecting"
                 );
-                peer.renew();
+                peer.reconnect();
             }
-            End::Broken(error) => {
-                if self.class == Class::Control {
+            LaneEndReason::Broken(error) => {
+                if self.class == MessageClass::Control {
                     info!(peer = peer.id().0, "lost connection to peer: {error}");
                 }
             }
         }
-        // Messages in transit may be lost. Those in the queue date from before the failure and are dropped as well.
+        // In-flight messages may be lost. Queued messages predate the failure and are dropped as well.
         self.queue.count_lost(1);
         self.queue.drop_all(true);
         false
     }
 
-    async fn carry(&self, peer: &Peer, dialled: Dialled, renewal: &mut Renewal) -> End {
-        let Dialled {
+    async fn run_stream(
+        &self,
+        peer: &Peer,
+        dialled: PeerConnection,
+        renewal: &mut ReconnectSignal,
+    ) -> LaneEndReason {
+        let PeerConnection {
             send, mut connection, ..
         } = dialled;
         let pings = connection.ping_pong();
@@ -256,18 +269,18 @@ impl Lane {
         tokio::select! {
             biased;
             result = write => match result {
-                Ok(()) => End::Finished,
-                Err(error) => End::Broken(error),
+                Ok(()) => LaneEndReason::Finished,
+                Err(error) => LaneEndReason::Broken(error),
             },
             result = &mut connection => {
-                End::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
+                LaneEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
             }
-            () = self.ping(pings) => End::Silent,
-            _ = renewal.changed() => End::Renew,
+            () = self.ping(pings) => LaneEndReason::Silent,
+            _ = renewal.changed() => LaneEndReason::Renew,
         }
     }
 
-    /// Sends messages from the queue until the peer has left the cluster or a lane on demand was idle for long.
+    /// Sends queued messages until the peer leaves the cluster or an on-demand lane reaches its idle timeout.
     async fn write(&self, peer: &Peer, stream: &mut SendStream<Bytes>) -> Result<(), StreamError> {
         let mut batch = Vec::new();
         let mut out = BytesMut::with_capacity(CHUNK_BYTES);
@@ -275,7 +288,7 @@ impl Lane {
             if !self.wait_for_work(peer).await {
                 return Ok(());
             }
-            // Messages stay in the queue until the stream has room, because the queue enforces the limit.
+            // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
             capacity(stream, CHUNK_BYTES).await?;
             self.queue.take(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
             self.encode(peer, &mut batch, &mut out);
@@ -289,11 +302,11 @@ impl Lane {
             if self.is_eager(peer) {
                 std::future::pending::<()>().await;
             }
-            sleep(IDLE_LANE).await;
+            sleep(LANE_IDLE_TIMEOUT).await;
         };
         tokio::select! {
             biased;
-            () = self.queue.filled() => true,
+            () = self.queue.wait_non_empty() => true,
             () = peer.left() => false,
             () = idle => false,
         }
@@ -315,19 +328,21 @@ impl Lane {
         self.bytes.fetch_add(out.len() as u64, Ordering::Relaxed);
     }
 
-    /// Completes when a ping is not answered in time. Only the control lane sends pings: on a busy log or bulk
-    /// connection, an answer may be late although the peer is healthy.
+    /// Completes when a ping times out. Only the control lane sends pings: on a busy log or bulk connection, the
+    /// response may be late although the peer is healthy.
     async fn ping(&self, pings: Option<PingPong>) {
         match (self.class, pings) {
-            (Class::Control, Some(pings)) => until_silent(pings, PING_EVERY, PING_WITHIN).await,
+            (MessageClass::Control, Some(pings)) => {
+                ping_until_timeout(pings, PING_INTERVAL, PING_TIMEOUT).await
+            }
             _ => std::future::pending().await,
         }
     }
 
-    /// Waits until the next attempt to connect. The pause ends early when the peer connects to this node or has a new
+    /// Waits until the next connection attempt. The wait ends early if the peer connects to this node or changes its
     /// address, since it is then likely to be reachable.
-    async fn pause(&self, peer: &Peer, until: Instant, mut calls: Renewal) {
-        let mut renewal = peer.renewal();
+    async fn wait_for_retry(&self, peer: &Peer, until: Instant, mut calls: ReconnectSignal) {
+        let mut renewal = peer.watch_reconnects();
         tokio::select! {
             () = sleep_until(until) => {}
             _ = renewal.changed() => {}
@@ -338,18 +353,18 @@ impl Lane {
 
     fn log_failure(&self, peer: &Peer, error: &DialError) {
         // Only one lane logs, since the others fail for the same reason.
-        if self.class == Class::Bulk || (self.class == Class::Log && !peer.is_guest()) {
+        if self.class == MessageClass::Bulk || (self.class == MessageClass::Log && !peer.is_guest()) {
             return;
         }
         peer.log_failure(error);
     }
 }
 
-/// See [`Peer::renewal`].
-pub(super) type Renewal = tokio::sync::watch::Receiver<u64>;
+/// See [`Peer::watch_reconnects`].
+pub(super) type ReconnectSignal = tokio::sync::watch::Receiver<u64>;
 
-/// Pings the peer again and again. Completes when a ping is not answered within `within`.
-pub(super) async fn until_silent(mut pings: PingPong, every: Duration, within: Duration) {
+/// Pings the peer periodically. Completes when a ping gets no response within `within`.
+pub(super) async fn ping_until_timeout(mut pings: PingPong, every: Duration, within: Duration) {
     loop {
         sleep(every).await;
         if !matches!(timeout(within, pings.ping(Ping::opaque())).await, Ok(Ok(_))) {
@@ -358,10 +373,10 @@ pub(super) async fn until_silent(mut pings: PingPong, every: Duration, within: D
     }
 }
 
-/// The peer answers when the stream begins and when it ends. Any other answer is a refusal.
+/// The peer responds when the stream begins and when it ends. Any other response is a rejection.
 async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
-    if !is_answer(response.status(), response.headers()) {
+    if !is_peer_response(response.status(), response.headers()) {
         return Err(StreamError::Ended);
     }
     let mut body = response.into_body();
@@ -369,16 +384,15 @@ async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
     Ok(())
 }
 
-/// Time from the start of one attempt to connect to the next. It begins with [`BACKOFF_MIN`] and doubles up to
-/// [`BACKOFF_MAX`]. A quarter of it is random, so that nodes that have lost each other do not retry at the same
-/// moments.
+/// Interval between the starts of two connection attempts. It begins at [`BACKOFF_MIN`] and doubles up to
+/// [`BACKOFF_MAX`]. 25% of it is jitter, so that disconnected nodes do not retry in lockstep.
 pub(super) fn backoff(failures: u32) -> Duration {
     let full = BACKOFF_MIN.saturating_mul(1 << failures.min(8)).min(BACKOFF_MAX);
     full.mul_f64(rand::rng().random_range(0.75..=1.0))
 }
 
-/// The reason given by the peer, if the attempt failed because the peer refused this node.
-pub(super) fn refusal(error: &DialError) -> Option<&super::refused::Refused> {
+/// The reason given by the peer, if the attempt failed because the peer rejected this node.
+pub(super) fn rejection_reason(error: &DialError) -> Option<&super::rejection::HandshakeRejection> {
     match error {
         DialError::Handshake {
             source: HandshakeError::Refused(refused),
@@ -393,13 +407,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_member_is_dialled_at_least_once_a_second() {
+    fn unreachable_member_is_dialled_at_least_once_per_second() {
         for failures in 0..100 {
             let pause = backoff(failures);
             assert!(pause <= BACKOFF_MAX, "{pause:?}");
             assert!(pause >= BACKOFF_MIN / 2, "{pause:?}");
         }
         assert!(BACKOFF_MAX < Duration::from_secs(1));
-        assert!(DIAL_WITHIN <= Duration::from_secs(1));
+        assert!(DIAL_TIMEOUT <= Duration::from_secs(1));
     }
 }

@@ -1,4 +1,4 @@
-//! A node to which this one sends messages: its address, its lanes and its state.
+//! A remote node to which this node sends messages: its address, lanes and state.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::dial::{Credentials, DialError};
-use super::failures::Failures;
-use super::identity::Target;
-use super::lane::{Class, Lane, Renewal, refusal};
-use super::refused::Refused;
+use super::failures::FailureLogLimiter;
+use super::identity::ExpectedPeer;
+use super::lane::{Lane, MessageClass, ReconnectSignal, rejection_reason};
+use super::rejection::HandshakeRejection;
 use super::service::PeerService;
 use crate::clock;
 use crate::shutdown::Shutdown;
@@ -23,13 +23,13 @@ pub(super) struct Peer {
     id: NodeId,
     incarnation: Incarnation,
     credentials: Credentials,
-    /// A guest is a caller that is not in the known membership (yet). It gets answers while it is connected to this
+    /// A guest is a caller that is not (yet) in the known membership. It gets responses while it is connected to this
     /// node.
     guest: bool,
     address: Mutex<String>,
-    /// Incremented when all connections to this peer must be made anew.
+    /// Incremented when all connections to this peer must be re-established.
     renewals: watch::Sender<u64>,
-    /// Incremented when the peer has connected to this node, which ends pauses between attempts to connect to it.
+    /// Incremented when the peer connects to this node, which interrupts the backoff of outgoing connection attempts.
     calls: watch::Sender<u64>,
     leaving: CancellationToken,
     /// Whether the tasks for links to this peer were started.
@@ -37,40 +37,40 @@ pub(super) struct Peer {
     lanes: [Arc<Lane>; 3],
     service: Arc<dyn PeerService>,
     last_error: Mutex<Option<String>>,
-    /// How the peer has connected to this node last.
-    arrival: Mutex<Arrival>,
-    failures: Failures<String>,
+    /// Properties of the peer's most recent incoming connection.
+    arrival: Mutex<InboundSecurity>,
+    failures: FailureLogLimiter<String>,
     failed_dials: AtomicU64,
 }
 
-/// How a peer has connected to this node.
+/// Security properties of an incoming connection from a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Arrival {
-    /// Without TLS.
+pub(super) struct InboundSecurity {
+    /// The connection does not use TLS.
     pub(super) in_clear_text: bool,
-    /// With a cluster token that is being replaced.
+    /// The peer used a cluster token that is being rotated out.
     pub(super) with_old_token: bool,
 }
 
 /// State of a peer, for metrics, health checks and the console.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerView {
-    /// The node.
+    /// ID of the peer.
     pub id: NodeId,
     /// Incarnation of the peer.
     pub incarnation: Incarnation,
     /// The address to which this node connects.
     pub address: String,
-    /// Whether the node is missing from the membership known here.
+    /// Whether the peer is missing from the local membership.
     pub guest: bool,
-    /// Error of the last attempt to connect; `None` after a successful one.
+    /// Error of the last connection attempt; `None` after a successful one.
     pub last_error: Option<String>,
-    /// Number of failed attempts to connect.
+    /// Number of failed connection attempts.
     pub failed_dials: u64,
-    /// Set while connections between this node and the peer use clear text although both have a certificate and this
-    /// node prefers TLS: the reason.
+    /// The reason why TLS is not used. Set while connections to or from the peer are plaintext although both nodes have
+    /// a certificate and this node prefers TLS.
     pub clear_text: Option<String>,
-    /// Whether it proves a cluster token that is being replaced.
+    /// Whether the peer authenticates with a cluster token that is being rotated out.
     pub has_old_token: bool,
     /// Lanes of the peer.
     pub lanes: Vec<LaneView>,
@@ -79,19 +79,19 @@ pub struct PeerView {
 /// State of a lane. The counters start when the peer becomes known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneView {
-    /// Class of its messages.
-    pub class: Class,
-    /// Whether it has an authenticated connection.
+    /// Class of the lane's messages.
+    pub class: MessageClass,
+    /// Whether the lane has an authenticated connection.
     pub connected: bool,
-    /// Connections made.
+    /// Connections established.
     pub connects: u64,
-    /// Messages handed to a connection.
+    /// Messages written to a connection.
     pub messages: u64,
-    /// Bytes of their frames.
+    /// Total frame size of the written messages, in bytes.
     pub bytes: u64,
     /// Messages dropped because there was no connection, the queue was full, or the frame was too large.
     pub dropped: u64,
-    /// Size of the queue.
+    /// Size of the queue in bytes.
     pub queued_bytes: usize,
 }
 
@@ -106,7 +106,7 @@ pub(super) struct PeerParts {
 }
 
 impl Peer {
-    /// Starts the lanes of a peer. They end with `shutdown` or [`Peer::leave`].
+    /// Starts the lanes of a peer. They stop on `shutdown` or [`Peer::leave`].
     pub(super) fn start(parts: PeerParts, shutdown: &Shutdown) -> Arc<Peer> {
         let PeerParts {
             id,
@@ -127,11 +127,11 @@ impl Peer {
             calls,
             leaving: CancellationToken::new(),
             links_begun: AtomicBool::new(false),
-            lanes: Class::ALL.map(|class| Arc::new(Lane::new(class))),
+            lanes: MessageClass::ALL.map(|class| Arc::new(Lane::new(class))),
             service,
             last_error: Mutex::new(None),
             arrival: Mutex::default(),
-            failures: Failures::new(),
+            failures: FailureLogLimiter::new(),
             failed_dials: AtomicU64::new(0),
         });
         for lane in &peer.lanes {
@@ -148,7 +148,7 @@ impl Peer {
 
     /// Adds a message to the queue of its lane, or drops it.
     pub(super) fn push(&self, message: Message, weight: usize) {
-        let class = Class::of(&message);
+        let class = MessageClass::of(&message);
         for lane in &self.lanes {
             if lane.class == class {
                 lane.queue.push(message, weight);
@@ -182,9 +182,9 @@ impl Peer {
         &*self.service
     }
 
-    /// The node, incarnation and cluster that must answer at the peer's address.
-    pub(super) fn target(&self) -> Target {
-        Target {
+    /// The node, incarnation and cluster expected at the peer's address.
+    pub(super) fn target(&self) -> ExpectedPeer {
+        ExpectedPeer {
             cluster_id: self.credentials.identity.cluster_id,
             node_id: Some(self.id),
             incarnation: Some(self.incarnation),
@@ -197,7 +197,7 @@ impl Peer {
     }
 
     /// Sets a new address for the same node.
-    pub(super) fn readdress(&self, address: &str) {
+    pub(super) fn set_address(&self, address: &str) {
         {
             let mut current = lock(&self.address);
             if *current == address {
@@ -206,53 +206,53 @@ impl Peer {
             info!(peer = self.id.0, from = %current, to = address, "peer address changed");
             address.clone_into(&mut current);
         }
-        self.renew();
+        self.reconnect();
     }
 
-    /// Closes all connections to this peer and makes them anew at once.
-    pub(super) fn renew(&self) {
+    /// Closes all connections to this peer and re-establishes them immediately.
+    pub(super) fn reconnect(&self) {
         self.renewals.send_modify(|renewals| *renewals += 1);
     }
 
-    /// The peer has connected to this node: lanes that pause before the next attempt retry at once.
-    pub(super) fn called(&self) {
+    /// Signals that the peer has connected to this node, so that lanes in backoff retry immediately.
+    pub(super) fn notify_inbound_connection(&self) {
         self.calls.send_modify(|calls| *calls += 1);
     }
 
-    /// Notes how the peer has connected to this node.
-    pub(super) fn note_arrival(&self, arrival: Arrival) {
+    /// Records the properties of the peer's incoming connection.
+    pub(super) fn record_inbound_security(&self, arrival: InboundSecurity) {
         *lock(&self.arrival) = arrival;
     }
 
     /// See [`PeerView::clear_text`].
-    fn clear_text(&self, arrival: Arrival) -> Option<String> {
+    fn plaintext_reason(&self, arrival: InboundSecurity) -> Option<String> {
         let called = self.lanes.iter().find_map(|lane| lock(&lane.clear_text).clone());
         let token = &self.credentials.token;
         let prefers = token.tls().is_some_and(|tls| !tls.is_required());
-        let calls = prefers && arrival.in_clear_text && token.known().of(&self.address()).speaks_tls;
+        let calls = prefers && arrival.in_clear_text && token.dial_hints().get(&self.address()).speaks_tls;
         called.or_else(|| {
             calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned())
         })
     }
 
-    /// Notifies of the next [`Peer::called`].
-    pub(super) fn calls(&self) -> Renewal {
+    /// Subscribes to [`Peer::notify_inbound_connection`].
+    pub(super) fn watch_inbound_connections(&self) -> ReconnectSignal {
         self.calls.subscribe()
     }
 
-    /// Notifies of the next [`Peer::renew`].
-    pub(super) fn renewal(&self) -> Renewal {
+    /// Subscribes to [`Peer::reconnect`].
+    pub(super) fn watch_reconnects(&self) -> ReconnectSignal {
         self.renewals.subscribe()
     }
 
     /// Whether the control lane is connected, so that heartbeats reach the peer.
     pub(super) fn is_up(&self) -> bool {
         self.lanes.iter().any(|lane| {
-            lane.class == Class::Control && lane.connected.load(std::sync::atomic::Ordering::Acquire)
+            lane.class == MessageClass::Control && lane.connected.load(std::sync::atomic::Ordering::Acquire)
         })
     }
 
-    /// The node is no longer a member. The lanes end after queued messages were sent.
+    /// Marks the node as no longer a member. The lanes stop after sending their queued messages.
     pub(super) fn leave(&self) {
         self.leaving.cancel();
     }
@@ -265,30 +265,32 @@ impl Peer {
         self.leaving.cancelled().await;
     }
 
-    pub(super) fn forget_failure(&self) {
+    pub(super) fn clear_failure(&self) {
         *lock(&self.last_error) = None;
     }
 
-    pub(super) fn note_failure(&self, error: DialError) {
+    pub(super) fn record_failure(&self, error: DialError) {
         self.failed_dials.fetch_add(1, Ordering::Relaxed);
-        if let Some(refused) = refusal(&error) {
-            if let Refused::OldCopy { node, seen, .. } = refused
+        if let Some(refused) = rejection_reason(&error) {
+            if let HandshakeRejection::OldCopy { node, seen, .. } = refused
                 && *node == self.credentials.identity.node_id
             {
-                self.service.is_old_copy(self.id, *seen);
+                self.service.on_stale_data_directory(self.id, *seen);
             }
-            self.service.refused_by(self.id, refused);
+            self.service.on_rejected_by(self.id, refused);
         }
         *lock(&self.last_error) = Some(error.to_string());
     }
 
-    /// Logs each reason at most once a minute.
+    /// Logs each reason at most once per minute.
     pub(super) fn log_failure(&self, error: &DialError) {
-        if refusal(error).is_some_and(Refused::blames_members) && !self.service.knows_members() {
+        if rejection_reason(error).is_some_and(HandshakeRejection::is_member_mismatch)
+            && !self.service.has_current_membership()
+        {
             return;
         }
         let sentence = error.to_string();
-        if let Some(silent) = self.failures.note(sentence.clone(), clock::now()) {
+        if let Some(silent) = self.failures.record(sentence.clone(), clock::now()) {
             let cause = std::error::Error::source(error).map(ToString::to_string);
             warn!(
                 peer = self.id.0,
@@ -315,7 +317,7 @@ impl Peer {
             guest: self.guest,
             last_error: lock(&self.last_error).clone(),
             failed_dials: self.failed_dials.load(Ordering::Relaxed),
-            clear_text: self.clear_text(arrival),
+            clear_text: self.plaintext_reason(arrival),
             has_old_token: arrival.with_old_token,
             lanes: lanes.collect(),
         }

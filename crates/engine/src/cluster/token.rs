@@ -1,17 +1,18 @@
-//! The cluster token and the proofs made with it.
+//! The cluster token and the handshake proofs derived from it.
 //!
-//! A proof is an HMAC-SHA256 with the token as its key. It covers a label for the role, the nonce of the called node
-//! and all bytes exchanged. The labels of caller and called node differ, so that a node's own proof cannot be sent back
+//! A proof is an HMAC-SHA256 keyed with the token. It covers a role label, the nonce of the called node and all bytes
+//! exchanged. The caller and the called node use different labels, so that a node's own proof cannot be reflected back
 //! to it. Both sides use fresh nonces, so that recorded proofs cannot be replayed.
 //!
 //! # Two tokens
-//! While the token of a running cluster is replaced, nodes know the new and the old one: `new,old`. A node proves the
-//! first of its tokens. If that is refused, it tries the next one, and remembers for each address which one was accepted
-//! ([`Known`]). A called node accepts all of its tokens. So two nodes understand each other if they have any token in
-//! common, whatever the order in which nodes are restarted.
+//! During token rotation, nodes know both the new and the old token: `new,old`. A node authenticates with its first
+//! token. If that is rejected, it tries the next one, and remembers for each address which one was accepted
+//! ([`DialHints`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token in
+//! common, regardless of the order in which nodes are restarted.
 //!
-//! Older versions take `new,old` for one token, and a cluster may have such a token. So the whole text counts as a
-//! further token, which is tried last. The same holds for quotes around the text ([`crate::settings::Secret::forms`]).
+//! Older versions treat `new,old` as a single token, and a cluster may use such a token. The entire string therefore
+//! counts as an additional token, which is tried last. The same applies to quotes around the string
+//! ([`crate::settings::Secret::forms`]).
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,38 +21,38 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::Rng;
 use sha2::Sha256;
 
-use super::known::Known;
+use super::dial_hints::DialHints;
 use crate::settings;
-use crate::tls::peer::{Binding, Connector};
-use crate::tls::{Pair, Reread};
+use crate::tls::peer::{ChannelBinding, Connector};
+use crate::tls::{CertificateKeyPair, Reloadable};
 
 /// Random number that one side uses for a single handshake.
 pub(super) type Nonce = [u8; 32];
-/// A proof.
+/// An HMAC that proves knowledge of the token.
 pub(super) type Proof = [u8; 32];
 
-/// Shortest token in a list. A text with a shorter part is one token.
+/// Minimum length of a token in a list. A string with a shorter part is treated as a single token.
 const PART_BYTES_MIN: usize = 8;
 
-/// Maximum number of tokens in a list. A text with more commas is one token.
+/// Maximum number of tokens in a list. A string with more parts is treated as a single token.
 const PARTS_MAX: usize = 4;
 
 /// The shared secrets of a cluster (RNACOS_CLUSTER_TOKEN), if there are any, and whether nodes use TLS (RNACOS_PEER_TLS).
 /// Never printed.
 #[derive(Clone, Default)]
 pub struct ClusterToken {
-    /// All that are accepted. The first one is proved first. Empty without a token.
+    /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
-    /// Number of secrets at the end that are only other forms of those before.
+    /// Number of trailing secrets that are only alternative forms of the preceding ones.
     other_forms: usize,
     tls: Option<Connector>,
-    known: Known,
+    known: DialHints,
 }
 
 impl ClusterToken {
-    /// Creates a token, or several if the text is a list. An empty text means that there is none.
+    /// Creates a token, or several if the string is a list. An empty string means no token.
     pub fn new(token: &str) -> ClusterToken {
-        let list = list(token);
+        let list = split_token_list(token);
         let is_list = list.is_some();
         let parts = list.unwrap_or_default();
         let whole = (!token.is_empty()).then_some(token);
@@ -60,26 +61,29 @@ impl ClusterToken {
             secrets: secrets.map(|secret| secret.as_bytes().into()).collect(),
             other_forms: usize::from(is_list),
             tls: None,
-            known: Known::default(),
+            known: DialHints::default(),
         }
     }
 
-    /// The token of a node according to the settings. `own` is the certificate of its gRPC port.
-    pub fn of_node(settings: &settings::Cluster, own: Option<Arc<Reread<Pair>>>) -> ClusterToken {
+    /// Creates a node's token from the settings. `own` is the certificate of its gRPC port.
+    pub fn for_node(
+        settings: &settings::Cluster,
+        own: Option<Arc<Reloadable<CertificateKeyPair>>>,
+    ) -> ClusterToken {
         let text = settings.token.as_ref().map(settings::Secret::expose);
-        if text.is_some_and(is_unread_list) {
+        if text.is_some_and(looks_like_invalid_list) {
             tracing::warn!(
                 "RNACOS_CLUSTER_TOKEN contains a comma but is used as a single secret: a list such as NEW,OLD may have \
                  at most {PARTS_MAX} secrets, each with at least {PART_BYTES_MIN} characters"
             );
         }
         let tls = settings.peer_tls.as_ref();
-        ClusterToken::of(settings, tls.map(|tls| Connector::of_node(tls, own)))
+        ClusterToken::of(settings, tls.map(|tls| Connector::for_node(tls, own)))
     }
 
-    /// The token of a command according to the settings. Blocks on the disk.
-    pub fn of_command(settings: &settings::Cluster) -> ClusterToken {
-        ClusterToken::of(settings, settings.peer_tls.as_ref().map(Connector::of_command))
+    /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
+    pub fn for_command(settings: &settings::Cluster) -> ClusterToken {
+        ClusterToken::of(settings, settings.peer_tls.as_ref().map(Connector::for_command))
     }
 
     fn of(settings: &settings::Cluster, tls: Option<Connector>) -> ClusterToken {
@@ -89,7 +93,7 @@ impl ClusterToken {
         ClusterToken { tls, ..new }.or_quoted(quoted)
     }
 
-    /// Adds the form in which earlier versions took a token in quotes.
+    /// Adds the form in which earlier versions read a quoted token.
     fn or_quoted(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
@@ -112,12 +116,12 @@ impl ClusterToken {
         !self.secrets.is_empty()
     }
 
-    /// Number of tokens. More than one while a token is being replaced.
+    /// Number of tokens. More than one during token rotation.
     pub fn count(&self) -> usize {
         self.secrets.len() - self.other_forms
     }
 
-    /// Returns whether this is the place of a token that is being replaced.
+    /// Returns whether the token at this index is being rotated out.
     pub(super) fn is_old(&self, place: usize) -> bool {
         (1..self.count()).contains(&place)
     }
@@ -127,15 +131,15 @@ impl ClusterToken {
         self.tls.as_ref()
     }
 
-    /// What was learned about the addresses of other nodes.
-    pub(super) fn known(&self) -> &Known {
+    /// The dial hints for the addresses of other nodes.
+    pub(super) fn dial_hints(&self) -> &DialHints {
         &self.known
     }
 
-    /// Places of the secrets in the order in which they are to be proved at this address. A token that is being replaced
+    /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
     /// never comes first: the node may have restarted with the new one since the last connection.
-    pub(super) fn order(&self, address: &str) -> Vec<usize> {
-        let accepted = self.known.of(address).secret;
+    pub(super) fn secret_order(&self, address: &str) -> Vec<usize> {
+        let accepted = self.known.get(address).secret;
         let first = if self.is_old(accepted) { 0 } else { accepted };
         let mut order: Vec<usize> = (0..self.secrets.len().max(1)).collect();
         order.sort_by_key(|place| *place != first);
@@ -143,7 +147,7 @@ impl ClusterToken {
     }
 
     /// A token with only one of the secrets.
-    pub(super) fn only(&self, place: usize) -> ClusterToken {
+    pub(super) fn with_only_secret(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),
             other_forms: 0,
@@ -151,14 +155,16 @@ impl ClusterToken {
         }
     }
 
-    /// A token whose proofs are only valid within one TLS session. This prevents a man in the middle from forwarding
-    /// them. Without a token, nothing changes.
-    pub(super) fn within(&self, channel: Option<&Binding>) -> ClusterToken {
+    /// Returns a token whose proofs are only valid within one TLS session, so that a man in the middle cannot relay
+    /// them. Has no effect without a token.
+    pub(super) fn bound_to_channel(&self, channel: Option<&ChannelBinding>) -> ClusterToken {
         let Some(channel) = channel else {
             return self.clone();
         };
         let bind = |secret: &Arc<[u8]>| {
-            let bound = mac(secret, CHANNEL, channel, &[], &[]).finalize().into_bytes();
+            let bound = mac(secret, CHANNEL_LABEL, channel, &[], &[])
+                .finalize()
+                .into_bytes();
             bound.as_slice().into()
         };
         ClusterToken {
@@ -167,18 +173,23 @@ impl ClusterToken {
         }
     }
 
-    /// Proof of the caller, made with the first secret.
+    /// Computes the caller's proof with the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
-        mac(self.first(), CALLER, challenge, hello, &[])
+        mac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
             .finalize()
             .into_bytes()
             .into()
     }
 
-    /// Checks the proof of a caller, each secret in constant time. Returns the place of the secret that it has proved.
-    pub(super) fn proved_by_caller(&self, challenge: &Nonce, hello: &[u8], proof: &Proof) -> Option<usize> {
+    /// Verifies a caller's proof against each secret in constant time. Returns the index of the matching secret.
+    pub(super) fn verify_caller_proof(
+        &self,
+        challenge: &Nonce,
+        hello: &[u8],
+        proof: &Proof,
+    ) -> Option<usize> {
         let is_proved = |secret: &[u8]| {
-            mac(secret, CALLER, challenge, hello, &[])
+            mac(secret, CALLER_LABEL, challenge, hello, &[])
                 .verify_slice(proof)
                 .is_ok()
         };
@@ -188,30 +199,31 @@ impl ClusterToken {
         self.secrets.iter().position(|secret| is_proved(secret))
     }
 
-    /// Proof of the called node, made with the first secret. `hello` contains the caller's nonce.
-    pub(super) fn door_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
-        mac(self.first(), DOOR, challenge, hello, answer)
+    /// Computes the called node's proof with the first secret. `hello` contains the caller's nonce.
+    pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
+        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
             .finalize()
             .into_bytes()
             .into()
     }
 
-    /// Checks the proof of a called node, in constant time. It must have used the same secret as the caller, the first.
-    pub(super) fn is_door_proof(
+    /// Verifies the proof of a called node in constant time. That node must have used the same secret as the caller,
+    /// which is the first one.
+    pub(super) fn verify_server_proof(
         &self,
         challenge: &Nonce,
         hello: &[u8],
         answer: &[u8],
         proof: &Proof,
     ) -> bool {
-        mac(self.first(), DOOR, challenge, hello, answer)
+        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
             .verify_slice(proof)
             .is_ok()
     }
 
-    /// Without a token the key is empty and the proof is worthless; then only the rule "same machine only" protects the
-    /// node. Both cases use the same code, so that this rule is in one place.
-    fn first(&self) -> &[u8] {
+    /// Without a token the key is empty and the proof provides no security; only the "same machine only" rule then
+    /// protects the node. Both cases share this code, so that the rule is enforced in one place.
+    fn first_secret(&self) -> &[u8] {
         self.secrets.first().map(|secret| &**secret).unwrap_or_default()
     }
 }
@@ -221,7 +233,7 @@ fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8])
         Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);
     mac.update(challenge);
-    // The lengths come first, so that different combinations never give the same bytes.
+    // The lengths come first, so that different inputs never produce the same bytes.
     mac.update(&(hello.len() as u64).to_be_bytes());
     mac.update(hello);
     mac.update(&(answer.len() as u64).to_be_bytes());
@@ -239,9 +251,9 @@ impl fmt::Debug for ClusterToken {
     }
 }
 
-const CALLER: &[u8] = b"rnacos peer door 1, caller\0";
-const CHANNEL: &[u8] = b"rnacos peer door 1, channel";
-const DOOR: &[u8] = b"rnacos peer door 1, door\0\0\0";
+const CALLER_LABEL: &[u8] = b"rnacos peer door 1, caller\0";
+const CHANNEL_LABEL: &[u8] = b"rnacos peer door 1, channel";
+const SERVER_LABEL: &[u8] = b"rnacos peer door 1, door\0\0\0";
 
 /// 32 unpredictable bytes from a cryptographic generator seeded by the operating system.
 pub(super) fn fresh_nonce() -> Nonce {
@@ -250,8 +262,8 @@ pub(super) fn fresh_nonce() -> Nonce {
     nonce
 }
 
-/// The tokens in a list; `None` if the text is a single token.
-fn list(text: &str) -> Option<Vec<&str>> {
+/// Splits a list of tokens; `None` if the string is a single token.
+fn split_token_list(text: &str) -> Option<Vec<&str>> {
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.collect();
     let is_short = |part: &&str| part.len() < PART_BYTES_MIN;
@@ -259,9 +271,9 @@ fn list(text: &str) -> Option<Vec<&str>> {
     is_list.then_some(parts)
 }
 
-/// True for a single token that was perhaps meant as a list.
-fn is_unread_list(text: &str) -> bool {
-    text.contains(',') && list(text).is_none()
+/// Returns true for a single token that may have been intended as a list.
+fn looks_like_invalid_list(text: &str) -> bool {
+    text.contains(',') && split_token_list(text).is_none()
 }
 
 #[cfg(test)]
@@ -269,31 +281,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proof_holds_for_its_role_nonce_and_bytes_only() {
+    fn proof_is_bound_to_role_nonce_and_payload() {
         let token = ClusterToken::new("a token");
         let nonce = fresh_nonce();
         let proof = token.caller_proof(&nonce, b"hello");
         let is_proof = |token: &ClusterToken, nonce: &Nonce, hello: &[u8], proof: &Proof| {
-            token.proved_by_caller(nonce, hello, proof).is_some()
+            token.verify_caller_proof(nonce, hello, proof).is_some()
         };
         assert!(is_proof(&token, &nonce, b"hello", &proof));
         assert!(!is_proof(&token, &fresh_nonce(), b"hello", &proof));
         assert!(!is_proof(&token, &nonce, b"hellp", &proof));
-        assert!(!token.is_door_proof(&nonce, b"hello", b"", &proof));
+        assert!(!token.verify_server_proof(&nonce, b"hello", b"", &proof));
         assert!(!is_proof(&ClusterToken::new("another"), &nonce, b"hello", &proof));
         assert!(!is_proof(&ClusterToken::unset(), &nonce, b"hello", &proof));
-        let (here, there) = (token.within(Some(&[1; 32])), token.within(Some(&[2; 32])));
+        let (here, there) = (
+            token.bound_to_channel(Some(&[1; 32])),
+            token.bound_to_channel(Some(&[2; 32])),
+        );
         let bound = here.caller_proof(&nonce, b"hello");
         assert!(is_proof(&here, &nonce, b"hello", &bound));
         assert!(!is_proof(&there, &nonce, b"hello", &bound), "of another channel");
         assert!(!is_proof(&token, &nonce, b"hello", &bound));
-        let answer = token.door_proof(&nonce, b"hello", b"welcome");
-        assert!(token.is_door_proof(&nonce, b"hello", b"welcome", &answer));
-        assert!(!token.is_door_proof(&nonce, b"hellow", b"elcome", &answer));
+        let answer = token.server_proof(&nonce, b"hello", b"welcome");
+        assert!(token.verify_server_proof(&nonce, b"hello", b"welcome", &answer));
+        assert!(!token.verify_server_proof(&nonce, b"hellow", b"elcome", &answer));
     }
 
     #[test]
-    fn a_list_has_several_tokens_and_may_be_a_single_one() {
+    fn token_list_is_also_accepted_as_single_token() {
         let secrets = |text: &str| -> Vec<String> {
             let token = ClusterToken::new(text);
             let texts = token
@@ -316,35 +331,35 @@ mod tests {
         ] {
             assert_eq!(secrets(single), [single]);
             assert_eq!(
-                is_unread_list(single),
+                looks_like_invalid_list(single),
                 single.len() > 1 && single.contains(','),
                 "{single}"
             );
         }
         assert!(secrets("").is_empty());
         let quoted = ClusterToken::new("a-secret").or_quoted(Some("'a-secret'"));
-        assert_eq!((quoted.count(), quoted.order("a:1")), (1, vec![0, 1]));
+        assert_eq!((quoted.count(), quoted.secret_order("a:1")), (1, vec![0, 1]));
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
             .map(|text| ClusterToken::new(text).count());
         assert_eq!(counts, [2, 1, 1, 0]);
     }
 
     #[test]
-    fn the_accepted_token_is_tried_first_unless_it_is_being_replaced() {
+    fn accepted_token_is_tried_first_unless_rotated_out() {
         let token = ClusterToken::new("new-secret,old-secret");
-        assert_eq!(token.order("a:1"), [0, 1, 2]);
-        token.known().accepts("a:1", 1);
-        assert_eq!(token.order("a:1"), [0, 1, 2]);
-        token.known().accepts("a:1", 2);
+        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        token.dial_hints().record_accepted_secret("a:1", 1);
+        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        token.dial_hints().record_accepted_secret("a:1", 2);
         assert_eq!(
-            (token.order("a:1"), token.order("b:1")),
+            (token.secret_order("a:1"), token.secret_order("b:1")),
             (vec![2, 0, 1], vec![0, 1, 2])
         );
-        assert_eq!(ClusterToken::unset().order("a:1"), [0]);
+        assert_eq!(ClusterToken::unset().secret_order("a:1"), [0]);
     }
 
     #[test]
-    fn a_token_is_never_printed() {
+    fn token_is_never_printed() {
         assert_eq!(format!("{:?}", ClusterToken::new("secret")), "ClusterToken(set)");
         assert!(!ClusterToken::new("").is_set());
     }

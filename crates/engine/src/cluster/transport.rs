@@ -13,10 +13,10 @@ use tracing::debug;
 use super::calls::{Call, CallReply};
 use super::client::{CallError, PeerClient};
 use super::dial::Credentials;
-use super::identity::{Identity, PeerIdentity, Target};
-use super::limits::{DIAL_WITHIN, FORWARD_BYTES_MAX, GUESTS_MAX};
-use super::link::Hub;
-use super::peer::{Arrival, Peer, PeerParts, PeerView};
+use super::identity::{ExpectedPeer, Identity, PeerIdentity};
+use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, GUESTS_MAX};
+use super::link::LinkHub;
+use super::peer::{InboundSecurity, Peer, PeerParts, PeerView};
 use super::service::PeerService;
 use super::wire::weight_bytes;
 use crate::clock;
@@ -27,7 +27,7 @@ use crate::shutdown::Shutdown;
 pub struct Transport(Arc<TransportState>);
 
 struct TransportState {
-    /// Of kind `Member`, with the cluster id.
+    /// Credentials of kind `Member`, including the cluster ID.
     credentials: Credentials,
     service: Arc<dyn PeerService>,
     routes: ArcSwap<Routes>,
@@ -35,25 +35,25 @@ struct TransportState {
     change: Mutex<()>,
     /// Number of messages to unknown nodes.
     unknown: AtomicU64,
-    /// The links that follow the membership, once they exist. Weak, because they hold this transport.
-    links: OnceLock<Weak<Hub>>,
+    /// The links that track the membership, once they exist. Weak, because they own this transport.
+    links: OnceLock<Weak<LinkHub>>,
     shutdown: Shutdown,
 }
 
-/// The known nodes. Replaced as a whole, so that sending needs no lock.
+/// The known nodes. Replaced atomically, so that sending needs no lock.
 #[derive(Clone, Default)]
 struct Routes {
-    /// The members, without this node.
+    /// The members, excluding this node.
     members: BTreeMap<NodeId, Arc<Peer>>,
     /// Nodes of this cluster that have connected but are not in the known membership, or not with this incarnation.
-    /// They must get answers: a new member may not know its leader yet, and the other way round.
+    /// They must get responses: a new member may not know its leader yet, and vice versa.
     guests: BTreeMap<NodeId, Guest>,
 }
 
 #[derive(Clone)]
 struct Guest {
     peer: Arc<Peer>,
-    /// Number of its connections to this node.
+    /// Number of the guest's connections to this node.
     visits: usize,
     seen: Instant,
 }
@@ -80,7 +80,7 @@ impl Transport {
     }
 
     /// Queues a message without blocking. If it cannot be accepted it is dropped, and [`PeerService::unreachable`] is
-    /// called soon after. Order is kept within a lane.
+    /// called soon after. Order is preserved within a lane.
     pub fn send(&self, to: NodeId, message: Message) {
         let routes = self.0.routes.load();
         let Some(peer) = routes.peer(to) else {
@@ -105,7 +105,7 @@ impl Transport {
             for member in configuration.members.values().filter(|member| member.id != own) {
                 let peer = match before.remove(&member.id) {
                     Some(peer) if peer.incarnation() == member.incarnation => {
-                        peer.readdress(&member.address);
+                        peer.set_address(&member.address);
                         peer
                     }
                     other => {
@@ -114,33 +114,33 @@ impl Transport {
                     }
                 };
                 routes.members.insert(member.id, peer);
-                routes.dismiss_if_member(member);
+                routes.remove_guest_if_member(member);
             }
             before.values().for_each(|peer| peer.leave());
         });
         self.update_links();
     }
 
-    /// Makes the links follow the members. To be called once.
-    pub(super) fn attach(&self, links: &Arc<Hub>) {
+    /// Subscribes the links to membership changes. Must be called only once.
+    pub(super) fn attach(&self, links: &Arc<LinkHub>) {
         let first = self.0.links.set(Arc::downgrade(links));
         assert!(first.is_ok(), "a transport has one set of links");
-        // Reports members that were set before. Those set from here on are reported by `set_members`.
+        // Report the members that were already set. `set_members` reports later changes.
         self.update_links();
     }
 
     fn update_links(&self) {
         if let Some(links) = self.0.links.get().and_then(Weak::upgrade) {
-            links.follow(self.0.routes.load().members.values());
+            links.update_members(self.0.routes.load().members.values());
         }
     }
 
-    /// This node.
+    /// The ID of this node.
     pub(super) fn own_id(&self) -> NodeId {
         self.0.credentials.identity.node_id
     }
 
-    /// The member with this id, if it is known.
+    /// The member with this ID, if known.
     pub(super) fn member(&self, id: NodeId) -> Option<Arc<Peer>> {
         self.0.routes.load().members.get(&id).cloned()
     }
@@ -151,18 +151,18 @@ impl Transport {
     /// See [`CallError`].
     pub async fn call(&self, to: &Member, call: &Call, within: Duration) -> Result<CallReply, CallError> {
         let credentials = &self.0.credentials;
-        let target = Target {
+        let target = ExpectedPeer {
             cluster_id: credentials.identity.cluster_id,
             node_id: Some(to.id),
             incarnation: Some(to.incarnation),
             newest: credentials.starts.newest(to.id, to.incarnation),
         };
         let mut client =
-            PeerClient::connect(&to.address, credentials, target, within.min(DIAL_WITHIN)).await?;
+            PeerClient::connect(&to.address, credentials, target, within.min(DIAL_TIMEOUT)).await?;
         client.call(call, within).await
     }
 
-    /// State of all peers: first members, then guests, each by id.
+    /// State of all peers: members first, then guests, each ordered by ID.
     pub fn peers(&self) -> Vec<PeerView> {
         let routes = self.0.routes.load();
         let guests = routes.guests.values().map(|guest| &guest.peer);
@@ -175,12 +175,12 @@ impl Transport {
     }
 
     /// Number of messages dropped because the receiver was unknown.
-    pub fn unknown(&self) -> u64 {
+    pub fn unknown_receiver_drops(&self) -> u64 {
         self.0.unknown.load(Ordering::Relaxed)
     }
 
-    /// A node of this cluster has authenticated on a connection to this node.
-    pub(super) fn arrived(&self, caller: &PeerIdentity, arrival: Arrival) {
+    /// Called when a node of this cluster has authenticated on a connection to this node.
+    pub(super) fn on_peer_connected(&self, caller: &PeerIdentity, arrival: InboundSecurity) {
         let Identity {
             node_id: id,
             incarnation,
@@ -191,24 +191,24 @@ impl Transport {
             if let Some(member) = routes.members.get(&id)
                 && member.incarnation() == incarnation
             {
-                // The address given by the node itself takes precedence over the one in the membership, which may be
-                // outdated. When a majority has moved, the membership cannot be changed until some of them have found
-                // each other in this way.
-                member.readdress(address);
-                member.note_arrival(arrival);
-                member.called();
+                // The address that the node itself advertises takes precedence over the one in the membership, which
+                // may be outdated. After a majority has moved, the membership cannot be changed until some of those
+                // nodes have found each other in this way.
+                member.set_address(address);
+                member.record_inbound_security(arrival);
+                member.notify_inbound_connection();
                 return;
             }
             if let Some(guest) = routes.guests.get_mut(&id) {
                 if guest.peer.incarnation() == incarnation {
                     guest.visits += 1;
                     guest.seen = clock::now();
-                    guest.peer.readdress(address);
+                    guest.peer.set_address(address);
                     return;
                 }
                 guest.peer.leave();
             }
-            routes.make_room_for_guest();
+            routes.evict_guest_if_full();
             let peer = self.start(
                 &Member {
                     id,
@@ -228,8 +228,8 @@ impl Transport {
         });
     }
 
-    /// A connection of this node has closed.
-    pub(super) fn departed(&self, caller: &PeerIdentity) {
+    /// Called when an incoming connection from `caller` has closed.
+    pub(super) fn on_peer_disconnected(&self, caller: &PeerIdentity) {
         let id = caller.identity.node_id;
         let has_guest = self.0.routes.load().guests.contains_key(&id);
         if !has_guest {
@@ -275,8 +275,8 @@ impl Transport {
 }
 
 impl Routes {
-    /// The member, or the guest with the same id if the member cannot be reached. After a node was removed and added
-    /// again, a member that lags behind only knows the earlier incarnation, but must be able to answer the new one.
+    /// The member, or the guest with the same ID if the member is unreachable. After a node was removed and added
+    /// again, a lagging member only knows the earlier incarnation, but must be able to respond to the new one.
     fn peer(&self, id: NodeId) -> Option<&Peer> {
         let guest = self.guests.get(&id).map(|guest| &*guest.peer);
         match self.members.get(&id) {
@@ -285,7 +285,7 @@ impl Routes {
         }
     }
 
-    fn dismiss_if_member(&mut self, member: &Member) {
+    fn remove_guest_if_member(&mut self, member: &Member) {
         if self
             .guests
             .get(&member.id)
@@ -296,7 +296,7 @@ impl Routes {
         }
     }
 
-    fn make_room_for_guest(&mut self) {
+    fn evict_guest_if_full(&mut self) {
         while self.guests.len() >= GUESTS_MAX {
             let Some(oldest) = self
                 .guests
@@ -318,8 +318,8 @@ fn push(peer: &Peer, message: Message) {
     peer.push(message, weight);
 }
 
-/// Splits forwarded proposals that would not fit into one frame, or would delay others, into several messages of the
-/// same meaning.
+/// Splits forwarded proposals that would not fit into one frame, or would delay other messages, into several equivalent
+/// messages.
 fn split_forward(message: Message) -> Vec<Message> {
     let Message { sender, term, body } = message;
     let Body::Forward(proposals) = body else {

@@ -1,5 +1,5 @@
-//! The thread that owns the state machine. It applies committed ranges and reports their outcomes, installs and makes
-//! snapshots, and syncs the state before the log is cut.
+//! The thread that owns the state machine. It applies committed ranges and reports their outcomes, installs and creates
+//! snapshots, and syncs the state before the log is compacted.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -11,47 +11,47 @@ use raft::{Entry, Index, SnapshotMeta};
 use storage::{Snapshots, StorageError};
 use tokio::sync::{mpsc, watch};
 
-use super::node::{NodeEvent, panicked, send_event};
+use super::node::{NodeEvent, panic_reason, send_event};
 use domain::model::OperationId;
-use domain::state::{self, ApplyFault, State};
+use domain::state::{self, ApplyError, State};
 
-/// Maximum number of waiting ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least
-/// 64 bytes each, so the queue cannot fill up.
-const WORK_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
+/// Maximum number of queued ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least 64
+/// bytes each, so the queue cannot fill up.
+const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
-/// A task of the applier.
+/// A task for the applier.
 #[derive(Debug)]
-pub(super) enum Work {
+pub(super) enum ApplierTask {
     Apply(Vec<Entry>),
     Install(SnapshotMeta),
     MakeSnapshot,
     Compact,
 }
 
-/// The loop's handle of the applier thread.
+/// The node loop's handle to the applier thread.
 #[derive(Debug)]
 pub(super) struct Applier {
-    work: Option<mpsc::Sender<Work>>,
+    work: Option<mpsc::Sender<ApplierTask>>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the applier thread needs.
-pub(super) struct Parts {
+/// Dependencies of the applier thread.
+pub(super) struct ApplierParts {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
     /// Session of this boot. Only operations of this session have their writers on this node.
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
-    /// Number of applied bytes after which the state is synced and the log may be cut.
+    /// Number of applied bytes after which the state is synced and the log may be compacted.
     pub(super) compact_every_bytes: usize,
     /// Called with all changes in log order. It runs on the applier thread, so it must not block.
     pub(super) on_change: Box<dyn FnMut(Vec<state::Event>) + Send>,
 }
 
 impl Applier {
-    pub(super) fn start(parts: Parts) -> std::io::Result<Applier> {
-        let (work, queue) = mpsc::channel(WORK_MAX);
+    pub(super) fn start(parts: ApplierParts) -> std::io::Result<Applier> {
+        let (work, queue) = mpsc::channel(APPLIER_QUEUE_MAX);
         let worker = Worker {
             parts,
             bytes_since_compaction: 0,
@@ -69,22 +69,22 @@ impl Applier {
     }
 
     /// Weak reference to the queue, for measuring its length.
-    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<Work>> {
+    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<ApplierTask>> {
         self.work.as_ref().map(mpsc::Sender::downgrade)
     }
 
-    pub(super) fn submit(&self, work: Work) {
+    pub(super) fn submit(&self, work: ApplierTask) {
         if let Some(sender) = &self.work
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(work)
         {
             panic!(
-                "more than {WORK_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit"
+                "more than {APPLIER_QUEUE_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit"
             );
         }
         // A closed queue means that the applier has failed, which it has already reported to the loop.
     }
 
-    /// Waits until the thread has finished its queue and ended.
+    /// Waits until the thread has drained its queue and exited.
     pub(super) fn stop(mut self) {
         self.work = None;
         if let Some(thread) = self.thread.take()
@@ -96,40 +96,40 @@ impl Applier {
 }
 
 struct Worker {
-    parts: Parts,
+    parts: ApplierParts,
     bytes_since_compaction: usize,
-    /// Index up to which the loop was last told that the log may be cut.
+    /// The last compaction index that was reported to the node loop.
     compacted: Index,
     /// True while a thread syncs the state for a compaction. A second one would only wait for the first.
     syncing: Arc<AtomicBool>,
-    /// True while a thread makes a snapshot. A second one would only slow down the first.
+    /// True while a thread creates a snapshot. A second one would only slow down the first.
     snapshotting: Arc<AtomicBool>,
 }
 
 impl Worker {
-    /// Reports a panic (a failed assertion of the state machine) like any other failure. Without that, a leader whose
-    /// applier has died would go on committing writes, and never answer them.
-    fn run_guarded(self, queue: mpsc::Receiver<Work>) {
+    /// Reports a panic (a failed assertion in the state machine) like any other failure. Otherwise a leader whose
+    /// applier has died would keep committing writes and never respond to them.
+    fn run_guarded(self, queue: mpsc::Receiver<ApplierTask>) {
         let events = self.parts.events.clone();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run(queue))) {
-            let reason = panicked("the state machine", &*panic);
-            // The send fails if the loop has ended; then the node is stopping anyway.
+            let reason = panic_reason("the state machine", &*panic);
+            // The send fails if the loop has exited, in which case the node is stopping anyway.
             drop(events.blocking_send(NodeEvent::Failed(reason)));
         }
     }
 
-    fn run(mut self, mut queue: mpsc::Receiver<Work>) {
+    fn run(mut self, mut queue: mpsc::Receiver<ApplierTask>) {
         while let Some(work) = queue.blocking_recv() {
             let done = match work {
-                Work::Apply(entries) => self.apply(entries, &mut queue),
-                other => self.carry_out(other),
+                ApplierTask::Apply(entries) => self.apply(entries, &mut queue),
+                other => self.execute(other),
             };
             if let Err(reason) = done {
                 self.send_event(NodeEvent::Failed(reason));
                 return;
             }
         }
-        // Syncing before a planned stop saves the next start from applying entries again. If it fails, nothing is
+        // Syncing before a graceful shutdown saves the next start from applying entries again. If it fails, nothing is
         // lost: the log still has them.
         if let Err(error) = self.parts.state.sync() {
             tracing::error!(
@@ -140,32 +140,36 @@ impl Worker {
     }
 
     /// Applies a range as one batch, together with the ranges that were queued meanwhile.
-    fn apply(&mut self, mut entries: Vec<Entry>, queue: &mut mpsc::Receiver<Work>) -> Result<(), String> {
+    fn apply(
+        &mut self,
+        mut entries: Vec<Entry>,
+        queue: &mut mpsc::Receiver<ApplierTask>,
+    ) -> Result<(), String> {
         let mut after = None;
         while entries.len() < APPLY_ENTRIES_MAX && after.is_none() {
             match queue.try_recv() {
-                Ok(Work::Apply(more)) => entries.extend(more),
+                Ok(ApplierTask::Apply(more)) => entries.extend(more),
                 Ok(other) => after = Some(other),
                 Err(_) => break,
             }
         }
         self.apply_batch(&entries)?;
-        after.map_or(Ok(()), |work| self.carry_out(work))
+        after.map_or(Ok(()), |work| self.execute(work))
     }
 
-    fn carry_out(&mut self, work: Work) -> Result<(), String> {
+    fn execute(&mut self, work: ApplierTask) -> Result<(), String> {
         match work {
-            Work::Apply(entries) => self.apply_batch(&entries)?,
-            Work::Install(meta) => self.install(meta)?,
-            Work::MakeSnapshot => self.make_snapshot(),
-            Work::Compact if self.is_damaged() => {}
-            Work::Compact => self.sync_for_compaction(),
+            ApplierTask::Apply(entries) => self.apply_batch(&entries)?,
+            ApplierTask::Install(meta) => self.install(meta)?,
+            ApplierTask::MakeSnapshot => self.create_snapshot(),
+            ApplierTask::Compact if self.is_corrupt() => {}
+            ApplierTask::Compact => self.sync_for_compaction(),
         }
         Ok(())
     }
 
-    /// The log of a damaged state is not cut, because it may be able to rebuild that state.
-    fn is_damaged(&self) -> bool {
+    /// The log of a corrupt state is not compacted, because it may be able to rebuild that state.
+    fn is_corrupt(&self) -> bool {
         self.parts.state.tables().verifier().is_state_damaged()
     }
 
@@ -178,7 +182,7 @@ impl Worker {
             .map_err(|fault| fault.to_string())?;
         let own = batch.applied.iter().filter_map(|applied| {
             let operation = applied.operation.as_ref()?;
-            let is_own = operation.is_of_session(&self.parts.session);
+            let is_own = operation.is_same_session(&self.parts.session);
             is_own.then_some((operation.counter, applied.outcome))
         });
         let outcomes = own.collect();
@@ -186,23 +190,26 @@ impl Worker {
         if !batch.events.is_empty() {
             (self.parts.on_change)(batch.events);
         }
-        // This comes before the answers to writers, so that a writer that reads after its answer sees its write.
+        // This must precede the responses to writers, so that a writer can read its own write.
         self.parts.applied.send_replace(last.index());
-        // The loop answers the writers, since it runs among their tasks and can wake them without system calls. This
-        // thread would need one for each answer, to wake a sleeping worker thread.
+        // The loop responds to the writers, since it runs among their tasks and can wake them without system calls.
+        // This thread would need one system call per response, to wake a sleeping worker thread.
         self.send_event(NodeEvent::Applied {
             index: last.index(),
             outcomes,
         });
         self.bytes_since_compaction += entries.iter().map(Entry::size_bytes).sum::<usize>();
-        if self.bytes_since_compaction >= self.parts.compact_every_bytes / LOOKS && !self.is_damaged() {
+        if self.bytes_since_compaction >= self.parts.compact_every_bytes / COMPACTION_CHECKS
+            && !self.is_corrupt()
+        {
             self.compact();
         }
         Ok(())
     }
 
-    /// Lets the log be cut up to what the state has stored durably. Under load that point advances without help,
-    /// since rows are stored in large amounts. Only if it has not advanced for long is the state synced for this purpose.
+    /// Allows log compaction up to the index that the state has stored durably. Under load that index advances on its
+    /// own, since rows are stored in large batches. The state is synced explicitly only if the index has not advanced
+    /// for a long time.
     fn compact(&mut self) {
         let durable = self.parts.state.tables().durable().id.index;
         if durable > self.compacted {
@@ -213,7 +220,7 @@ impl Worker {
         }
     }
 
-    /// Syncs the tables on another thread, while applying goes on, and then lets the log be cut.
+    /// Syncs the tables on another thread while applying continues, and then allows log compaction.
     fn sync_for_compaction(&mut self) {
         if self.syncing.swap(true, Ordering::AcqRel) {
             return;
@@ -227,7 +234,7 @@ impl Worker {
             .spawn(move || {
                 let event = match tables.sync() {
                     Ok(synced) => NodeEvent::Compact(synced.id.index),
-                    // The log stays uncut for lack of disk space, which `storage` reports.
+                    // The log is not compacted because of low disk space, which `storage` reports.
                     Err(StorageError::NoRoom(_)) => {
                         syncing.store(false, Ordering::Release);
                         return;
@@ -235,7 +242,7 @@ impl Worker {
                     Err(error) => NodeEvent::Failed(format!("failed to sync the state: {error}")),
                 };
                 syncing.store(false, Ordering::Release);
-                // The send fails if the loop has ended; then the log is not cut any more.
+                // The send fails if the loop has exited, in which case no compaction is needed.
                 drop(events.blocking_send(event));
             });
         if let Err(error) = spawned {
@@ -253,7 +260,7 @@ impl Worker {
             size_bytes = meta.size_bytes,
             "installing snapshot"
         );
-        let Some(events) = self.install_with_room(&meta)? else {
+        let Some(events) = self.install_when_space_available(&meta)? else {
             return Ok(());
         };
         self.bytes_since_compaction = 0;
@@ -263,13 +270,16 @@ impl Worker {
         Ok(())
     }
 
-    /// Installs the snapshot as soon as it fits on the volume. The applier has nothing else to do before. Returns `None`
-    /// if the node stops first.
-    fn install_with_room(&mut self, meta: &SnapshotMeta) -> Result<Option<Vec<state::Event>>, String> {
+    /// Installs the snapshot as soon as it fits on the volume. The applier has nothing else to do until then. Returns
+    /// `None` if the node stops first.
+    fn install_when_space_available(
+        &mut self,
+        meta: &SnapshotMeta,
+    ) -> Result<Option<Vec<state::Event>>, String> {
         let mut is_logged = false;
         while !self.parts.events.is_closed() {
             let no_room = match self.parts.state.install(&self.parts.snapshots, meta) {
-                Err(ApplyFault::Storage(StorageError::NoRoom(no_room))) => no_room,
+                Err(ApplyError::Storage(StorageError::NoRoom(no_room))) => no_room,
                 installed => return installed.map(Some).map_err(|fault| fault.to_string()),
             };
             if !std::mem::replace(&mut is_logged, true) {
@@ -277,16 +287,16 @@ impl Worker {
                     "cannot install the leader's snapshot, so this node cannot catch up: {no_room}"
                 );
             }
-            std::thread::sleep(ROOM_POLL);
+            std::thread::sleep(FREE_SPACE_POLL_INTERVAL);
         }
         Ok(None)
     }
 
-    /// Writes a snapshot of the present state on another thread.
+    /// Writes a snapshot of the current state on another thread.
     ///
-    /// The core repeats its request after some seconds, but a large state takes longer. Repeated requests are ignored
-    /// until the first one is answered.
-    fn make_snapshot(&mut self) {
+    /// The core repeats its request after a few seconds, but a large state takes longer. Repeated requests are ignored
+    /// until the first one has completed.
+    fn create_snapshot(&mut self) {
         if self.snapshotting.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -298,7 +308,7 @@ impl Worker {
         let spawned = std::thread::Builder::new()
             .name("snapshot".into())
             .spawn(move || {
-                let made = match snapshots.make(&view, &configuration) {
+                let made = match snapshots.create_from_view(&view, &configuration) {
                     Ok(meta) => Some(meta),
                     Err(error) => {
                         tracing::error!(
@@ -308,7 +318,7 @@ impl Worker {
                         None
                     }
                 };
-                // This comes before the report, since the core may request the next snapshot at once.
+                // This must precede the report, since the core may request the next snapshot immediately.
                 snapshotting.store(false, Ordering::Release);
                 drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
             });
@@ -327,11 +337,11 @@ impl Worker {
     }
 }
 
-/// Part of `compact_every_bytes` after which the log may be cut again.
-const LOOKS: usize = 8;
+/// Number of times per `compact_every_bytes` that the log may be compacted.
+const COMPACTION_CHECKS: usize = 8;
 
-/// Interval at which a full volume is checked again for the space that an install needs.
-const ROOM_POLL: Duration = Duration::from_millis(500);
+/// Interval at which a full volume is polled for the free space that a snapshot install needs.
+const FREE_SPACE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Number of entries after which no further ranges are added to a batch.
+/// Number of entries after which no more ranges are added to a batch.
 const APPLY_ENTRIES_MAX: usize = 4_096;

@@ -1,14 +1,14 @@
 //! The loop that owns the raft core.
 //!
-//! In each turn the loop waits for one input, takes further queued inputs up to a limit, and passes all of them to the
-//! core. Then it carries out the effects that the core returns:
-//! - It first sends the messages that depend on no write, so that peers and the local disk work at the same time.
-//! - It gives new entries to the log writer, and committed ones to the applier.
-//! - It asks the loader for what the core needs from the disk: old log entries and pieces of snapshots.
+//! In each iteration the loop waits for one input, takes more queued inputs up to a limit, and passes all of them to
+//! the core. Then it executes the effects that the core returns:
+//! - It first sends the messages that do not depend on a write, so that peers and the local disk work in parallel.
+//! - It passes new entries to the log writer, and committed ones to the applier.
+//! - It requests from the loader the data that the core needs from disk: old log entries and snapshot chunks.
 //!
-//! An acknowledgement or a vote must not leave before the write that it depends on is synced. Otherwise a crash could
+//! An acknowledgement or a vote must not be sent before the write that it depends on is synced. Otherwise a crash could
 //! undo the vote, or lose an entry that the leader counts as stored. The core therefore attaches these messages to the
-//! write (`Persist::then_send`). The thread of the log writer sends them after the sync; the loop never does.
+//! write (`Persist::then_send`). The log writer thread sends them after the sync; the loop never does.
 
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
@@ -20,17 +20,17 @@ use raft::{
     Body, Effects, EntryId, Identity, Index, Input, LoadId, Loaded, Message, NodeId, Proposal, ProposalId,
     Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotWork, Space, Token,
 };
-use storage::{Completion, LogReader, LogWriter, SnapshotRefusal, Snapshots, WriterHandle, WriterMetrics};
+use storage::{Completion, LogReader, LogWriter, SnapshotRejection, Snapshots, WriterHandle, WriterMetrics};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::applier::{Applier, Parts, Work};
+use super::applier::{Applier, ApplierParts, ApplierTask};
 use super::handle::{Handle, ProposeError, REQUESTS_MAX, Request, Shared};
 use super::loader::Loader;
-use super::pending::{Pending, Ready, first_id};
+use super::pending::{PendingOperations, ReadyAttempt, first_id};
 use super::ports::Transport;
-use super::queues::{Batch, Gauges, Inbox, InboxLoad, MESSAGES_MAX};
-use super::rounds::Rounds;
+use super::queues::{Batch, Inbox, InboxLoad, MESSAGES_MAX, QueueGauges};
+use super::rounds::RoundBatcher;
 use super::status::{self, Counts, NodeStatus};
 use super::ticks::{TICK, Ticks};
 use crate::clock;
@@ -39,23 +39,23 @@ use domain::model::OperationId;
 use domain::seeded;
 use domain::state::{self, Command, Outcome, State};
 
-/// Maximum number of inputs taken from each queue in one turn, so that a flood of one kind cannot delay ticks.
-const TURN_MAX: usize = 1_024;
+/// Maximum number of inputs taken from each queue per iteration, so that a flood of one kind cannot delay ticks.
+const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 
-/// Maximum number of waiting reports from the disk threads. When the queue is full these threads wait; the loop never
+/// Maximum number of queued events from the disk threads. When the queue is full these threads block; the loop never
 /// does.
 const EVENTS_MAX: usize = 65_536;
 
-/// Smallest id of control requests. All ids of attempts lie below it.
-const CONTROL_IDS: u64 = 1 << 63;
+/// Smallest ID of a control request. All attempt IDs are below it.
+const FIRST_CONTROL_ID: u64 = 1 << 63;
 
-/// Ticks between two searches for operations that need another attempt (100 ms).
+/// Ticks between scans for operations that need a retry (100 ms).
 const RETRY_TICKS: u64 = 5;
 
-/// Ticks between two updates of how much log the core may keep for members that still need it (1 s).
-const ROOM_TICKS: u64 = 50;
+/// Ticks between updates of how much log the core may retain for members that still need it (1 s).
+const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
 
-/// Reports to the loop from the threads around it.
+/// Events that the worker threads report to the loop.
 #[derive(Debug)]
 pub(super) enum NodeEvent {
     Persisted(Token),
@@ -72,24 +72,24 @@ pub(super) enum NodeEvent {
     },
     SnapshotMade(Option<SnapshotMeta>),
     Installed(SnapshotMeta),
-    /// A snapshot from the leader was refused.
+    /// A snapshot from the leader was rejected.
     SnapshotRefused {
         meta: SnapshotMeta,
-        reason: SnapshotRefusal,
+        reason: SnapshotRejection,
     },
     /// The log or the state has failed. The node cannot recover from this without a restart.
     Failed(String),
 }
 
-/// What a node is started with.
+/// Arguments for starting a node.
 pub struct NodeParts {
     /// Settings of the core.
     pub config: raft::Config,
-    /// Id, incarnation and boot of this node.
+    /// ID, incarnation and boot of this node.
     pub identity: Identity,
-    /// What the core needs of the data on the disk.
+    /// The core's state as recovered from disk.
     pub recovered: raft::Recovered,
-    /// Seed of the election timeouts.
+    /// Random seed for the election timeouts.
     pub seed: u64,
     /// Reads the log.
     pub reader: LogReader,
@@ -101,11 +101,12 @@ pub struct NodeParts {
     pub state: State,
     /// The network.
     pub transport: Arc<dyn Transport>,
-    /// Number of applied bytes after which the state is synced, and the log cut to what the core still needs.
+    /// Number of applied bytes after which the state is synced, and the log is compacted to the entries that the core
+    /// still needs.
     pub compact_every_bytes: usize,
     /// Called with all changes of the state in log order. It runs on the applier thread, so it must not block.
     pub on_change: Box<dyn FnMut(Vec<state::Event>) + Send>,
-    /// Stops this node. It must begin only after everything that still wants to write has ended.
+    /// Stops this node. Shutdown must begin only after all tasks that may still write have finished.
     pub shutdown: Shutdown,
 }
 
@@ -124,7 +125,7 @@ pub struct Node {
     transport: Arc<dyn Transport>,
     applier: Applier,
     loader: Loader,
-    pending: Arc<Pending>,
+    pending: Arc<PendingOperations>,
     messages: mpsc::Receiver<Batch>,
     inbox: Arc<InboxLoad>,
     unreachable: mpsc::Receiver<NodeId>,
@@ -133,12 +134,12 @@ pub struct Node {
     /// This must be declared after `events`. Fields are dropped in order, and dropping this one waits for the log
     /// thread, which may itself wait for space in the `events` queue.
     log: WriterHandle,
-    /// Number of writes given to the log writer since the start.
+    /// Number of writes submitted to the log writer since the start.
     submitted: Arc<AtomicU64>,
     reads: HashMap<ReadId, oneshot::Sender<Result<Index, Refusal>>>,
-    control: HashMap<ProposalId, Control>,
+    control: HashMap<ProposalId, ControlRequest>,
     next_control: u64,
-    /// Ticks since the start. Retries are timed by them.
+    /// Ticks since the start, used to schedule retries.
     tick: u64,
     ticks: Ticks,
     /// When the status was last updated, and whether nothing has happened since.
@@ -146,18 +147,18 @@ pub struct Node {
     is_published: bool,
     /// Term, role and leader at the last change.
     role: RoleChange,
-    /// Writes of this node that wait to be proposed to the core.
+    /// Local writes that are waiting to be proposed to the core.
     proposals: Vec<Proposal>,
-    /// Messages with forwarded writes of other nodes that wait to be passed to the core.
+    /// Messages with writes forwarded by other nodes that are waiting to be passed to the core.
     forwards: Vec<Message>,
     /// Decides how long `proposals` and `forwards` wait.
-    rounds: Rounds,
+    rounds: RoundBatcher,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
     space: Space,
     failure: Option<String>,
     counts: Counts,
-    /// Damaged snapshot that was logged last.
+    /// The corrupt snapshot that was logged most recently.
     refused_snapshot: Option<SnapshotMeta>,
     shutdown: Shutdown,
 }
@@ -170,26 +171,26 @@ impl std::fmt::Debug for Node {
     }
 }
 
-enum Control {
+enum ControlRequest {
     Change(oneshot::Sender<Result<EntryId, Refusal>>),
     Transfer(oneshot::Sender<Refusal>),
 }
 
-impl Control {
-    /// True if the caller no longer waits for the answer.
+impl ControlRequest {
+    /// True if the caller is no longer waiting for the response.
     fn is_closed(&self) -> bool {
         match self {
-            Control::Change(answer) => answer.is_closed(),
-            Control::Transfer(answer) => answer.is_closed(),
+            ControlRequest::Change(answer) => answer.is_closed(),
+            ControlRequest::Transfer(answer) => answer.is_closed(),
         }
     }
 }
 
 impl Node {
-    /// Starts the threads and creates the loop. Nothing is proposed or answered until [`Node::run`] is called.
+    /// Starts the threads and creates the loop. No request is processed until [`Node::run`] is called.
     ///
     /// # Errors
-    /// The core refuses its settings, or a thread could not be started.
+    /// The core rejects its settings, or a thread could not be started.
     pub fn start(parts: NodeParts) -> anyhow::Result<(Node, Handle, Inbox)> {
         let NodeParts {
             mut config,
@@ -212,7 +213,7 @@ impl Node {
             counter: 0,
         };
         let applied_at_start = recovered.applied;
-        seeded::in_core(&mut config);
+        seeded::enable_in_raft(&mut config);
         let raft = Raft::new(config, identity, recovered, seed)?;
         let (message_sender, messages) = mpsc::channel(MESSAGES_MAX);
         let (unreachable_sender, unreachable) = mpsc::channel(MESSAGES_MAX);
@@ -220,10 +221,10 @@ impl Node {
         let (request_sender, requests) = mpsc::channel(REQUESTS_MAX);
         let (applied_sender, applied) = watch::channel(applied_at_start);
         let events_weak = event_sender.downgrade();
-        let pending = Arc::new(Pending::new(&identity));
+        let pending = Arc::new(PendingOperations::new(&identity));
         let log = start_log(writer, transport.clone(), event_sender.clone())?;
         let loader = Loader::start(reader, snapshots.clone(), event_sender.clone())?;
-        let applier = Applier::start(Parts {
+        let applier = Applier::start(ApplierParts {
             state,
             snapshots,
             session,
@@ -238,7 +239,7 @@ impl Node {
             load: Arc::default(),
         };
         let submitted = Arc::new(AtomicU64::new(0));
-        let gauges = Gauges {
+        let gauges = QueueGauges {
             messages: inbox.messages.downgrade(),
             inbox: Arc::clone(&inbox.load),
             events: events_weak,
@@ -287,7 +288,7 @@ impl Node {
             submitted,
             reads: HashMap::new(),
             control: HashMap::new(),
-            next_control: CONTROL_IDS,
+            next_control: FIRST_CONTROL_ID,
             tick: 0,
             ticks: Ticks::new(clock::now()),
             published_at: clock::now(),
@@ -295,7 +296,7 @@ impl Node {
             role,
             proposals: Vec::new(),
             forwards: Vec::new(),
-            rounds: Rounds::default(),
+            rounds: RoundBatcher::default(),
             readers: Vec::new(),
             status,
             space: Space::Ample,
@@ -313,19 +314,19 @@ impl Node {
         self.log.metrics()
     }
 
-    /// Runs the loop until a shutdown begins or the node fails. Then it answers all waiting callers and joins the
-    /// threads. The last status contains the reason of a failure.
+    /// Runs the loop until shutdown begins or the node fails, then responds to all waiting callers and joins the
+    /// threads. The final status contains the reason for a failure.
     pub async fn run(mut self) {
         let stop = self.shutdown.begun();
         tokio::pin!(stop);
-        let next_tick = sleep_until(self.ticks.next());
+        let next_tick = sleep_until(self.ticks.next_deadline());
         tokio::pin!(next_tick);
-        let mut turn = Turn::default();
+        let mut turn = InputBatch::default();
         loop {
-            if next_tick.deadline() != self.ticks.next() {
-                next_tick.as_mut().reset(self.ticks.next());
+            if next_tick.deadline() != self.ticks.next_deadline() {
+                next_tick.as_mut().reset(self.ticks.next_deadline());
             }
-            let round_ends = self.rounds.next();
+            let round_ends = self.rounds.next_deadline();
             tokio::select! {
                 biased;
                 () = &mut stop => break,
@@ -336,16 +337,16 @@ impl Node {
                 Some(peer) = self.unreachable.recv() => turn.unreachable.push(peer),
                 Some(request) = self.requests.recv() => turn.requests.push(request),
             }
-            if turn.is_shared() {
-                // Requests and messages often arrive many at once. Tasks that are ready run first and add theirs to
-                // this turn, so that all share one write and one message per peer.
+            if turn.is_bursty() {
+                // Requests and messages often arrive in bursts. Let ready tasks run first and add their inputs to this
+                // iteration, so that all share one write and one message per peer.
                 tokio::task::yield_now().await;
             }
-            // After a failed assertion the core cannot be trusted. The loop must not go on as if the node were
-            // healthy: it answers all waiting callers, and the server stops.
-            let work = AssertUnwindSafe(|| self.take_turn(&mut turn));
+            // After a failed assertion the core cannot be trusted. The loop must not continue as if the node were
+            // healthy: it responds to all waiting callers, and the server stops.
+            let work = AssertUnwindSafe(|| self.run_iteration(&mut turn));
             if let Err(panic) = catch_unwind(work) {
-                self.fail(panicked("the raft core", &*panic));
+                self.fail(panic_reason("the raft core", &*panic));
             }
             if self.failure.is_some() {
                 break;
@@ -354,14 +355,14 @@ impl Node {
         self.close().await;
     }
 
-    fn take_turn(&mut self, turn: &mut Turn) {
+    fn run_iteration(&mut self, turn: &mut InputBatch) {
         self.drain(turn);
         self.step_all(turn);
-        self.carry_out();
-        self.rest();
+        self.execute_effects();
+        self.defer_ticks_if_idle();
     }
 
-    fn pass_ticks(&mut self) {
+    fn deliver_ticks(&mut self) {
         let due = self.ticks.take(clock::now());
         for _ in 0..due {
             self.tick += 1;
@@ -372,32 +373,37 @@ impl Node {
             if self.tick.is_multiple_of(RETRY_TICKS) {
                 self.retry_operations();
             }
-            if self.tick.is_multiple_of(ROOM_TICKS) {
-                self.limit_kept_log();
+            if self.tick.is_multiple_of(LOG_RETENTION_UPDATE_TICKS) {
+                self.limit_retained_log();
             }
         }
         if due > 0 {
-            self.publish();
+            self.publish_status();
         }
     }
 
-    /// Holds back ticks if there is nothing to do. The status is updated before, because this may last for a while.
-    fn rest(&mut self) {
-        let has_callers = !self.reads.is_empty() || !self.control.is_empty() || self.rounds.next().is_some();
-        let mut spare = if has_callers { 0 } else { self.raft.spare_ticks() };
+    /// Defers ticks while the node is idle. The status is updated first, because the idle period may be long.
+    fn defer_ticks_if_idle(&mut self) {
+        let has_callers =
+            !self.reads.is_empty() || !self.control.is_empty() || self.rounds.next_deadline().is_some();
+        let mut spare = if has_callers {
+            0
+        } else {
+            self.raft.deferrable_ticks()
+        };
         let is_soon = !self.is_published && self.published_at.elapsed() < TICK;
         if spare > 0 && (is_soon || self.pending.load().0 > 0) {
             spare = 0;
         }
         if spare > 0 && !self.is_published {
-            self.publish();
+            self.publish_status();
         }
-        self.ticks.hold_back(spare);
+        self.ticks.defer(spare);
     }
 
-    /// Limits the log that the core keeps for members that still need it to a third of the available space. That is
-    /// half of what stays free beside it.
-    fn limit_kept_log(&mut self) {
+    /// Limits the log that the core retains for members that still need it to a third of the available space, which is
+    /// half of the space that then remains free.
+    fn limit_retained_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
         if free > 0 {
@@ -405,38 +411,38 @@ impl Node {
         }
     }
 
-    /// Takes what else is waiting, up to a limit, so that one turn handles all of it.
-    fn drain(&mut self, turn: &mut Turn) {
-        while turn.events.len() < TURN_MAX
+    /// Takes the remaining queued inputs, up to a limit, so that one iteration handles all of them.
+    fn drain(&mut self, turn: &mut InputBatch) {
+        while turn.events.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(event) = self.events.try_recv()
         {
             turn.events.push(event);
         }
-        while turn.messages.len() < TURN_MAX
+        while turn.messages.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(batch) = self.messages.try_recv()
         {
             turn.messages.push(batch);
         }
-        while turn.unreachable.len() < TURN_MAX
+        while turn.unreachable.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(peer) = self.unreachable.try_recv()
         {
             turn.unreachable.push(peer);
         }
-        while turn.requests.len() < TURN_MAX
+        while turn.requests.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(request) = self.requests.try_recv()
         {
             turn.requests.push(request);
         }
     }
 
-    fn step_all(&mut self, turn: &mut Turn) {
-        self.pass_ticks();
-        self.is_published &= !turn.is_shared() && turn.unreachable.is_empty();
+    fn step_all(&mut self, turn: &mut InputBatch) {
+        self.deliver_ticks();
+        self.is_published &= !turn.is_bursty() && turn.unreachable.is_empty();
         for event in turn.events.drain(..) {
             self.on_event(event);
         }
         for batch in turn.messages.drain(..) {
-            self.inbox.taken(&batch);
+            self.inbox.on_dequeued(&batch);
             for message in batch.messages {
                 if matches!(message.body, Body::Forward(_)) {
                     self.forwards.push(message);
@@ -466,12 +472,12 @@ impl Node {
         }
     }
 
-    /// True if the gathered writes are to be passed to the core.
+    /// True if the batched writes should be passed to the core now.
     fn is_round_due(&mut self) -> bool {
-        // Only a leader has peers. Followers forward at once. On a lone node, writes that arrive during a sync share
-        // the next one anyway.
+        // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during a sync
+        // share the next one anyway.
         if self.status.borrow().raft.peers.is_empty() {
-            self.rounds = Rounds::default();
+            self.rounds = RoundBatcher::default();
             return true;
         }
         let forwarded = self.forwards.iter().map(|message| match &message.body {
@@ -513,20 +519,20 @@ impl Node {
                 self.counts.snapshots_installed += 1;
                 self.raft.step(Input::Installed(meta));
             }
-            NodeEvent::SnapshotRefused { meta, reason } => self.refuse_snapshot(&meta, reason),
+            NodeEvent::SnapshotRefused { meta, reason } => self.reject_snapshot(&meta, reason),
             NodeEvent::Failed(reason) => self.fail(reason),
         }
     }
 
-    /// Logs each refused snapshot only once, since the leader sends it again until it arrives undamaged.
-    fn refuse_snapshot(&mut self, meta: &SnapshotMeta, reason: SnapshotRefusal) {
+    /// Logs each rejected snapshot only once, since the leader resends it until it arrives intact.
+    fn reject_snapshot(&mut self, meta: &SnapshotMeta, reason: SnapshotRejection) {
         let is_news = self.refused_snapshot.as_ref() != Some(meta);
         if is_news {
             self.refused_snapshot = Some(meta.clone());
         }
         let (index, leader) = (meta.last.index.0, self.role.leader.map(|leader| leader.0));
         match reason {
-            SnapshotRefusal::Damaged(reason) => {
+            SnapshotRejection::Damaged(reason) => {
                 self.counts.snapshots_refused += 1;
                 if is_news {
                     tracing::error!(
@@ -538,12 +544,12 @@ impl Node {
                     );
                 }
             }
-            SnapshotRefusal::NoRoom(no_room) if is_news => tracing::error!(
+            SnapshotRejection::NoRoom(no_room) if is_news => tracing::error!(
                 index,
                 leader,
                 "cannot receive the leader's snapshot, so this node cannot catch up: {no_room}"
             ),
-            SnapshotRefusal::NoRoom(_) => {}
+            SnapshotRejection::NoRoom(_) => {}
         }
         self.raft.step(Input::SnapshotRefused(meta.clone()));
     }
@@ -569,26 +575,26 @@ impl Node {
                 self.readers.push(id);
             }
             Request::Change { change, answer } => {
-                let id = self.control_id(Control::Change(answer));
+                let id = self.control_id(ControlRequest::Change(answer));
                 self.raft.step(Input::Change { id, change });
             }
             Request::Transfer { to, answer } => {
-                let id = self.control_id(Control::Transfer(answer));
+                let id = self.control_id(ControlRequest::Transfer(answer));
                 self.raft.step(Input::Transfer { id, to });
             }
-            Request::Compact => self.applier.submit(Work::Compact),
+            Request::Compact => self.applier.submit(ApplierTask::Compact),
         }
     }
 
-    fn control_id(&mut self, control: Control) -> ProposalId {
+    fn control_id(&mut self, control: ControlRequest) -> ProposalId {
         self.next_control += 1;
         let id = ProposalId(self.next_control);
         self.control.insert(id, control);
         id
     }
 
-    /// Begins another attempt for operations whose attempts failed, if a leader is known. Thanks to the operation id
-    /// each is applied only once.
+    /// Retries operations whose attempts failed, if a leader is known. The operation ID ensures that each is applied
+    /// only once.
     fn retry_operations(&mut self) {
         if self.role.leader.is_none() {
             return;
@@ -601,16 +607,16 @@ impl Node {
         }
     }
 
-    fn carry_out(&mut self) {
-        // Carrying out an effect may lead to another one, as when a proposal is refused. This always ends after a few
-        // rounds.
+    fn execute_effects(&mut self) {
+        // Executing an effect may produce another one, for example when a proposal is rejected. This always terminates
+        // after a few rounds.
         while self.raft.has_effects() {
             let effects = self.raft.take_effects();
-            self.carry_out_once(effects);
+            self.execute_effects_once(effects);
         }
     }
 
-    fn carry_out_once(&mut self, effects: Effects) {
+    fn execute_effects_once(&mut self, effects: Effects) {
         let Effects {
             send,
             persist,
@@ -644,14 +650,14 @@ impl Node {
             self.log.submit(persist);
         }
         if !apply.is_empty() {
-            self.applier.submit(Work::Apply(apply));
+            self.applier.submit(ApplierTask::Apply(apply));
         }
         for load in load {
             self.loader.submit(load);
         }
         match snapshot {
-            Some(SnapshotWork::Make { .. }) => self.applier.submit(Work::MakeSnapshot),
-            Some(SnapshotWork::Install(meta)) => self.applier.submit(Work::Install(meta)),
+            Some(SnapshotWork::Make { .. }) => self.applier.submit(ApplierTask::MakeSnapshot),
+            Some(SnapshotWork::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
             None => {}
         }
         for read in reads {
@@ -667,22 +673,22 @@ impl Node {
             self.on_role(role);
         }
         if role.is_some() || configuration.is_some() {
-            self.publish();
+            self.publish_status();
         }
     }
 
     fn on_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
-        if id.0 < CONTROL_IDS {
+        if id.0 < FIRST_CONTROL_ID {
             match result {
-                Ok(at) => self.pending.appended(id, at.term),
-                Err(refusal) => self.pending.refused(id, refusal),
+                Ok(at) => self.pending.on_appended(id, at.term),
+                Err(refusal) => self.pending.on_rejected(id, refusal),
             }
             return;
         }
         match (self.control.remove(&id), result) {
-            (Some(Control::Change(answer)), result) => drop(answer.send(result)),
-            (Some(Control::Transfer(answer)), Err(refusal)) => drop(answer.send(refusal)),
-            (Some(Control::Transfer(_)), Ok(_)) | (None, _) => {}
+            (Some(ControlRequest::Change(answer)), result) => drop(answer.send(result)),
+            (Some(ControlRequest::Transfer(answer)), Err(refusal)) => drop(answer.send(refusal)),
+            (Some(ControlRequest::Transfer(_)), Ok(_)) | (None, _) => {}
         }
     }
 
@@ -710,7 +716,7 @@ impl Node {
         }
     }
 
-    fn publish(&mut self) {
+    fn publish_status(&mut self) {
         (self.published_at, self.is_published) = (clock::now(), true);
         // Requests whose callers have stopped waiting are removed here.
         self.reads.retain(|_, answer| !answer.is_closed());
@@ -720,7 +726,7 @@ impl Node {
             // After a failure the core may be inconsistent, so its last status is kept.
             Some(_) => self.status.borrow().raft.clone(),
         };
-        status::log_losses(&self.status.borrow().raft, &raft);
+        status::log_data_loss_changes(&self.status.borrow().raft, &raft);
         let next = NodeStatus {
             identity: self.identity,
             raft,
@@ -749,11 +755,11 @@ impl Node {
             }
         }
         self.pending.close(&reason);
-        self.publish();
+        self.publish_status();
         self.requests.close();
         self.reads.clear();
         self.control.clear();
-        // Closing the queue wakes threads that wait for space in it. Otherwise joining them would never end.
+        // Closing the queue wakes threads that are waiting for space in it. Otherwise joining them would block forever.
         self.events.close();
         let joined = tokio::task::spawn_blocking(move || {
             self.log.close();
@@ -768,24 +774,24 @@ impl Node {
     }
 }
 
-/// Inputs that one turn has taken from the queues. The buffers are reused.
+/// Inputs that one iteration has taken from the queues. The buffers are reused.
 #[derive(Default)]
-struct Turn {
+struct InputBatch {
     events: Vec<NodeEvent>,
     messages: Vec<Batch>,
     unreachable: Vec<NodeId>,
     requests: Vec<Request>,
 }
 
-impl Turn {
-    /// True if the turn has inputs that often arrive many at once.
-    fn is_shared(&self) -> bool {
+impl InputBatch {
+    /// True if the iteration has inputs that often arrive in bursts.
+    fn is_bursty(&self) -> bool {
         !self.requests.is_empty() || !self.messages.is_empty() || !self.events.is_empty()
     }
 }
 
-/// Describes a panic as the reason of a failure. A panic is a failed assertion, so a bug in the server.
-pub(super) fn panicked(what: &str, panic: &(dyn Any + Send)) -> String {
+/// Formats a panic as a failure reason. A panic is a failed assertion, which means a bug in the server.
+pub(super) fn panic_reason(what: &str, panic: &(dyn Any + Send)) -> String {
     let said = panic
         .downcast_ref::<String>()
         .map(String::as_str)
@@ -794,7 +800,7 @@ pub(super) fn panicked(what: &str, panic: &(dyn Any + Send)) -> String {
     format!("internal error in {what} ({said}): restart the node and report this bug")
 }
 
-fn proposal(ready: Ready) -> Proposal {
+fn proposal(ready: ReadyAttempt) -> Proposal {
     Proposal {
         id: ready.id,
         payload: ready.payload,
@@ -824,18 +830,18 @@ fn start_log(
     })
 }
 
-/// Reports an event to the loop from another thread. This blocks only while the queue is full. If the queue is
-/// closed, the loop has ended and the event is dropped.
+/// Reports an event to the loop from another thread. This blocks only while the queue is full. If the queue is closed,
+/// the loop has exited and the event is dropped.
 pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
     if let Err(mpsc::error::TrySendError::Full(event)) = events.try_send(event) {
         drop(events.blocking_send(event));
     }
 }
 
-/// Opens the session of this boot. The state refuses other operations of this boot until the session is applied.
+/// Opens the session of this boot. The state rejects other operations of this boot until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
-    /// Number of refusals after which they are logged: those of at least 10 s.
-    const REFUSALS_LOGGED_AFTER: u64 = 100;
+    /// Number of rejections after which they are logged; this takes at least 10 s.
+    const REJECTIONS_BEFORE_LOGGING: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;
     loop {
@@ -856,18 +862,18 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
             Ok(Ok(Outcome::SessionOpened)) => {
                 tracing::debug!(boot = session.boot.0, "session opened");
                 open.send_replace(true);
-                // The channel stays open until the node stops, since a waiting writer takes a closed one for a
+                // Keep the channel open until the node stops, since a waiting writer treats a closed channel as a
                 // failure.
                 shutdown.begun().await;
                 return;
             }
-            // The node is stopping or has failed, so no further attempt can succeed.
+            // The node is stopping or has failed, so no retry can succeed.
             Ok(Err(ProposeError::Stopping | ProposeError::Failed(_))) | Err(_) => return,
-            // Try again after a pause. The state refuses the session until it knows this node as a member, and writes
-            // may be refused for lack of space.
+            // Retry after a delay. The state rejects the session until it knows this node as a member, and writes may
+            // be rejected because of low disk space.
             Ok(refusal) => {
                 refusals += 1;
-                if refusals == REFUSALS_LOGGED_AFTER {
+                if refusals == REJECTIONS_BEFORE_LOGGING {
                     tracing::warn!(
                         ?refusal,
                         "this node cannot write yet: its session was rejected; retrying"

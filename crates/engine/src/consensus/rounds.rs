@@ -1,35 +1,36 @@
-//! When a leader begins the next round.
+//! Write batching: decides when a leader begins the next replication round.
 //!
 //! For each round, every member writes to its log, syncs, applies, and sends messages. That costs about as much for one
-//! write as for twenty. So a leader gathers writes:
+//! write as for twenty. A leader therefore batches writes:
 //! 1. while a round is not committed;
 //! 2. after a large round, until most of its writers have sent their next write. Otherwise busy writers stay divided
-//!    into three groups, each with rounds of its own. Three nodes with 32 clients thus need 14 to 20 % less CPU. The
-//!    price: if the nodes are 5 ms apart, they publish a tenth less.
+//!    into three groups, each with its own rounds. This saves 14 to 20% CPU with three nodes and 32 clients. The
+//!    trade-off: if the nodes are 5 ms apart, publish throughput drops by 10%.
 //!
-//! A write that finds neither is appended at once.
+//! In all other cases a write is appended immediately.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Number of gathered writes that never wait. They share the cost of a round well, and further waiting would leave the
-/// disks idle.
+/// Batch size at which writes are appended without waiting. Such a batch amortizes the cost of a round well, and
+/// waiting longer would leave the disks idle.
 const WRITES_MAX: usize = 64;
 
-/// Maximum time for which a write waits until earlier ones are committed.
+/// Maximum time that a write waits for earlier ones to be committed.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
 
-/// Number of writes from which on a round counts as large.
+/// Minimum number of writes in a large round.
 const LARGE_WRITES: usize = 8;
 
-/// The writers of a large round are expected for twice as long as the round took, but at most for this time.
+/// Maximum time to wait for the writers of a large round to write again. The wait is otherwise twice the duration of
+/// the round.
 const RETURN_WAIT: Duration = Duration::from_millis(8);
 
-/// The rounds of a leader.
+/// Batching state of a leader.
 #[derive(Debug, Default)]
-pub(super) struct Rounds {
-    /// When the oldest gathered write began to wait; `None` while there is none.
+pub(super) struct RoundBatcher {
+    /// When the oldest batched write began to wait; `None` if there is none.
     gathers_since: Option<Instant>,
     phase: Phase,
 }
@@ -39,14 +40,14 @@ enum Phase {
     /// No writers are expected.
     #[default]
     Idle,
-    /// `writes` are on their way to a majority. The newest ones were appended at `since`.
+    /// `writes` are being replicated to a majority. The newest ones were appended at `since`.
     Committing { writes: usize, since: Instant },
-    /// The next round begins when `writes` are gathered, or at `until`.
+    /// The next round begins when `writes` are batched, or at `until`.
     Expecting { writes: usize, until: Instant },
 }
 
-impl Rounds {
-    /// True if the gathered writes must be appended now. To be called in each turn of the node loop.
+impl RoundBatcher {
+    /// True if the batched writes must be appended now. Must be called in each iteration of the node loop.
     pub(super) fn is_due(&mut self, gathered: usize, is_committing: bool, now: Instant) -> bool {
         if let Phase::Committing { writes, since } = self.phase
             && !is_committing
@@ -69,7 +70,7 @@ impl Rounds {
             Phase::Expecting { writes, .. } => gathered < writes,
             Phase::Idle | Phase::Committing { .. } => is_committing,
         };
-        if wants_more && gathered < WRITES_MAX && self.next().is_some_and(|end| now < end) {
+        if wants_more && gathered < WRITES_MAX && self.next_deadline().is_some_and(|end| now < end) {
             return false;
         }
         let earlier = match self.phase {
@@ -84,8 +85,8 @@ impl Rounds {
         true
     }
 
-    /// When the gathered writes are due at the latest; `None` if there are none.
-    pub(super) fn next(&self) -> Option<Instant> {
+    /// Deadline for appending the batched writes; `None` if there are none.
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
         let since = self.gathers_since?;
         Some(match self.phase {
             Phase::Expecting { until, .. } => until,
@@ -104,21 +105,21 @@ mod tests {
     }
 
     #[test]
-    fn few_writers_wait_for_the_commit_only_and_not_for_long() {
-        let (mut rounds, at) = (Rounds::default(), clock());
+    fn small_batch_waits_only_for_commit_with_timeout() {
+        let (mut rounds, at) = (RoundBatcher::default(), clock());
         assert!(rounds.is_due(1, false, at(0)));
         assert!(!rounds.is_due(1, true, at(1)));
         assert!(rounds.is_due(2, false, at(2)), "the first round is committed");
         assert!(!rounds.is_due(1, true, at(3)));
-        assert_eq!(rounds.next(), Some(at(8)));
+        assert_eq!(rounds.next_deadline(), Some(at(8)));
         assert!(rounds.is_due(1, true, at(8)), "members that are far away");
-        assert_eq!(rounds.next(), None);
+        assert_eq!(rounds.next_deadline(), None);
         assert!(rounds.is_due(WRITES_MAX, true, at(9)));
     }
 
     #[test]
-    fn the_writers_of_a_large_round_share_the_next_one() {
-        let (mut rounds, at) = (Rounds::default(), clock());
+    fn writers_of_large_round_share_next_round() {
+        let (mut rounds, at) = (RoundBatcher::default(), clock());
         assert!(rounds.is_due(12, false, at(0)));
         assert!(!rounds.is_due(10, false, at(2)), "nine of twelve are expected");
         assert!(!rounds.is_due(18, false, at(3)));
@@ -126,14 +127,14 @@ mod tests {
     }
 
     #[test]
-    fn writers_that_do_not_return_delay_others_for_a_short_time() {
+    fn missing_writers_delay_others_only_briefly() {
         for (committed, end) in [(1, 3), (100, 108)] {
-            let (mut rounds, at) = (Rounds::default(), clock());
+            let (mut rounds, at) = (RoundBatcher::default(), clock());
             assert!(rounds.is_due(20, false, at(0)));
             assert!(!rounds.is_due(0, false, at(committed)));
-            assert_eq!(rounds.next(), None, "an idle leader needs no timer");
+            assert_eq!(rounds.next_deadline(), None, "an idle leader needs no timer");
             assert!(!rounds.is_due(1, false, at(committed)));
-            assert_eq!(rounds.next(), Some(at(end)));
+            assert_eq!(rounds.next_deadline(), Some(at(end)));
             assert!(rounds.is_due(1, false, at(end)));
         }
     }

@@ -2,22 +2,22 @@
 
 use raft::{Boot, Conflict, Identity, NodeId, RoleKind, Space, Status};
 
-/// Status of the node at one moment, replaced at every change of role and at every tick.
+/// Point-in-time status of the node, replaced on every role change and every tick.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// Id, incarnation and boot of this node.
+    /// ID, incarnation and boot of this node.
     pub identity: Identity,
     /// Status of the raft core.
     pub raft: Status,
     /// Free space on the data volume.
     pub space: Space,
-    /// Why the node has failed, if it has. It then serves only reads and is about to stop.
+    /// The reason for the node's failure, if any. A failed node serves only reads and is about to stop.
     pub failure: Option<String>,
     /// Events counted since the process started.
     pub counts: Counts,
 }
 
-/// Events of a node, counted since its process started.
+/// Event counters of a node since its process started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Elections that this node started.
@@ -28,11 +28,11 @@ pub struct Counts {
     pub leader_changes: u64,
     /// Ticks (of 20 ms) during which this node knew no leader.
     pub leaderless_ticks: u64,
-    /// Snapshots that this node made.
+    /// Snapshots that this node created.
     pub snapshots_made: u64,
     /// Snapshots that this node installed.
     pub snapshots_installed: u64,
-    /// Received snapshots that this node refused because they were damaged.
+    /// Received snapshots that this node rejected as corrupt.
     pub snapshots_refused: u64,
 }
 
@@ -64,19 +64,19 @@ impl NodeStatus {
     }
 }
 
-/// Logs a suspicion or a conflict with the leader's data when it is found, and when it is resolved.
-pub(super) fn log_losses(before: &Status, now: &Status) {
+/// Logs when the node becomes suspect or its data conflicts with the leader's, and when either is resolved.
+pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
     log_suspicion(before.suspicion, now.suspicion);
     log_conflict(before.conflict, now.conflict);
 }
 
-/// A suspicion that exists at the start is not logged here: the code that opens the data folder has logged it.
+/// A suspicion that exists at startup is not logged here: the code that opens the data directory has already logged it.
 fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(
             since_boot = since.0,
             "this node may have lost acknowledged writes: the leader reports log entries that this node no longer \
-             has. The end of its log was corrupted, or its data directory was replaced by an older copy. Its votes \
+             has. The end of its log was corrupted, or its data directory was replaced by an outdated copy. Its votes \
              do not count until it has caught up with the leader. Check the disk"
         ),
         (Some(_), None) => tracing::warn!(
@@ -94,7 +94,7 @@ fn log_conflict(before: Option<Conflict>, now: Option<Conflict>) {
             leader_term = conflict.leader_term.0,
             leader = conflict.leader.0,
             "the committed data of this node differs from that of the leader: one of their data directories was \
-             replaced by an older copy, or data loss was accepted there. Acknowledged writes may exist only on this \
+             replaced by an outdated copy, or data loss was accepted there. Acknowledged writes may exist only on this \
              node. It keeps its data and rejects new entries from that leader. Export the data that the other nodes \
              are missing from this node, remove it with `rnacos cluster remove`, and start it on an empty data \
              directory with RNACOS_RAFT_JOIN_ADDR"

@@ -1,10 +1,9 @@
-//! Reads everything about naming from the replicated state: after a start, after a snapshot, and when the registry has
-//! to restart.
+//! Loads all naming data from the replicated state: at startup, after a snapshot, and when the registry has to restart.
 //!
-//! Reading depends on the disk, so it is done in a separate thread and without the registry's lock. In the meantime the
-//! applier continues to pass on changes, which may or may not be included in what is read. They are recorded and
-//! applied again afterwards. This is safe because each change contains the complete new value: the newest one wins, no
-//! matter how often older ones are repeated.
+//! Loading reads from disk, so it runs on a separate thread without the registry lock. In the meantime the applier
+//! continues to deliver changes, which may or may not be included in the loaded data. They are recorded and replayed
+//! afterwards. This is safe because each change contains the complete new value: the newest one wins, no matter how
+//! often older ones are repeated.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,28 +16,30 @@ use crate::clock;
 use crate::error::Result;
 use domain::naming::Replicated;
 
-/// Pause after a failed read.
-const AGAIN: Duration = Duration::from_secs(1);
-/// Maximum number of changes recorded during a read. Beyond it the read is discarded and started again.
+/// Retry delay after a failed read.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Maximum number of changes recorded during a read. Above it, the read is discarded and restarted.
 const MISSED_MAX: usize = 10_000;
 
 /// Whether the registry contains the replicated state.
 #[derive(Debug)]
-pub(super) enum Fed {
-    /// It does.
+pub(super) enum RowLoadState {
+    /// The replicated state is loaded.
     Yes,
-    /// Everything has to be read.
+    /// The entire replicated state has to be read.
     No,
     /// A read is in progress. Contains the changes that have arrived since it began.
     Reading(Vec<Replicated>),
 }
 
-impl Fed {
+impl RowLoadState {
     /// Records changes that arrive during a read.
-    fn note(&mut self, changes: &[Replicated]) {
-        let Fed::Reading(missed) = self else { return };
+    fn record(&mut self, changes: &[Replicated]) {
+        let RowLoadState::Reading(missed) = self else {
+            return;
+        };
         if missed.len() + changes.len() > MISSED_MAX {
-            *self = Fed::No;
+            *self = RowLoadState::No;
         } else {
             missed.extend_from_slice(changes);
         }
@@ -47,7 +48,7 @@ impl Fed {
 
 /// The read in progress, if any.
 #[derive(Debug, Default)]
-pub(super) struct Reads {
+pub(super) struct RowLoader {
     under_way: Option<JoinHandle<()>>,
     /// Earliest time of the next read.
     next: Option<Instant>,
@@ -55,48 +56,48 @@ pub(super) struct Reads {
 
 impl Discovery {
     /// Applies changes of the replicated state. They must come in log order, from one thread.
-    pub fn feed(&self, changes: &[Replicated]) {
+    pub fn apply_replicated(&self, changes: &[Replicated]) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         for change in changes {
-            shared.registry.feed(now_ms, change);
+            shared.registry.apply_replicated(now_ms, change);
         }
-        shared.fed.note(changes);
+        shared.fed.record(changes);
         self.publish_events(&mut shared);
     }
 
-    /// Reads the replicated state again after it was replaced as a whole. Blocks. Must be called from the thread that
-    /// calls [`Discovery::feed`].
+    /// Reloads the replicated state after it was replaced entirely. Blocks. Must be called from the thread that calls
+    /// [`Discovery::apply_replicated`].
     ///
     /// # Errors
-    /// The state cannot be read. Readers still see the previous content, and reading is tried again.
+    /// The state cannot be read. Readers still see the previous content, and the read is retried.
     pub fn reload(&self) -> Result<()> {
         let rows = (self.rows)();
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         // On an error, a read that is already in progress is discarded too: it may have begun before the state was
         // replaced.
-        let rows = rows.inspect_err(|_| shared.fed = Fed::No)?;
-        shared.registry.feed_all(now_ms, rows);
-        shared.fed = Fed::Yes;
+        let rows = rows.inspect_err(|_| shared.fed = RowLoadState::No)?;
+        shared.registry.replace_replicated(now_ms, rows);
+        shared.fed = RowLoadState::Yes;
         self.publish_events(&mut shared);
         Ok(())
     }
 
     /// Starts a read if one is needed and none is in progress. Called regularly.
-    pub(super) fn read_rows(self: &Arc<Self>, reads: &mut Reads) {
+    pub(super) fn read_rows(self: &Arc<Self>, reads: &mut RowLoader) {
         let busy = reads.under_way.as_ref().is_some_and(|read| !read.is_finished());
         if busy || reads.next.is_some_and(|next| clock::now() < next) {
             return;
         }
         {
             let mut shared = self.lock();
-            if matches!(shared.fed, Fed::Yes) {
+            if matches!(shared.fed, RowLoadState::Yes) {
                 return;
             }
-            shared.fed = Fed::Reading(Vec::new());
+            shared.fed = RowLoadState::Reading(Vec::new());
         }
-        reads.next = Some(clock::now() + AGAIN);
+        reads.next = Some(clock::now() + RETRY_DELAY);
         let this = Arc::clone(self);
         reads.under_way = Some(tokio::task::spawn_blocking(move || this.read_rows_now()));
     }
@@ -106,21 +107,21 @@ impl Discovery {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         // If the state is no longer `Reading`, newer data has been applied.
-        let Fed::Reading(missed) = &mut shared.fed else {
+        let RowLoadState::Reading(missed) = &mut shared.fed else {
             return;
         };
         let missed = std::mem::take(missed);
         match rows {
             Ok(rows) => {
-                shared.registry.feed_all(now_ms, rows);
+                shared.registry.replace_replicated(now_ms, rows);
                 for change in &missed {
-                    shared.registry.feed(now_ms, change);
+                    shared.registry.apply_replicated(now_ms, change);
                 }
-                shared.fed = Fed::Yes;
+                shared.fed = RowLoadState::Yes;
                 self.publish_events(&mut shared);
             }
             Err(error) => {
-                shared.fed = Fed::No;
+                shared.fed = RowLoadState::No;
                 tracing::error!(
                     %error,
                     "failed to read persistent instances, so service queries are rejected; will retry"

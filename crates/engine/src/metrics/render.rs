@@ -24,14 +24,14 @@ impl Page {
         }
     }
 
-    /// Adds a value of a counter or gauge. All values of a metric must be added one after another.
+    /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
     pub fn number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
-        self.head(family);
+        self.header(family);
         self.sample(family.name, "", labels, None, value.into());
     }
 
-    /// Adds a whole number, which may be larger than a float can represent exactly.
+    /// Adds an integer, which may be larger than a float can represent exactly.
     pub fn count(&mut self, family: &Family, labels: &[Label<'_>], value: u64) {
         self.number(family, labels, value as f64);
     }
@@ -39,7 +39,7 @@ impl Page {
     /// Adds a histogram.
     pub fn histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
         debug_assert!(family.kind == Kind::Histogram);
-        self.head(family);
+        self.header(family);
         let mut sum = 0;
         let bounds = buckets
             .bounds
@@ -62,7 +62,7 @@ impl Page {
     /// Adds the sum and the count of a histogram.
     pub fn summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
         debug_assert!(family.kind == Kind::Summary);
-        self.head(family);
+        self.header(family);
         let count: u64 = buckets.counts.iter().sum();
         self.sample(family.name, "_sum", labels, None, buckets.sum);
         self.sample(family.name, "_count", labels, None, count as f64);
@@ -73,8 +73,8 @@ impl Page {
         self.text
     }
 
-    /// Adds a metric that may have no value. It is then known to be supported.
-    pub fn head(&mut self, family: &Family) {
+    /// Adds the header of a metric that may have no samples, to show that the metric is supported.
+    pub fn header(&mut self, family: &Family) {
         if self.current != family.name {
             self.current = family.name;
             self.line(format_args!("# HELP {} {}", family.name, family.help));
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_form() {
+    fn renders_text_format() {
         let mut page = Page::new();
         page.count(&names::RAFT_TERM, &[], 3);
         page.count(&names::RAFT_ROLE, &[("role", "leader")], 1);
@@ -146,7 +146,7 @@ rnacos_raft_term 3
 # TYPE rnacos_raft_role gauge
 rnacos_raft_role{role=\"leader\"} 1
 rnacos_raft_role{role=\"a\\\"b\\\\c\\n\"} 0
-# HELP rnacos_log_sync_duration_seconds Time to write and sync a batch of the log.
+# HELP rnacos_log_sync_duration_seconds Time to write and fsync a batch of log entries.
 # TYPE rnacos_log_sync_duration_seconds histogram
 rnacos_log_sync_duration_seconds_bucket{x=\"y\",le=\"0.001\"} 1
 rnacos_log_sync_duration_seconds_bucket{x=\"y\",le=\"1\"} 3
@@ -158,7 +158,7 @@ rnacos_log_sync_duration_seconds_count{x=\"y\"} 6
     }
 
     #[test]
-    fn names_are_unique_and_of_the_right_form() {
+    fn names_are_unique_and_well_formed() {
         let mut names: Vec<_> = names::FAMILIES.iter().map(|family| family.name).collect();
         for family in names::FAMILIES {
             assert!(

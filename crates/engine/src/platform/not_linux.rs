@@ -1,4 +1,4 @@
-//! Windows and macOS do without the items of `linux.rs`.
+//! Stubs for the items of `linux.rs` on Windows and macOS.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +9,7 @@ use socket2::SockRef;
 use super::ServiceState;
 
 /// There is no `/proc`.
-pub fn kernel_report(_: impl AsRef<Path>) -> Option<String> {
+pub fn read_kernel_file(_: impl AsRef<Path>) -> Option<String> {
     None
 }
 
@@ -23,21 +23,21 @@ pub fn open_files() -> Option<u64> {
     None
 }
 
-/// The limit of the system applies.
-pub fn limit_unacknowledged(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
+/// Does nothing: the OS default timeout applies.
+pub fn set_tcp_user_timeout(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
     Ok(())
 }
 
-/// The system decides when it acknowledges.
-pub fn acknowledge_now(_: &SockRef<'_>) {}
+/// Does nothing: the OS decides when to acknowledge.
+pub fn set_quick_ack(_: &SockRef<'_>) {}
 
-/// Renamed files are not reported, so there is no such value.
+/// Uninhabited, because rename notifications are not supported.
 #[derive(Debug)]
-pub enum Renames {}
+pub enum RenameWatcher {}
 
-impl Renames {
+impl RenameWatcher {
     /// Always fails.
-    pub fn of(_: &Path) -> io::Result<Renames> {
+    pub fn new(_: &Path) -> io::Result<RenameWatcher> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -48,11 +48,11 @@ impl Renames {
 }
 
 /// There is no systemd.
-pub fn tell_service_manager(_: ServiceState) -> io::Result<()> {
+pub fn notify_service_manager(_: ServiceState) -> io::Result<()> {
     Ok(())
 }
 
 /// There is no systemd.
-pub fn watchdog_within() -> Option<Duration> {
+pub fn watchdog_timeout() -> Option<Duration> {
     None
 }

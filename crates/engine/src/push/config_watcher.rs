@@ -6,15 +6,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 use super::listeners::Slot;
-use super::marks::{Due, Marks};
-use domain::config::{Client, ClientLabels, HeldVersion};
+use super::marks::{DirtyMarks, MarkedItems};
+use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};
 
-/// A waiting client, with marks for those of its watches that have changed since it last looked.
+/// A waiting client, with marks for the watches that have changed since it last checked.
 #[derive(Debug, Default)]
 pub struct ConfigWatcher {
-    /// Id of the gRPC connection; empty for a long poll.
+    /// ID of the gRPC connection; empty for a long poll.
     id: Box<str>,
     /// Address of the client.
     ip: Box<str>,
@@ -24,11 +24,11 @@ pub struct ConfigWatcher {
     labels: Option<Arc<ClientLabels>>,
     /// Versions that the client has received and not reported yet.
     received: Mutex<BTreeMap<Slot, Md5>>,
-    marks: Marks<Slot>,
+    marks: DirtyMarks<Slot>,
 }
 
 impl ConfigWatcher {
-    /// Starts without marks, for a client with this address and, if it has one, this tag.
+    /// Creates a watcher without marks, for a client with this address and optional tag.
     pub(super) fn new(
         id: &str,
         ip: &str,
@@ -41,11 +41,11 @@ impl ConfigWatcher {
             tag: Mutex::new(tag.map(Box::from)),
             labels,
             received: Mutex::default(),
-            marks: Marks::default(),
+            marks: DirtyMarks::default(),
         }
     }
 
-    /// Id of the gRPC connection; empty for a long poll.
+    /// ID of the gRPC connection; empty for a long poll.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -63,7 +63,7 @@ impl ConfigWatcher {
         }
     }
 
-    /// Calls `look` with the properties of the client that decide which version of a config it sees. `look` must not
+    /// Calls `read` with the properties of the client that decide which version of a config it sees. `read` must not
     /// block.
     pub fn as_client<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
         let tag = self.tag();
@@ -74,7 +74,7 @@ impl ConfigWatcher {
         })
     }
 
-    /// Stores that the client has received a version that it will report late; `None` when it has reported.
+    /// Records that the client has received a version that it will report later; `None` once it has reported it.
     pub fn set_received(&self, slot: Slot, md5: Option<Md5>) {
         let mut received = self.received();
         match md5 {
@@ -84,10 +84,10 @@ impl ConfigWatcher {
     }
 
     /// The version that the client has, given the one that it last reported.
-    pub(super) fn version(&self, slot: Slot, reported: HeldVersion) -> HeldVersion {
+    pub(super) fn version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
         self.received()
             .get(&slot)
-            .map_or(reported, |md5| HeldVersion::Md5(*md5))
+            .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
 
     /// Marks a watch as changed.
@@ -102,11 +102,11 @@ impl ConfigWatcher {
         self.marks.mark_all(since);
     }
 
-    /// As [`Marks::due`].
+    /// Same as [`DirtyMarks::due`].
     ///
     /// # Cancel safety
-    /// As for [`Marks::due`].
-    pub async fn due(&self) -> Due<Slot> {
+    /// Same as [`DirtyMarks::due`].
+    pub async fn due(&self) -> MarkedItems<Slot> {
         self.marks.due().await
     }
 

@@ -10,33 +10,33 @@ use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
 use domain::model::Named;
 use domain::seeded::{self, Bug};
 
-/// Maximum number of created or deleted names that wait to be processed. Beyond it every client compares all names.
-const DUE_MAX: usize = 100_000;
+/// Maximum number of created or deleted names waiting to be processed. Above it, every client compares all names.
+const PENDING_NAMES_MAX: usize = 100_000;
 
 /// The patterns that clients of this node watch.
 #[derive(Debug)]
 pub struct FuzzyPush<K> {
     index: Mutex<FuzzyIndex<K, Arc<FuzzyWatcher<K>>>>,
-    due: Mutex<Due<K>>,
+    due: Mutex<PendingFuzzyChanges<K>>,
     changed: Notify,
     watchers: AtomicU64,
 }
 
 #[derive(Debug)]
-struct Due<K> {
+struct PendingFuzzyChanges<K> {
     /// For each name whether it exists, according to the latest event.
     keys: HashMap<K, bool>,
     everything: bool,
 }
 
-/// What a client has to compare.
+/// Pending work for a client with fuzzy watches.
 #[derive(Debug)]
 pub struct FuzzyWatcher<K> {
     marks: Mutex<FuzzyMarks<K>>,
     woken: Notify,
 }
 
-/// Reasons why a client has to compare; see [`FuzzyWatcher`].
+/// The changes that a client has to process; see [`FuzzyWatcher`].
 #[derive(Debug, PartialEq, Eq)]
 pub struct FuzzyMarks<K> {
     /// Names that were created or deleted.
@@ -58,9 +58,9 @@ impl<K> Default for FuzzyPush<K> {
     }
 }
 
-impl<K> Default for Due<K> {
-    fn default() -> Due<K> {
-        Due {
+impl<K> Default for PendingFuzzyChanges<K> {
+    fn default() -> PendingFuzzyChanges<K> {
+        PendingFuzzyChanges {
             keys: HashMap::new(),
             everything: false,
         }
@@ -88,11 +88,11 @@ impl<K> Default for FuzzyMarks<K> {
 
 impl<K: Named> FuzzyWatcher<K> {
     /// Wakes the client's task to process a new request of the client.
-    pub fn nudge(&self) {
+    pub fn wake(&self) {
         self.mark(|marks| marks.nudged = true);
     }
 
-    /// Waits until there is something to compare, and takes it. Only one task may call this at a time.
+    /// Waits for pending marks and takes them. Only one task may call this at a time.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -121,7 +121,7 @@ impl<K: Named> FuzzyPush<K> {
         }
         let mut due = lock(&self.due);
         due.keys.insert(key, exists);
-        if due.keys.len() > DUE_MAX {
+        if due.keys.len() > PENDING_NAMES_MAX {
             due.keys.clear();
             due.everything = true;
         }
@@ -129,7 +129,7 @@ impl<K: Named> FuzzyPush<K> {
         self.changed.notify_one();
     }
 
-    /// Records that the whole state was replaced.
+    /// Records that the entire state was replaced.
     pub(super) fn on_reload(&self) {
         lock(&self.due).everything = true;
         self.changed.notify_one();
@@ -144,16 +144,16 @@ impl<K: Named> FuzzyPush<K> {
     }
 
     fn mark_changed(&self) {
-        let Due { keys, everything } = std::mem::take(&mut *lock(&self.due));
+        let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *lock(&self.due));
         if everything {
             let mut index = self.index();
-            index.forget_found();
+            index.clear_matches();
             for watcher in index.watchers() {
                 watcher.mark(|marks| marks.everything = true);
             }
         }
         for (key, exists) in keys {
-            let watchers = self.index().touched(&key, exists);
+            let watchers = self.index().record_change(&key, exists);
             for watcher in watchers {
                 watcher.mark(|marks| {
                     marks.keys.insert(key.clone());
@@ -162,7 +162,7 @@ impl<K: Named> FuzzyPush<K> {
         }
     }
 
-    /// An id for a new client.
+    /// Allocates an ID for a new client.
     pub fn open(&self) -> u64 {
         self.watchers.fetch_add(1, Relaxed) + 1
     }
@@ -186,14 +186,14 @@ impl<K: Named> FuzzyPush<K> {
         self.index().unwatch(text, id);
     }
 
-    /// To be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
+    /// Must be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
     pub fn begin_search(&self, text: &str) -> Option<SearchId> {
         self.index().begin_search(text)
     }
 
     /// Stores the result of a search.
-    pub fn found(&self, text: &str, began: SearchId, keys: Vec<K>) {
-        self.index().found(text, began, keys);
+    pub fn finish_search(&self, text: &str, began: SearchId, keys: Vec<K>) {
+        self.index().finish_search(text, began, keys);
     }
 
     /// The matching names, and whether there are more; `None` if they must be searched for first.

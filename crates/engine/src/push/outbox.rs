@@ -1,4 +1,4 @@
-//! What has to be sent to a client, and what it has not acknowledged yet. Has no clock.
+//! The unsent and unacknowledged pushes of a client. Does not read the clock.
 //!
 //! ```text
 //!            mark                 take                  acked
@@ -9,11 +9,11 @@
 //!                                    failed         └ a mark while sent is remembered
 //! ```
 //!
-//! - For each subject there is at most one push without an acknowledgement. A change in the meantime is sent as soon as
-//!   that push is acknowledged. The last of a burst of changes therefore always arrives.
+//! - Each subject has at most one unacknowledged push. A change in the meantime is sent as soon as that push is
+//!   acknowledged. The last of a burst of changes therefore always arrives.
 //! - Subjects do not wait for each other, except for the limit on unacknowledged pushes.
-//! - A failed push is repeated after a pause, as often as [`Retries`] says; then the client is considered dead. A
-//!   repetition sends the present state, so it includes later changes.
+//! - A failed push is retried after a delay, as often as [`PushRetryPolicy`] allows; then the client is considered dead. A
+//!   retry sends the current state, so it includes later changes.
 
 use std::collections::hash_map::Entry as MapEntry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -22,57 +22,56 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum number of unacknowledged pushes of a client. Beyond it others wait until one is acknowledged or has timed
-/// out.
+/// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
 pub(super) const OUTSTANDING_MAX: usize = 256;
 
-/// An empty outbox keeps memory for this number of subjects.
-const KEPT_MAX: usize = 4;
+/// An empty outbox retains capacity for this many subjects.
+const RETAINED_CAPACITY: usize = 4;
 
-/// When a failed push is repeated (nacos-protocol.md, "Pushes").
+/// Retry policy for failed pushes (nacos-protocol.md, "Pushes").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Retries {
-    /// Pause after the first failure.
+pub struct PushRetryPolicy {
+    /// Delay after the first failure.
     first: Duration,
-    /// Additional pause after each further failure.
+    /// Additional delay after each subsequent failure.
     step: Duration,
-    /// Number of repetitions before the client is considered dead.
+    /// Number of retries before the client is considered dead.
     max: u32,
 }
 
-impl Retries {
-    /// After 2, 4, 6, … seconds, 50 times (`nacos.config.push.maxRetryTime`).
-    pub const GROWING: Retries = Retries {
+impl PushRetryPolicy {
+    /// Retries after 2, 4, 6, … seconds, 50 times (`nacos.config.push.maxRetryTime`).
+    pub const LINEAR_BACKOFF: PushRetryPolicy = PushRetryPolicy {
         first: Duration::from_secs(2),
         step: Duration::from_secs(2),
         max: 50,
     };
-    /// Every second, as long as the client is connected.
-    pub const STEADY: Retries = Retries {
+    /// Retries every second, as long as the client is connected.
+    pub const FIXED_INTERVAL: PushRetryPolicy = PushRetryPolicy {
         first: Duration::from_secs(1),
         step: Duration::ZERO,
         max: u32::MAX,
     };
 
-    /// The pause after this number of failures in a row.
-    fn rest(self, failures: u32) -> Duration {
+    /// The delay after this many consecutive failures.
+    fn delay(self, failures: u32) -> Duration {
         self.first + self.step * failures.saturating_sub(1)
     }
 }
 
-/// What has to be sent to a client. `K` is the subject of a push, such as a config.
+/// The pending pushes of a client. `K` is the subject of a push, such as a config.
 #[derive(Debug)]
 pub struct Outbox<K> {
     subjects: HashMap<K, PendingPush>,
     /// Subjects in state `Ready`, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
-    /// Subjects in state `Resting`, by the end of their pause. Contains each exactly once.
+    /// Subjects in state `Resting`, ordered by retry time. Contains each exactly once.
     resting: BTreeSet<(Instant, K)>,
     /// Number of subjects in state `Sent`.
     outstanding: usize,
-    /// Number of repeated pushes since the last [`Outbox::take_retries`].
+    /// Number of retries since the last [`Outbox::take_retries`].
     retried: u64,
-    retries: Retries,
+    retries: PushRetryPolicy,
 }
 
 #[derive(Debug)]
@@ -80,7 +79,7 @@ struct PendingPush {
     state: State,
     /// Number of failed pushes since the last acknowledged one.
     failures: u32,
-    /// Time of the oldest change that the client does not know.
+    /// Time of the oldest change that the client has not received.
     since: Instant,
 }
 
@@ -98,22 +97,22 @@ enum State {
 
 /// Consequence of a failed push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failed {
-    /// It is repeated later.
+pub enum PushFailureAction {
+    /// The push is retried later.
     Rests,
-    /// It has failed too often; the client is considered dead.
+    /// The push has failed too often; the client is considered dead.
     GiveUp,
 }
 
 impl<K> Default for Outbox<K> {
     fn default() -> Outbox<K> {
-        Outbox::new(Retries::GROWING)
+        Outbox::new(PushRetryPolicy::LINEAR_BACKOFF)
     }
 }
 
 impl<K> Outbox<K> {
-    /// Starts without subjects.
-    pub fn new(retries: Retries) -> Outbox<K> {
+    /// Creates an empty outbox.
+    pub fn new(retries: PushRetryPolicy) -> Outbox<K> {
         Outbox {
             subjects: HashMap::new(),
             ready: VecDeque::new(),
@@ -126,7 +125,7 @@ impl<K> Outbox<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
-    /// Records that the client must be told of a subject.
+    /// Records that the client must be notified of a subject.
     pub fn mark(&mut self, subject: K, since: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -164,13 +163,13 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         None
     }
 
-    /// Number of repeated pushes since the last call, for metrics.
+    /// Number of retries since the last call, for metrics.
     pub fn take_retries(&mut self) -> u64 {
         std::mem::take(&mut self.retried)
     }
 
-    /// Records that the client must be told of a subject, but not before `until`. A subject that is already recorded
-    /// stays as it is.
+    /// Records that the client must be notified of a subject, but not before `until`. A subject that is already pending
+    /// is left unchanged.
     pub fn mark_later(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
@@ -188,7 +187,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// The client has acknowledged a push. False if the subject has changed in the meantime and must be sent again.
+    /// Records that the client has acknowledged a push. Returns false if the subject has changed in the meantime and
+    /// must be sent again.
     pub fn acked(&mut self, subject: &K) -> bool {
         let Some(found) = self.subjects.get_mut(subject) else {
             return true;
@@ -211,27 +211,27 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         marked.is_none()
     }
 
-    /// The push has failed, or its outcome is unknown.
-    pub fn failed(&mut self, subject: &K, now: Instant) -> Failed {
+    /// Records that the push has failed, or that its outcome is unknown.
+    pub fn failed(&mut self, subject: &K, now: Instant) -> PushFailureAction {
         let Some(found) = self.subjects.get_mut(subject) else {
-            return Failed::Rests;
+            return PushFailureAction::Rests;
         };
         let State::Sent { .. } = found.state else {
-            return Failed::Rests;
+            return PushFailureAction::Rests;
         };
         self.outstanding -= 1;
         found.failures = found.failures.saturating_add(1);
-        let until = now + self.retries.rest(found.failures);
+        let until = now + self.retries.delay(found.failures);
         found.state = State::Resting { until };
         self.resting.insert((until, subject.clone()));
         if found.failures > self.retries.max {
-            Failed::GiveUp
+            PushFailureAction::GiveUp
         } else {
-            Failed::Rests
+            PushFailureAction::Rests
         }
     }
 
-    /// Removes a subject whose push is unacknowledged. The push no longer counts.
+    /// Removes a subject whose push is unacknowledged. The push no longer counts towards the limit.
     pub fn drop_sent(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
             && let State::Sent { .. } = found.state
@@ -241,17 +241,17 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// A client may be told of everything that it watches at once, and then of little for days. So the memory for many
-    /// subjects is released with the last one.
+    /// A client may be notified of everything that it watches in one burst, and then of little for days. The memory for
+    /// many subjects is therefore released when the last one is removed.
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
-        if self.subjects.is_empty() && self.subjects.capacity() > KEPT_MAX {
+        if self.subjects.is_empty() && self.subjects.capacity() > RETAINED_CAPACITY {
             self.subjects = HashMap::new();
             self.ready = VecDeque::new();
         }
     }
 
-    /// Ends pauses that are over.
+    /// Makes the subjects whose retry delay has elapsed ready to send.
     pub fn wake(&mut self, now: Instant) {
         while let Some((until, _)) = self.resting.first()
             && *until <= now
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_push_of_a_subject_at_a_time_and_the_last_change_is_told() {
+    async fn one_push_per_subject_in_flight_and_last_change_is_sent() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_secs(1);
         outbox.mark(1, now);
@@ -306,12 +306,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn retries_come_later_each_time_and_end() {
+    async fn retries_back_off_and_stop() {
         let (mut outbox, mut now) = (Outbox::default(), clock::now());
         outbox.mark(1, now);
-        for failure in 1..=Retries::GROWING.max {
+        for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.failed(&1, now), Failed::Rests);
+            assert_eq!(outbox.failed(&1, now), PushFailureAction::Rests);
             let rest = Duration::from_secs(2 * u64::from(failure));
             assert_eq!(outbox.wakes_at(), Some(now + rest));
             outbox.mark(1, now);
@@ -321,18 +321,21 @@ mod tests {
             outbox.wake(now);
         }
         assert_eq!(drain(&mut outbox), [1]);
-        assert_eq!(outbox.failed(&1, now), Failed::GiveUp);
-        assert_eq!(outbox.take_retries(), u64::from(Retries::GROWING.max));
+        assert_eq!(outbox.failed(&1, now), PushFailureAction::GiveUp);
+        assert_eq!(
+            outbox.take_retries(),
+            u64::from(PushRetryPolicy::LINEAR_BACKOFF.max)
+        );
         assert_eq!(outbox.take_retries(), 0);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn steady_retries_never_end() {
-        let (mut outbox, mut now) = (Outbox::new(Retries::STEADY), clock::now());
+    async fn fixed_interval_retries_never_stop() {
+        let (mut outbox, mut now) = (Outbox::new(PushRetryPolicy::FIXED_INTERVAL), clock::now());
         outbox.mark(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.failed(&1, now), Failed::Rests);
+            assert_eq!(outbox.failed(&1, now), PushFailureAction::Rests);
             now += Duration::from_secs(1);
             assert_eq!(outbox.wakes_at(), Some(now));
             outbox.wake(now);
@@ -340,7 +343,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_to_be_told_later_waits_and_holds_nobody() {
+    async fn deferred_push_waits_and_blocks_no_other() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_millis(20);
         outbox.mark_later(1, now, later);
@@ -361,7 +364,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_acknowledgement_ends_the_count_of_failures() {
+    async fn ack_resets_failure_count() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         outbox.mark(1, now);
         for _ in 0..3 {
@@ -378,7 +381,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_outstanding_is_bounded_and_nobody_is_forgotten() {
+    async fn outstanding_pushes_are_bounded_and_none_is_lost() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let all = OUTSTANDING_MAX as u32 + 10;
         (0..all).for_each(|subject| outbox.mark(subject, now));
@@ -389,7 +392,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_dropped_is_not_told_again_and_may_come_back() {
+    async fn dropped_subject_is_not_retried_and_can_be_marked_again() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         outbox.mark(1, now);
         assert_eq!(drain(&mut outbox), [1]);

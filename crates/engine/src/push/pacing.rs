@@ -1,5 +1,5 @@
-//! Decides when subscribers are told of a change: at once if there was none recently, and at longer intervals if
-//! telling them is expensive.
+//! Decides when subscribers are notified of a change: immediately if there was none recently, and at longer intervals
+//! if notifying them is expensive.
 //!
 //! ```text
 //!           mark            take                told                window over
@@ -8,7 +8,7 @@
 //!                    └───────────────────────────────────┘ (when the window is over)
 //! ```
 //!
-//! A single change therefore reaches subscribers at once, and a burst of changes causes only a few pushes. The last
+//! A single change therefore reaches subscribers immediately, and a burst of changes causes only a few pushes. The last
 //! change always arrives, because changes during a window are sent at its end.
 
 use std::collections::hash_map::Entry;
@@ -18,40 +18,41 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum length of a window for ordinary amounts of data. Nacos merges changes for the same time.
+/// Maximum length of a window for ordinary amounts of data. Nacos merges changes over the same interval.
 const WINDOW_MAX: Duration = Duration::from_millis(500);
 /// Maximum length of a window for large amounts of data. (A thousand subscribers of a thousand instances receive 340 MB
 /// each time.)
-const WINDOW_WIDE_MAX: Duration = Duration::from_secs(1);
-/// Above this number of bytes for all subscribers together, [`WINDOW_WIDE_MAX`] applies.
-const WIDE_BYTES: u64 = 64 << 20;
-/// Minimum length of a window. It spares SDKs work, which compare all instances after each push.
+const LARGE_PUSH_WINDOW_MAX: Duration = Duration::from_secs(1);
+/// Above this number of bytes for all subscribers together, [`LARGE_PUSH_WINDOW_MAX`] applies.
+const LARGE_PUSH_BYTES: u64 = 64 << 20;
+/// Minimum length of a window. It reduces the load on SDKs, which compare all instances after each push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
-/// Cost of telling one subscriber, without the cost of the bytes (`docs/benchmarks.md`).
+/// Cost of notifying one subscriber, excluding the per-byte cost (`docs/benchmarks.md`).
 const NOTIFY_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const BYTE_NS: u64 = 2;
-/// Telling the subscribers of one service may use at most this fraction (1/10) of a processor.
-const SHARE: u64 = 10;
+/// Notifying the subscribers of one service may use at most 1/10 of a CPU; this is the divisor.
+const CPU_BUDGET_DIVISOR: u64 = 10;
 
-/// How long further changes of a service must wait after it was sent to this number of subscribers, with this size
-/// each.
+/// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
 pub fn window(subscribers: usize, bytes: usize) -> Duration {
     let (subscribers, bytes) = (subscribers as u64, bytes as u64);
     let each_ns = bytes.saturating_mul(BYTE_NS).saturating_add(NOTIFY_NS);
-    let cost_ns = each_ns.saturating_mul(subscribers).saturating_mul(SHARE);
-    let max = match bytes.saturating_mul(subscribers) > WIDE_BYTES {
-        true => WINDOW_WIDE_MAX,
+    let cost_ns = each_ns
+        .saturating_mul(subscribers)
+        .saturating_mul(CPU_BUDGET_DIVISOR);
+    let max = match bytes.saturating_mul(subscribers) > LARGE_PUSH_BYTES {
+        true => LARGE_PUSH_WINDOW_MAX,
         false => WINDOW_MAX,
     };
     Duration::from_nanos(cost_ns).clamp(WINDOW_MIN, max)
 }
 
-/// Changed subjects and the times at which they are sent. Has no clock.
+/// Changed subjects and their scheduled send times. Does not read the clock.
 #[derive(Debug)]
 pub struct Pacing<K> {
     subjects: HashMap<K, PacingWindow>,
-    /// Next time of each subject. Contains each exactly once.
+    /// Next deadline of each subject. Contains each exactly once.
     timers: BTreeSet<(Instant, K)>,
 }
 
@@ -104,7 +105,7 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         due
     }
 
-    /// The subject was sent; further changes wait until the given time.
+    /// Records that the subject was sent; later changes wait until the given time.
     pub fn sent(&mut self, subject: K, until: Instant) {
         if self.subjects.contains_key(&subject) {
             self.timers.insert((until, subject));
@@ -116,12 +117,12 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// Number of subjects that are waiting or were sent a moment ago.
+    /// Number of subjects that are pending or whose window is still open.
     pub fn len(&self) -> usize {
         self.subjects.len()
     }
 
-    /// True if there are no such subjects.
+    /// True if no subject is pending or has an open window.
     pub fn is_empty(&self) -> bool {
         self.subjects.is_empty()
     }
@@ -135,7 +136,7 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     #[tokio::test(start_paused = true)]
-    async fn the_first_change_is_told_at_once_and_the_last_at_the_end_of_the_window() {
+    async fn first_change_is_sent_immediately_and_last_at_window_end() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
         pacing.mark("s", now);
         assert_eq!(pacing.take(now), [("s", now)]);
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_while_it_is_told_is_told_afterwards() {
+    async fn change_during_push_is_sent_afterwards() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
         pacing.mark("s", now);
         assert_eq!(pacing.take(now), [("s", now)]);
@@ -174,13 +175,13 @@ mod tests {
     }
 
     #[test]
-    fn the_window_grows_with_what_telling_costs_and_ends_at_what_users_know() {
+    fn window_grows_with_push_cost_up_to_maximum() {
         assert_eq!(window(0, 0), WINDOW_MIN);
         assert_eq!(window(1, 300), WINDOW_MIN);
         assert_eq!(window(100, 10_000), Duration::from_millis(40));
         assert_eq!(window(1_000, 60_000), WINDOW_MAX);
-        assert_eq!(window(1_000, 300_000), WINDOW_WIDE_MAX);
-        assert_eq!(window(usize::MAX, usize::MAX), WINDOW_WIDE_MAX);
+        assert_eq!(window(1_000, 300_000), LARGE_PUSH_WINDOW_MAX);
+        assert_eq!(window(usize::MAX, usize::MAX), LARGE_PUSH_WINDOW_MAX);
         // A thousand registrations within a second for a hundred subscribers cause only a few pushes to each.
         let pushes = Duration::from_secs(1).as_millis() / window(100, 150_000).as_millis();
         assert!(pushes <= 4, "{pushes}");

@@ -1,64 +1,65 @@
-//! Settings of logins and permissions.
+//! Authentication and authorization settings.
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::company::{self, Company};
+use super::external_auth::{self, Company};
 use super::{Secret, Sources, value};
 use domain::access::{PasswordHash, TokenKeys};
 
-/// Validity of a token in seconds, as in Nacos.
+/// Token lifetime in seconds, as in Nacos.
 const TOKEN_TTL_S: u64 = 18_000;
 
-/// A pair that stands in every tutorial of Nacos and opens everything to whoever has read one.
+/// The server identity used in every Nacos tutorial. It would grant full access to any reader of one.
 const WELL_KNOWN_IDENTITY: (&str, &str) = ("serverIdentity", "security");
 
-/// Setting with the password of the first administrator.
+/// Name of the setting with the first administrator's password.
 const PASSWORD: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 
-/// Who has to log in, and how.
+/// Authentication and authorization settings.
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// Applications: configs, services, locks. They are served without a login until it is [`Guarded::Always`]; with
-    /// [`Guarded::FromFirstAdministrator`] it is noted then whom a login would refuse. `None`: as the switch of the
-    /// cluster says, which is off at first and then means the same.
+    /// Authentication of application APIs: configs, services, locks. They are served without a login unless this is
+    /// [`Guarded::Always`]. With [`Guarded::FromFirstAdministrator`], the callers that would be rejected are only
+    /// recorded. `None`: the cluster-wide switch decides; it is initially off, which also only records them.
     pub applications: Option<Guarded>,
-    /// Administration: namespaces, cluster, switches.
+    /// Authentication of administration APIs: namespaces, cluster, switches.
     pub administration: Guarded,
-    /// Users, roles and permissions.
+    /// Whether managing users, roles and permissions requires a login.
     pub access: bool,
-    /// The settings ask for open users, roles and permissions on ports that other machines reach; not obeyed.
+    /// True if the settings disable authentication for users, roles and permissions on ports that other machines can
+    /// reach. That setting is ignored.
     pub open_access_refused: bool,
-    /// Name and password of the first administrator, made when there is none.
+    /// Name and password of the first administrator, which is created if none exists.
     pub first_administrator: Option<(String, Secret)>,
-    /// Keys of tokens; `None`: the cluster makes a secret and keeps it.
+    /// Token signing keys; with `None`, the cluster generates and stores a secret.
     pub token_keys: Option<Arc<TokenKeys>>,
-    /// Seconds for which a token is valid.
+    /// Token lifetime in seconds.
     pub token_ttl_s: u32,
-    /// The same for tokens of the web console.
+    /// Lifetime of web console tokens in seconds.
     pub console_ttl_s: u32,
-    /// Logins with accounts of the company.
+    /// SSO and LDAP settings.
     pub company: Company,
-    /// Wrong passwords of a user from one address within a minute, after which no further one is tried.
+    /// Number of failed logins per user and address within a minute, after which no more attempts are checked.
     pub failures_per_minute: u32,
-    /// Days for which the audit is kept.
+    /// Audit log retention in days.
     pub audit_days: u32,
-    /// New passwords must be hard to guess.
+    /// Whether new passwords must be hard to guess.
     pub strong_passwords: bool,
-    /// Strangers may read what the AI registry has with the scope `PUBLIC`.
+    /// Whether anonymous callers may read AI registry entries with the scope `PUBLIC`.
     pub ai_is_public: bool,
-    /// Header and value by which automation is taken for an administrator.
+    /// Header name and value that authenticate automation as an administrator.
     pub server_identity: Option<(String, Secret)>,
 }
 
-/// When an area needs a login.
+/// When a group of APIs requires a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Guarded {
-    /// Never.
+    /// A login is never required.
     Never,
-    /// From the moment on that the cluster has its first administrator.
+    /// A login is required once the cluster has its first administrator.
     FromFirstAdministrator,
-    /// Always.
+    /// A login is always required.
     Always,
 }
 
@@ -94,18 +95,18 @@ impl PartialEq for Access {
 
 impl Eq for Access {}
 
-/// Reads the settings for access. `is_local`: all ports listen on this machine only.
+/// Reads the access settings. `is_local` is true if all ports listen on this machine only.
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
         "auto" => Ok(Guarded::FromFirstAdministrator),
         text => value::boolean(text)
-            .map(guarded)
+            .map(auth_requirement)
             .map_err(|_| "expected auto, true or false".to_owned()),
     };
     let applications = |text: &str| match text.to_ascii_lowercase().as_str() {
         "observe" => Ok(Guarded::FromFirstAdministrator),
         text => value::boolean(text)
-            .map(guarded)
+            .map(auth_requirement)
             .map_err(|_| "expected observe, true or false".to_owned()),
     };
     let policy = |text: &str| match text {
@@ -118,7 +119,7 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
             .map(Arc::new)
             .map_err(|error| error.to_string())
     };
-    let seconds = |text: &str| value::within(text, 60, 31_536_000);
+    let seconds = |text: &str| value::in_range(text, 60, 31_536_000);
     let strong_passwords = sources
         .take_optional("RNACOS_PASSWORD_POLICY", policy)
         .unwrap_or(true);
@@ -145,21 +146,21 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         strong_passwords,
         ai_is_public: sources.take("RNACOS_AI_PUBLIC", value::boolean, || false),
         server_identity: server_identity(sources, strong_passwords),
-        company: company::read(sources),
+        company: external_auth::read(sources),
     }
 }
 
-fn guarded(always: bool) -> Guarded {
+fn auth_requirement(always: bool) -> Guarded {
     if always { Guarded::Always } else { Guarded::Never }
 }
 
 fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     let user = sources.take_optional("RNACOS_INIT_ADMIN_USERNAME", value::text);
     if user.is_some() && !sources.has(PASSWORD) {
-        sources.mistake(PASSWORD, "the first administrator requires a password");
+        sources.report_error(PASSWORD, "the first administrator requires a password");
     }
-    // A node that has run with such a password goes on without it.
-    let is_new = !sources.stored().has_data;
+    // A node that has already run with such a password still starts, and ignores the password.
+    let is_new = !sources.existing_data().has_data;
     let password = sources.take_secret(PASSWORD, |text| match PasswordHash::check_size(text) {
         Err(error) if is_new => Err(error.to_string()),
         _ => Ok(Secret::new(text.to_owned())),
@@ -181,7 +182,7 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
             Some(_) => "RNACOS_SERVER_IDENTITY_VALUE",
             None => "RNACOS_SERVER_IDENTITY_KEY",
         };
-        sources.mistake(
+        sources.report_error(
             missing,
             "set both RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE",
         );
@@ -191,10 +192,10 @@ fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(Str
         header.eq_ignore_ascii_case(WELL_KNOWN_IDENTITY.0) && value.expose() == WELL_KNOWN_IDENTITY.1
     });
     if is_known && strong_passwords {
-        if let Some(quoted) = sources.accepted_earlier("RNACOS_SERVER_IDENTITY_VALUE") {
+        if let Some(quoted) = sources.legacy_quoted_value("RNACOS_SERVER_IDENTITY_VALUE") {
             return pair.map(|(header, _)| (header, Secret::new(quoted)));
         }
-        sources.mistake(
+        sources.report_error(
             "RNACOS_SERVER_IDENTITY_VALUE",
             "this key and value are published in Nacos tutorials, so anyone could access the server: choose another \
              value",

@@ -1,42 +1,41 @@
 //! Files of KEY=VALUE lines (`-e FILE`, `.env`).
 //!
-//! Blank lines and lines that begin with `#` mean nothing; `export ` before a name is ignored. A value may
-//! stand in double quotes (`\n`, `\t`, `\"`, `\\` are understood) or in single ones (taken as it is). An
-//! unquoted value ends at ` #`. Nothing is substituted: a `$` is a `$`.
+//! Blank lines and lines that begin with `#` are ignored, as is `export ` before a name. A value may be in double
+//! quotes (with the escapes `\n`, `\t`, `\"`, `\\`) or in single quotes (literal). An unquoted value ends at ` #`.
+//! There is no variable substitution: `$` is literal.
 //!
-//! Lines end as Windows, Unix or old Macs end them. The text is UTF-8, or UTF-16 as Windows' editors save it;
-//! comments may be in any encoding. What is read and probably meant otherwise is remarked upon.
+//! Windows, Unix and classic Mac line endings are accepted. The encoding is UTF-8, or UTF-16 as Windows editors save
+//! it; comments may be in any encoding. Lines that are valid but probably unintended produce warnings.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::table;
 
-/// A line that cannot be read.
+/// A line that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
-pub struct Malformed {
-    /// Number of the line, from 1.
+pub struct MalformedLine {
+    /// Line number, starting at 1.
     pub line: usize,
     /// What is wrong and what is expected.
     pub problem: String,
 }
 
-/// What a file says.
+/// The parsed content of an env file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvFile {
     /// The values by name.
     pub values: BTreeMap<String, String>,
-    /// What is probably meant otherwise, in sentences that begin with the line.
+    /// Warnings about probably unintended values. Each begins with its line number.
     pub remarks: Vec<String>,
 }
 
-/// Reads a file. A name that stands there twice has its last value. Every malformed line is reported, not only
-/// the first.
+/// Parses a file. If a name occurs twice, the last value wins. Every malformed line is reported, not only the first.
 ///
 /// # Errors
-/// Each line that is not one of the forms above.
-pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
+/// Returns every line that does not have one of the forms above.
+pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     let mut file = EnvFile::default();
     let mut lines_of = BTreeMap::new();
     let mut mistakes = Vec::new();
@@ -47,12 +46,12 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
             Ok(Some(setting)) => setting,
             Ok(None) => continue,
             Err(problem) => {
-                mistakes.push(Malformed { line, problem });
+                mistakes.push(MalformedLine { line, problem });
                 continue;
             }
         };
         let Setting { name, value, .. } = &setting;
-        if let Some(doubt) = setting.doubt() {
+        if let Some(doubt) = setting.warning() {
             file.remarks.push(format!("line {line}: {doubt}"));
         }
         if let Some(before) = lines_of.insert(name.clone(), line) {
@@ -68,7 +67,8 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<Malformed>> {
     }
 }
 
-/// UTF-16 as UTF-8: known by its byte-order mark, or by the zero byte of the first letter. Anything else as it is.
+/// Converts UTF-16 to UTF-8. UTF-16 is detected by its byte-order mark, or by the zero byte of the first letter. Other
+/// input is returned unchanged.
 fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
     let unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
@@ -83,7 +83,7 @@ fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(text.into_bytes())
 }
 
-/// The lines, without what ends them: `\n`, `\r\n` or `\r`.
+/// Splits the input into lines, without their terminators: `\n`, `\r\n` or `\r`.
 fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {
@@ -97,27 +97,27 @@ fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// A line that says something.
+/// A line that assigns a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Setting {
     name: String,
     value: String,
-    /// It is quoted so that a `$` can only be meant as one.
+    /// Whether the value is quoted in a way that makes a `$` clearly literal.
     plain: bool,
 }
 
 impl Setting {
-    /// What is probably not meant as it stands there. The value is not repeated: it may be a secret.
-    fn doubt(&self) -> Option<String> {
+    /// Returns a warning if the value is probably unintended. The warning omits the value, which may be a secret.
+    fn warning(&self) -> Option<String> {
         let Setting { name, value, plain } = self;
         table::find(name)?;
-        if value.starts_with(CURLY) || value.ends_with(CURLY) {
+        if value.starts_with(CURLY_QUOTES) || value.ends_with(CURLY_QUOTES) {
             return Some(format!(
                 "the value of {name} has typographic quotes, which are treated as part of the value: use \" or ' to \
                  quote it"
             ));
         }
-        (!plain && substitution(value)).then(|| {
+        (!plain && has_variable_reference(value)).then(|| {
             format!(
                 "the value of {name} contains a variable, which is not expanded: replace it with its value (or use \
                  single quotes for a literal $)"
@@ -126,11 +126,12 @@ impl Setting {
     }
 }
 
-/// Quotes that word processors and chat programs make of `"` and `'`.
-const CURLY: [char; 10] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛', '«', '»'];
+/// Typographic quotes that word processors and chat programs substitute for `"` and `'`.
+const CURLY_QUOTES: [char; 10] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛', '«', '»'];
 
-/// True for a text with a variable as shells, Compose and Kubernetes write it: `$NAME`, `${NAME}`, `$(NAME)`.
-pub(super) fn substitution(value: &str) -> bool {
+/// True if the value contains a variable reference in shell, Compose or Kubernetes syntax: `$NAME`, `${NAME}`,
+/// `$(NAME)`.
+pub(super) fn has_variable_reference(value: &str) -> bool {
     let mut variables = value.split('$').skip(1);
     variables.any(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '{' | '(')))
 }
@@ -165,9 +166,9 @@ fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
 }
 
 fn parse_value(text: &str) -> Result<String, String> {
-    if let Some(quoted) = in_quotes(text) {
+    if let Some(quoted) = parse_quoted(text) {
         let (value, rest) = quoted?;
-        return only_comment(rest).map(|()| value);
+        return expect_only_comment(rest).map(|()| value);
     }
     let end = text
         .match_indices('#')
@@ -176,13 +177,13 @@ fn parse_value(text: &str) -> Result<String, String> {
     Ok(text[..end].trim_end().to_owned())
 }
 
-/// The value without the pair of quotes around all of it, read as in a file; `None` if there is no such pair. `docker run
-/// --env-file` and lists in compose files hand the quotes over.
+/// Removes a pair of quotes around the entire value, parsing it as in a file; `None` if there is no such pair.
+/// `docker run --env-file` and lists in Compose files pass the quotes through.
 pub fn unquoted(text: &str) -> Option<String> {
-    match in_quotes(text)? {
+    match parse_quoted(text)? {
         Ok((value, "")) => Some(value),
         Ok(_) => None,
-        // What a file refuses, such as `C:\data` in double quotes, counts as it stands between the quotes.
+        // A value that would be invalid in a file, such as `C:\data` in double quotes, is taken literally.
         Err(_) => {
             let inside = text.strip_prefix('"')?.strip_suffix('"')?;
             (!inside.contains('"')).then(|| inside.to_owned())
@@ -190,10 +191,10 @@ pub fn unquoted(text: &str) -> Option<String> {
     }
 }
 
-/// The value at the start of a text that begins with a quote, and the text after the closing one.
-fn in_quotes(text: &str) -> Option<Result<(String, &str), String>> {
+/// Parses the quoted value at the start of the input, and returns it with the input after the closing quote.
+fn parse_quoted(text: &str) -> Option<Result<(String, &str), String>> {
     if let Some(quoted) = text.strip_prefix('"') {
-        return Some(in_double_quotes(quoted));
+        return Some(parse_double_quoted(quoted));
     }
     let closed = text.strip_prefix('\'')?.split_once('\'');
     Some(match closed {
@@ -202,7 +203,7 @@ fn in_quotes(text: &str) -> Option<Result<(String, &str), String>> {
     })
 }
 
-fn in_double_quotes(text: &str) -> Result<(String, &str), String> {
+fn parse_double_quoted(text: &str) -> Result<(String, &str), String> {
     let mut value = String::with_capacity(text.len());
     let mut chars = text.chars();
     while let Some(c) = chars.next() {
@@ -222,7 +223,7 @@ fn in_double_quotes(text: &str) -> Result<(String, &str), String> {
     Err("the closing \" is missing".to_owned())
 }
 
-fn only_comment(rest: &str) -> Result<(), String> {
+fn expect_only_comment(rest: &str) -> Result<(), String> {
     let rest = rest.trim_start();
     if rest.is_empty() || rest.starts_with('#') {
         Ok(())
@@ -235,27 +236,27 @@ fn only_comment(rest: &str) -> Result<(), String> {
 mod tests {
     use super::*;
 
-    fn one(line: &str) -> Result<String, String> {
+    fn parse_single_line(line: &str) -> Result<String, String> {
         parse_line(line.as_bytes()).map(|setting| setting.expect("a setting").value)
     }
 
     #[test]
-    fn values_in_every_form() {
-        assert_eq!(one("A=1").unwrap(), "1");
-        assert_eq!(one("export A = 1 ").unwrap(), "1");
-        assert_eq!(one("A=").unwrap(), "");
-        assert_eq!(one("A=a#b").unwrap(), "a#b");
-        assert_eq!(one("A=a # b").unwrap(), "a");
-        assert_eq!(one("A=# b").unwrap(), "");
-        assert_eq!(one("A=\"a # b\" # c").unwrap(), "a # b");
-        assert_eq!(one(r#"A="x\"y\\z\n""#).unwrap(), "x\"y\\z\n");
-        assert_eq!(one(r"A='x\n$Y'").unwrap(), r"x\n$Y");
-        assert_eq!(one("A=b=c").unwrap(), "b=c");
-        assert_eq!(one("A=路径").unwrap(), "路径");
+    fn all_value_forms_are_parsed() {
+        assert_eq!(parse_single_line("A=1").unwrap(), "1");
+        assert_eq!(parse_single_line("export A = 1 ").unwrap(), "1");
+        assert_eq!(parse_single_line("A=").unwrap(), "");
+        assert_eq!(parse_single_line("A=a#b").unwrap(), "a#b");
+        assert_eq!(parse_single_line("A=a # b").unwrap(), "a");
+        assert_eq!(parse_single_line("A=# b").unwrap(), "");
+        assert_eq!(parse_single_line("A=\"a # b\" # c").unwrap(), "a # b");
+        assert_eq!(parse_single_line(r#"A="x\"y\\z\n""#).unwrap(), "x\"y\\z\n");
+        assert_eq!(parse_single_line(r"A='x\n$Y'").unwrap(), r"x\n$Y");
+        assert_eq!(parse_single_line("A=b=c").unwrap(), "b=c");
+        assert_eq!(parse_single_line("A=路径").unwrap(), "路径");
     }
 
     #[test]
-    fn quotes_around_a_whole_value_are_no_part_of_it() {
+    fn surrounding_quotes_are_stripped() {
         for (given, value) in [
             (r#""/data""#, "/data"),
             ("'/data'", "/data"),
@@ -283,7 +284,7 @@ mod tests {
 
     /// The same file, as different programs save it.
     #[test]
-    fn files_as_they_are_saved() {
+    fn common_encodings_and_line_endings_are_parsed() {
         let text = "# 端口\nA=1\n\n  # d\nB=\"名\"\n";
         let expected = parse(text.as_bytes()).unwrap();
         assert_eq!(expected.values.get("B").map(String::as_str), Some("名"));
@@ -312,7 +313,7 @@ mod tests {
         let mistakes = parse(b"# c\nA=\xc2\xb7\xbe\xb6\n").unwrap_err();
         assert_eq!(
             mistakes[0].to_string(),
-            "line 2: the value of A is not UTF-8: save the file as UTF-8"
+            "line 2: the value of A is not valid UTF-8: save the file as UTF-8"
         );
     }
 
@@ -326,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_probably_meant_otherwise_is_remarked_upon() {
+    fn suspicious_values_produce_warnings() {
         let remarks = |text: &str| parse(text.as_bytes()).expect("a file").remarks;
         for doubtful in [
             "RNACOS_DATA_DIR=$HOME/db",

@@ -1,47 +1,47 @@
-//! Variables of Nacos' container images (nacos-group/nacos-docker), which compose files keep when only the image is
-//! changed. This server reads none of them, so it says what to use instead. Those that ask for a login prevent that a
-//! node founds a cluster: the new cluster would be open to everybody.
+//! Variables of the Nacos container images (nacos-group/nacos-docker), which remain in Compose files when only the
+//! image is changed. This server reads none of them, so it reports what to use instead. Variables that enable
+//! authentication prevent a node from bootstrapping a cluster, because the new cluster would be unprotected.
 //!
-//! Variables for clients (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are not a mistake beside a server, and variables without
-//! a meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) do no harm. Nothing is said about either.
+//! Client variables (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are not an error next to a server, and variables without a
+//! meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) are harmless. Neither kind produces a warning.
 
 use super::value;
 
-/// What to do about a variable.
+/// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Effect {
-    /// A warning.
+    /// A warning is logged.
     Warned,
-    /// As [`Effect::Warned`], and the node does not found a cluster.
+    /// Like [`Effect::Warned`], and the node does not bootstrap a cluster.
     Refused,
 }
 
-/// A variable of Nacos' images.
+/// A variable of the Nacos images.
 #[derive(Clone, Copy, Debug)]
 struct Variable {
     /// Name of the variable, and its aliases.
     names: &'static [&'static str],
-    /// Returns whether a value asks for something that this server does not do by itself.
+    /// Returns whether a value requests behaviour that this server does not have by default.
     asks: fn(&str) -> bool,
-    /// Settings that answer the same question. With one of them nothing is said.
+    /// Equivalent settings of this server. If one of them is set, there is no warning.
     instead: &'static [&'static str],
     effect: Effect,
-    /// What to do.
+    /// Advice for the operator.
     advice: &'static str,
 }
 
-/// What the variables of Nacos in the settings of a node mean.
+/// The effects of the Nacos variables found in a node's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Carried {
-    /// One sentence for each variable that has no effect.
+pub(super) struct NacosVariableReport {
+    /// One warning for each variable that has no effect.
     pub(super) warnings: Vec<String>,
-    /// The sentences among them that prevent a node from founding a cluster, and the variables that they are about.
+    /// The warnings that prevent a node from bootstrapping a cluster, with the variables that they refer to.
     pub(super) refusals: Vec<(String, String)>,
 }
 
-impl Carried {
-    /// Why a node with these variables must not found a cluster. `None` if it may.
-    pub(super) fn refusal(&self) -> Option<String> {
+impl NacosVariableReport {
+    /// Why a node with these variables must not bootstrap a cluster. `None` if it may.
+    pub(super) fn bootstrap_blocker(&self) -> Option<String> {
         if self.refusals.is_empty() {
             return None;
         }
@@ -54,9 +54,9 @@ impl Carried {
     }
 }
 
-const DATABASE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
+const DATABASE_ADVICE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
      `rnacos import mysql URL` (docs/migration.md, \"From Nacos\")";
-const IDENTITY: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
+const IDENTITY_ADVICE: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
 const VARIABLES: &[Variable] = &[
     Variable {
@@ -103,14 +103,14 @@ const VARIABLES: &[Variable] = &[
         asks: is_set,
         instead: &["RNACOS_SERVER_IDENTITY_KEY"],
         effect: Effect::Warned,
-        advice: IDENTITY,
+        advice: IDENTITY_ADVICE,
     },
     Variable {
         names: &["NACOS_AUTH_IDENTITY_VALUE"],
         asks: is_set,
         instead: &["RNACOS_SERVER_IDENTITY_VALUE"],
         effect: Effect::Warned,
-        advice: IDENTITY,
+        advice: IDENTITY_ADVICE,
     },
     Variable {
         names: &["NACOS_AUTH_SYSTEM_TYPE"],
@@ -218,34 +218,35 @@ const VARIABLES: &[Variable] = &[
         asks: |text| !text.eq_ignore_ascii_case("derby"),
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_HOST"],
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_DB_NAME"],
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_USER"],
         asks: is_set,
         instead: &[],
         effect: Effect::Warned,
-        advice: DATABASE,
+        advice: DATABASE_ADVICE,
     },
 ];
 
-/// Looks for variables of Nacos. `given` returns the value of any name.
-pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
-    // Kubernetes sets MYSQL_SERVICE_HOST in each pod beside a Service named `mysql`, and this one with it.
+/// Looks for Nacos variables. `given` returns the value of any variable.
+pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariableReport {
+    // Kubernetes sets MYSQL_SERVICE_HOST, together with this variable, in each pod whose namespace has a Service named
+    // `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));
     let mut found: Vec<(Vec<String>, &Variable)> = Vec::new();
     for variable in VARIABLES {
@@ -259,7 +260,7 @@ pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
             };
             let is_switch = value::boolean(&text).is_ok();
             let shown = if is_switch { format!("{name}={text}") } else { name };
-            // One sentence for all variables with the same advice.
+            // One warning for all variables with the same advice.
             match found
                 .iter_mut()
                 .find(|(_, other)| other.advice == variable.advice)
@@ -269,7 +270,7 @@ pub(super) fn carried(given: impl Fn(&str) -> Option<String>) -> Carried {
             }
         }
     }
-    let mut carried = Carried::default();
+    let mut carried = NacosVariableReport::default();
     for (names, variable) in found {
         let verb = if names.len() == 1 { "has" } else { "have" };
         let sentence = format!("{} {verb} no effect: {}", names.join(", "), variable.advice);
@@ -289,7 +290,7 @@ fn spellings(name: &str) -> [String; 3] {
     [name.to_owned(), small, dotted]
 }
 
-/// The variables as a table in Markdown, for docs/settings.md.
+/// Renders the variables as a Markdown table, for docs/settings.md.
 pub fn nacos_markdown() -> String {
     let mut text = String::from("| Variable of the images of Nacos | Reason, or replacement |\n|---|---|\n");
     for same in VARIABLES.chunk_by(|one, next| one.advice == next.advice) {
@@ -332,15 +333,15 @@ fn has_several(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn of(pairs: &[(&str, &str)]) -> Carried {
-        carried(|name| {
+    fn report_for(pairs: &[(&str, &str)]) -> NacosVariableReport {
+        check_nacos_variables(|name| {
             let pair = pairs.iter().find(|(known, _)| *known == name);
             pair.map(|(_, text)| (*text).to_owned())
         })
     }
 
     #[test]
-    fn what_asks_for_a_login_founds_no_open_cluster() {
+    fn auth_variables_prevent_bootstrapping_open_cluster() {
         for name in [
             "NACOS_AUTH_ENABLE",
             "NACOS_CORE_AUTH_ENABLED",
@@ -348,7 +349,7 @@ mod tests {
             "nacos_core_auth_enabled",
             "NACOS_AUTH_ADMIN_ENABLE",
         ] {
-            let found = of(&[(name, "true")]);
+            let found = report_for(&[(name, "true")]);
             assert_eq!(found.refusals.len(), 1, "{name}");
             assert!(found.warnings[0].starts_with(&format!("{name}=true has no effect: set RNACOS_")));
             assert_eq!(
@@ -357,45 +358,50 @@ mod tests {
             );
             assert!(
                 found
-                    .refusal()
+                    .bootstrap_blocker()
                     .expect("a reason")
                     .ends_with(&format!("remove {name}=true instead"))
             );
-            assert_eq!(of(&[(name, "false")]), Carried::default());
+            assert_eq!(report_for(&[(name, "false")]), NacosVariableReport::default());
         }
         let answered = [
             ("NACOS_AUTH_ENABLE", "true"),
             ("RNACOS_ENABLE_OPEN_API_AUTH", "false"),
         ];
-        assert_eq!(of(&answered), Carried::default());
+        assert_eq!(report_for(&answered), NacosVariableReport::default());
     }
 
     #[test]
-    fn another_context_path_is_named() {
+    fn custom_context_path_is_reported() {
         assert_eq!(
-            of(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")]).warnings.len(),
+            report_for(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")])
+                .warnings
+                .len(),
             1
         );
         assert_eq!(
-            of(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
-            Carried::default()
+            report_for(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
+            NacosVariableReport::default()
         );
     }
 
     #[test]
-    fn the_list_of_nodes_has_another_name() {
+    fn node_list_variable_points_to_replacement() {
         let servers = ("NACOS_SERVERS", "nacos1:8848 nacos2:8848 nacos3:8848");
-        assert_eq!(of(&[servers]).warnings.len(), 1);
-        assert_eq!(of(&[("NACOS_SERVERS", "nacos1:8848")]), Carried::default());
+        assert_eq!(report_for(&[servers]).warnings.len(), 1);
         assert_eq!(
-            of(&[servers, ("RNACOS_RAFT_MEMBERS", "a:1,b:1")]),
-            Carried::default()
+            report_for(&[("NACOS_SERVERS", "nacos1:8848")]),
+            NacosVariableReport::default()
+        );
+        assert_eq!(
+            report_for(&[servers, ("RNACOS_RAFT_MEMBERS", "a:1,b:1")]),
+            NacosVariableReport::default()
         );
     }
 
     #[test]
-    fn a_database_is_named_once_and_no_secret_is_shown() {
-        let found = of(&[
+    fn database_is_reported_once_without_secrets() {
+        let found = report_for(&[
             ("SPRING_DATASOURCE_PLATFORM", "mysql"),
             ("MYSQL_SERVICE_HOST", "db"),
             ("MYSQL_SERVICE_USER", "nacos"),
@@ -411,8 +417,8 @@ mod tests {
     }
 
     #[test]
-    fn clients_and_neighbours_in_kubernetes_are_no_mistake() {
-        let found = of(&[
+    fn client_variables_and_service_links_are_ignored() {
+        let found = report_for(&[
             ("NACOS_SERVER_ADDR", "nacos:8848"),
             ("NACOS_USERNAME", "nacos"),
             ("MYSQL_SERVICE_HOST", "10.0.0.1"),
@@ -421,6 +427,6 @@ mod tests {
             ("MODE", "standalone"),
             ("JVM_XMS", "512m"),
         ]);
-        assert_eq!(found, Carried::default());
+        assert_eq!(found, NacosVariableReport::default());
     }
 }

@@ -1,7 +1,7 @@
 //! TLS between nodes.
 //!
-//! A node does not look at the certificate of another one: both prove the cluster token, and over TLS the proof is bound
-//! to the channel ([`Binding`]). Somebody in the middle has two channels, and a proof for neither.
+//! A node does not verify the certificate of another node: both authenticate with the cluster token, and over TLS the
+//! proof is bound to the channel ([`ChannelBinding`]). A man in the middle has two channels, and a proof for neither.
 
 use std::io;
 use std::path::PathBuf;
@@ -21,27 +21,27 @@ use tokio_rustls::rustls::{
     version,
 };
 
-use super::pair::Pair;
-use super::reread::Reread;
+use super::pair::CertificateKeyPair;
+use super::reloadable::Reloadable;
 
-/// Bytes that only the two ends of a TLS channel know.
-pub type Binding = [u8; 32];
+/// TLS channel binding: bytes that only the two ends of the channel know.
+pub type ChannelBinding = [u8; 32];
 
-/// RFC 5705 wants a label for each use.
-const LABEL: &[u8] = b"EXPORTER-rnacos-peer";
+/// RFC 5705 requires a distinct label for each use.
+const EXPORTER_LABEL: &[u8] = b"EXPORTER-rnacos-peer";
 
-/// Exporters of older versions of TLS do not cover the whole handshake.
+/// Exporters of older TLS versions do not cover the entire handshake.
 const VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
-/// Server name that nodes send. Their certificates have other names, or none.
-pub const NAME: &str = "rnacos";
+/// Server name (SNI) that nodes send. Their certificates have other names, or none.
+pub const PEER_SERVER_NAME: &str = "rnacos";
 
-/// How a node calls others, according to the settings.
+/// TLS settings for outgoing peer connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerTls {
-    /// In TLS or not at all. Otherwise a node that does not answer in TLS is called in clear text.
+    /// Whether TLS is required. Otherwise a node that does not respond with TLS is dialled in plaintext.
     pub required: bool,
-    /// Certificate and key in PEM. Nodes of older versions may ask for them.
+    /// Certificate and key in PEM. Nodes of older versions may request them.
     pub certificate: Option<(PathBuf, PathBuf)>,
 }
 
@@ -49,65 +49,66 @@ pub struct PeerTls {
 #[derive(Clone, Debug)]
 pub struct Connector {
     required: bool,
-    /// Presented to nodes that ask for a certificate, which only older versions insist on.
-    own: Option<Arc<Reread<Pair>>>,
+    /// Presented to nodes that request a certificate, which only older versions require.
+    own: Option<Arc<Reloadable<CertificateKeyPair>>>,
 }
 
 impl Connector {
-    /// For a node. `own` is the certificate of its gRPC port.
-    pub fn of_node(settings: &PeerTls, own: Option<Arc<Reread<Pair>>>) -> Connector {
+    /// Creates the connector for a node. `own` is the certificate of its gRPC port.
+    pub fn for_node(settings: &PeerTls, own: Option<Arc<Reloadable<CertificateKeyPair>>>) -> Connector {
         Connector {
             required: settings.required,
             own,
         }
     }
 
-    /// For a command. It may run as a user who cannot read the key, and does not need it to reach nodes of this version.
-    /// Blocks on the disk.
-    pub fn of_command(settings: &PeerTls) -> Connector {
+    /// Creates the connector for a CLI command. The command may run as a user who cannot read the key, and does not
+    /// need it to reach nodes of this version. Blocks on disk I/O.
+    pub fn for_command(settings: &PeerTls) -> Connector {
         let own = settings.certificate.clone().and_then(|(certificates, key)| {
             let files = vec![certificates.clone(), key.clone()];
-            Reread::load(files, move || Pair::read(&certificates, &key)).ok()
+            Reloadable::load(files, move || CertificateKeyPair::read(&certificates, &key)).ok()
         });
-        Connector::of_node(settings, own.map(Arc::new))
+        Connector::for_node(settings, own.map(Arc::new))
     }
 
-    /// Whether clear text is not an alternative.
+    /// Whether TLS is required, without a plaintext fallback.
     pub fn is_required(&self) -> bool {
         self.required
     }
 
-    /// TLS on a connection to another node.
+    /// Establishes TLS on a connection to another node.
     ///
     /// # Errors
-    /// The node has no certificate, or refuses that of this node.
-    pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, Binding)> {
+    /// The remote node has no certificate, or rejects the certificate of this node.
+    pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, ChannelBinding)> {
         let config = config(self.own.as_ref().map(|own| own.get()))?;
         let connector = TlsConnector::from(Arc::new(config));
-        let name = ServerName::try_from(NAME).map_err(io::Error::other)?;
+        let name = ServerName::try_from(PEER_SERVER_NAME).map_err(io::Error::other)?;
         let stream = connector.connect(name, stream).await?;
-        let binding = stream
-            .get_ref()
-            .1
-            .export_keying_material(Binding::default(), LABEL, None);
+        let binding =
+            stream
+                .get_ref()
+                .1
+                .export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
         Ok((stream, binding.map_err(io::Error::other)?))
     }
 }
 
-/// The same of the side that was called; `None` for a version of TLS that has none worth the name.
-pub fn binding(connection: &rustls::ServerConnection) -> Option<Binding> {
+/// Returns the channel binding on the server side; `None` for a TLS version without a secure one.
+pub fn binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> {
     let is_new = connection.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3);
-    let binding = connection.export_keying_material(Binding::default(), LABEL, None);
+    let binding = connection.export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
     binding.ok().filter(|_| is_new)
 }
 
-fn config(own: Option<Arc<Pair>>) -> io::Result<ClientConfig> {
+fn config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(VERSIONS)
         .map_err(io::Error::other)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(TokenDecides(provider)));
+        .with_custom_certificate_verifier(Arc::new(AnyServerCertificate(provider)));
     let mut config = match own {
         None => config.with_no_client_auth(),
         Some(pair) => {
@@ -120,11 +121,11 @@ fn config(own: Option<Arc<Pair>>) -> io::Result<ClientConfig> {
     Ok(config)
 }
 
-/// Takes any certificate whose owner has the key.
+/// Accepts any certificate whose owner has the key.
 #[derive(Debug)]
-struct TokenDecides(Arc<CryptoProvider>);
+struct AnyServerCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for TokenDecides {
+impl ServerCertVerifier for AnyServerCertificate {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -166,18 +167,18 @@ impl ServerCertVerifier for TokenDecides {
     }
 }
 
-/// Asks for a certificate as it is asked of clients, but accepts any, or none.
+/// Requests a certificate in the same way as for clients, but accepts any, or none.
 #[derive(Debug)]
-pub(super) struct AnyCertificate(Arc<dyn ClientCertVerifier>);
+pub(super) struct AnyClientCertificate(Arc<dyn ClientCertVerifier>);
 
-impl AnyCertificate {
-    /// `clients` checks the certificates of clients.
-    pub(super) fn of_clients(clients: Arc<dyn ClientCertVerifier>) -> AnyCertificate {
-        AnyCertificate(clients)
+impl AnyClientCertificate {
+    /// `clients` is the verifier for client certificates.
+    pub(super) fn wrapping(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
+        AnyClientCertificate(clients)
     }
 }
 
-impl ClientCertVerifier for AnyCertificate {
+impl ClientCertVerifier for AnyClientCertificate {
     fn client_auth_mandatory(&self) -> bool {
         false
     }

@@ -1,7 +1,7 @@
-//! Chooses the SRV records that fit into an answer, each with the address of its target.
+//! Selects the SRV records that fit into a response, each with the address of its target.
 //!
-//! HAProxy takes a missing record for a dead server, also in a truncated answer. So the choice depends only on the asker,
-//! and the records are shuffled after it.
+//! HAProxy treats a missing record as a dead server, even in a truncated response. The selection therefore depends only
+//! on the client, and the records are shuffled afterwards.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -10,42 +10,42 @@ use rand::seq::SliceRandom as _;
 
 use super::Zone;
 use super::reply::{POINTER_END, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
-use domain::naming::{Host, Target, part_for};
+use domain::naming::{Host, SrvTarget, ring_order_for};
 
-/// Memory that is reused for each answer. The size of a message limits it.
+/// Buffers that are reused for each response. They are bounded by the message size.
 #[derive(Debug, Default)]
 pub(super) struct Scratch {
-    chosen: Vec<Chosen>,
+    chosen: Vec<SelectedRecord>,
     /// Addresses of the chosen records. Several instances may share one, and it is written once.
     addresses: HashSet<IpAddr>,
 }
 
 #[derive(Debug)]
-struct Chosen {
+struct SelectedRecord {
     /// Position among the targets.
     place: usize,
-    /// The address that this record brings into the additional section.
+    /// The address that this record adds to the additional section.
     address: Option<IpAddr>,
-    /// Offset of its target once it is written, if a pointer is sure to reach it.
+    /// Offset of the record's target once it is written, if it is certain to be within pointer range.
     target_at: Option<usize>,
 }
 
 impl Scratch {
-    /// Writes as many records as fit. Returns whether these are all.
+    /// Writes as many records as fit. Returns whether all were written.
     pub(super) fn write(
         &mut self,
         zone: &Zone,
-        targets: &[Target],
+        targets: &[SrvTarget],
         asker: IpAddr,
         reply: &mut Reply<'_>,
     ) -> bool {
         let near = self.choose(zone, targets, asker, reply);
-        // The records that pointers reach stay in front. Otherwise the size of the message would depend on the order.
+        // The records within pointer range stay in front. Otherwise the size of the message would depend on the order.
         let (front, back) = self.chosen.split_at_mut(near);
         front.shuffle(&mut rand::rng());
         back.shuffle(&mut rand::rng());
         for (number, chosen) in self.chosen.iter_mut().enumerate() {
-            if let Some(Target { host, port, weight }) = targets.get(chosen.place) {
+            if let Some(SrvTarget { host, port, weight }) = targets.get(chosen.place) {
                 let target_at = reply.answer_srv(zone, host, *port, *weight);
                 chosen.target_at = (number < near).then_some(target_at);
             }
@@ -58,12 +58,12 @@ impl Scratch {
         self.chosen.len() == targets.len()
     }
 
-    /// Fills `chosen`. Returns the number of records at its beginning that end within the reach of pointers.
-    fn choose(&mut self, zone: &Zone, targets: &[Target], asker: IpAddr, reply: &Reply<'_>) -> usize {
+    /// Fills `chosen`. Returns the number of leading records that end within pointer range.
+    fn choose(&mut self, zone: &Zone, targets: &[SrvTarget], asker: IpAddr, reply: &Reply<'_>) -> usize {
         self.chosen.clear();
         self.addresses.clear();
-        let (mut room_bytes, mut end, mut near) = (reply.room_bytes(), reply.offset(), 0);
-        for place in part_for(asker, targets) {
+        let (mut room_bytes, mut end, mut near) = (reply.remaining_bytes(), reply.offset(), 0);
+        for place in ring_order_for(asker, targets) {
             let Some(target) = targets.get(place) else { break };
             let record_bytes = RECORD_BYTES + 6 + host_bytes(zone, &target.host);
             end += record_bytes;
@@ -81,7 +81,7 @@ impl Scratch {
             };
             room_bytes = left;
             near += usize::from(is_near);
-            self.chosen.push(Chosen {
+            self.chosen.push(SelectedRecord {
                 place,
                 address,
                 target_at: None,

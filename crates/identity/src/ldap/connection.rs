@@ -11,20 +11,20 @@ use client::http::{Tls, open_socket};
 use engine::error::with_causes;
 use engine::settings::LdapUrl;
 
-/// Time limit for a connection to one server of the directory, TLS included.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+/// Timeout for connecting to one LDAP server, including the TLS handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Attributes with the lasting id of an entry. The second one is that of Active Directory.
+/// Attributes with the stable ID of an entry. Active Directory uses the second one.
 pub(super) const ENTRY_UUID: &str = "entryUUID";
 pub(super) const OBJECT_GUID: &str = "objectGUID";
 
-/// Stands for no attributes in a search.
+/// Requests no attributes in a search.
 pub(super) const NO_ATTRIBUTES: &str = "1.1";
 
-/// Codes of LDAP for a base of a search that is on another server, is missing, is not a DN, or may not be read.
+/// LDAP result codes for a search base that is on another server, is missing, is not a DN, or is not readable.
 pub(super) const NO_ENTRY: [u32; 4] = [10, 32, 34, 50];
 
-/// The error says why the server gives no answer.
+/// The error describes why the server did not respond.
 pub(super) type Outcome<T> = Result<T, String>;
 
 /// An open connection.
@@ -41,7 +41,7 @@ impl Connection {
         let host = url.host.trim_matches(['[', ']']);
         let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
         match (tls, host.parse::<Ipv6Addr>()) {
-            // The library would take the brackets for a part of the server's name. It does not connect to this host.
+            // The library would treat the brackets as part of the server name. It does not connect to this host.
             (Some(tls), Ok(address)) => {
                 "0.0.0.0".clone_into(&mut named.host);
                 settings = settings.set_config(tls.config_for(IpAddr::V6(address)));
@@ -55,13 +55,13 @@ impl Connection {
             let socket = StdStream::Tcp(socket.map_err(|error| error.to_string())?);
             let opened =
                 LdapConnAsync::with_settings(settings.set_std_stream(socket), &named.to_string()).await;
-            opened.map_err(said)
+            opened.map_err(describe_error)
         };
-        let connected = timeout(CONNECT_WITHIN, Box::pin(connect)).await;
-        let (connection, ldap) =
-            connected.map_err(|_| format!("connection timed out after {} s", CONNECT_WITHIN.as_secs()))??;
+        let connected = timeout(CONNECT_TIMEOUT, Box::pin(connect)).await;
+        let (connection, ldap) = connected
+            .map_err(|_| format!("connection timed out after {} s", CONNECT_TIMEOUT.as_secs()))??;
         let driver = tokio::task::spawn(async move {
-            // Its error is also that of the query under way.
+            // The error is also reported by the query in progress.
             let _ended = connection.drive().await;
         });
         Ok(Connection {
@@ -73,26 +73,27 @@ impl Connection {
     /// True if there is an entry with this name, and it matches the filter.
     pub(super) async fn matches(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
         let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
             0 => Ok(!entries.is_empty()),
             code if NO_ENTRY.contains(&code) => Ok(false),
-            _ => Err(refusal(&result)),
+            _ => Err(describe_result(&result)),
         }
     }
 
-    /// True if the server says that there is no such entry. It may say the same of one that must not be read.
-    pub(super) async fn lacks(&mut self, dn: &str) -> Outcome<bool> {
+    /// True if the server reports that there is no such entry. It may report the same for an entry that is not
+    /// readable.
+    pub(super) async fn is_missing(&mut self, dn: &str) -> Outcome<bool> {
         let search = self
             .ldap
             .search(dn, Scope::Base, "(objectClass=*)", vec![NO_ATTRIBUTES]);
-        Ok(NO_ENTRY.contains(&search.await.map_err(said)?.1.rc))
+        Ok(NO_ENTRY.contains(&search.await.map_err(describe_error)?.1.rc))
     }
 }
 
 impl Entry {
-    /// The values of an attribute that are text. Servers may write its name in other letters.
-    pub(super) fn texts(&self, name: &str) -> Vec<String> {
+    /// The string values of an attribute. The name is matched ignoring case, which varies between servers.
+    pub(super) fn string_values(&self, name: &str) -> Vec<String> {
         let found = self
             .0
             .attrs
@@ -101,14 +102,14 @@ impl Entry {
         found.map(|(_, values)| values.clone()).unwrap_or_default()
     }
 
-    /// The lasting id.
+    /// The stable ID of the entry.
     pub(super) fn id(&self) -> Option<String> {
         self.id_in(ENTRY_UUID).or_else(|| self.id_in(OBJECT_GUID))
     }
 
-    /// A lasting id. Those of Active Directory are bytes, which may be text by chance.
+    /// Reads a stable ID from an attribute. Active Directory IDs are binary, but may happen to be valid text.
     pub(super) fn id_in(&self, name: &str) -> Option<String> {
-        let text = self.texts(name).into_iter().next();
+        let text = self.string_values(name).into_iter().next();
         if name == ENTRY_UUID {
             return text.map(|text| text.to_ascii_lowercase());
         }
@@ -123,10 +124,10 @@ impl Entry {
     }
 }
 
-/// An error of the library, without any password.
-pub(super) fn said(error: LdapError) -> String {
+/// Formats a library error without exposing any password.
+pub(super) fn describe_error(error: LdapError) -> String {
     match error {
-        // Its text would contain the request, and thus the password.
+        // The error message would contain the request, and thus the password.
         LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
             "the server closed the connection".to_owned()
         }
@@ -134,8 +135,8 @@ pub(super) fn said(error: LdapError) -> String {
     }
 }
 
-/// A code and a text of the directory, in one line.
-pub(super) fn refusal(result: &LdapResult) -> String {
+/// Formats an LDAP result code and message as one line.
+pub(super) fn describe_result(result: &LdapResult) -> String {
     let text: String = result
         .text
         .chars()

@@ -1,9 +1,9 @@
-//! Finds out to which of the groups that the settings name an entry belongs, also through other groups.
+//! Determines which of the configured groups an entry belongs to, including through nested groups.
 //!
-//! | directory | how |
+//! | directory | method |
 //! |---|---|
-//! | with a group filter | searches the groups that have the entry as a member, then those that have these |
-//! | Active Directory | asks whether the entry is in the named groups. Asking for all its groups takes a large domain very long |
+//! | with a group filter | searches for the groups that have the entry as a member, then for their parent groups |
+//! | Active Directory | checks membership in the configured groups only, because listing all groups is very slow in a large domain |
 //! | others | reads `memberOf` of the entry, then that of its groups |
 
 use std::collections::{HashMap, HashSet};
@@ -12,32 +12,34 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
 
-use super::connection::{Connection, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, refusal, said};
+use super::connection::{
+    Connection, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, describe_error, describe_result,
+};
 use super::dn::{Dn, domain_of};
 use crate::SetUpError;
 use engine::settings;
 
 pub(super) const MEMBER_OF: &str = "memberOf";
 
-/// Maximum number of steps from a group to the groups that it belongs to.
+/// Maximum depth of nested groups.
 const LEVELS_MAX: usize = 5;
 
-/// Maximum number of groups of a user that are looked at.
+/// Maximum number of groups examined per user.
 const GROUPS_MAX: usize = 1_000;
 
-/// Number of groups that are asked for with one filter.
-const GROUPS_AT_ONCE: usize = 50;
+/// Number of groups queried with one filter.
+const GROUPS_PER_FILTER: usize = 50;
 
-/// Entries on a page of a long answer. Active Directory gives no more than 1,000.
+/// Page size of paged searches. Active Directory returns at most 1,000 entries per page.
 const PAGE: i32 = 500;
 
-/// Rule of Active Directory that follows groups of groups.
+/// The Active Directory matching rule that follows nested groups.
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
-/// The groups that the settings name.
+/// The groups configured in the settings.
 #[derive(Debug)]
 pub(super) struct Groups {
-    /// By their text in the settings.
+    /// The groups, keyed by their configured name.
     named: HashMap<Box<str>, Group>,
     base: Option<String>,
     filter: Option<String>,
@@ -47,9 +49,9 @@ pub(super) struct Groups {
 #[derive(Debug)]
 struct Group {
     dn: Dn,
-    /// The DN as it is sent.
+    /// The DN as sent to the server.
     text: String,
-    /// Whether a search below the base of groups misses it.
+    /// Whether the group is outside the group search base.
     is_outside: bool,
 }
 
@@ -80,7 +82,7 @@ impl Groups {
         })
     }
 
-    /// Those to which the entry belongs, by their text in the settings.
+    /// The configured names of the groups that the entry belongs to.
     pub(super) async fn of(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<&str>> {
         if self.named.is_empty() {
             return Ok(HashSet::new());
@@ -90,8 +92,8 @@ impl Groups {
         let known = match &self.filter {
             Some(filter) => self.walk(connection, entry, Some((base, filter))).await?,
             None if !is_active_directory => self.walk(connection, entry, None).await?,
-            None if shows_groups(entry) => self.in_chain(connection, entry).await?,
-            // The entry has no groups, or the account of this server may only read the members of groups.
+            None if exposes_member_of(entry) => self.in_chain(connection, entry).await?,
+            // The entry has no groups, or the service account may only read the members of groups.
             None => {
                 let domain = domain_of(&entry.0.dn);
                 let search = (domain.as_deref().unwrap_or(base), "(member=%s)");
@@ -106,13 +108,13 @@ impl Groups {
         Ok(found)
     }
 
-    /// Asks Active Directory for many groups at once, and halves each set in which the entry has one.
+    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the entry.
     async fn in_chain(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<Dn>> {
         let mut known = HashSet::new();
-        add(&mut known, entry.texts(MEMBER_OF));
+        add(&mut known, entry.string_values(MEMBER_OF));
         let open = self.named.values().filter(|group| !known.contains(&group.dn));
         let open: Vec<&Group> = open.collect();
-        let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_AT_ONCE).collect();
+        let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_PER_FILTER).collect();
         while let Some(set) = sets.pop() {
             let each = set
                 .iter()
@@ -131,7 +133,7 @@ impl Groups {
         Ok(known)
     }
 
-    /// Goes from the entry to its groups, and from these to theirs: by a search with this base and filter, or by `memberOf`.
+    /// Walks from the entry to its groups and their parents, by a search with this base and filter, or by `memberOf`.
     async fn walk(
         &self,
         connection: &mut Connection,
@@ -142,7 +144,7 @@ impl Groups {
         for level in 0..=LEVELS_MAX {
             let found = match search {
                 Some((base, filter)) => self.containing(connection, base, filter, &next).await?,
-                None if level == 0 => entry.texts(MEMBER_OF),
+                None if level == 0 => entry.string_values(MEMBER_OF),
                 None => parents(connection, &next).await?,
             };
             next = add(&mut known, found);
@@ -159,7 +161,7 @@ impl Groups {
         Ok(known)
     }
 
-    /// The groups of which one of these entries is a member: those below the base, and named ones elsewhere.
+    /// The groups that have one of these entries as a member: those below the base, and configured ones elsewhere.
     async fn containing(
         &self,
         connection: &mut Connection,
@@ -168,7 +170,7 @@ impl Groups {
         members: &[String],
     ) -> Outcome<Vec<String>> {
         let mut groups = Vec::new();
-        for members in members.chunks(GROUPS_AT_ONCE) {
+        for members in members.chunks(GROUPS_PER_FILTER) {
             let each = members
                 .iter()
                 .map(|member| filter.replace("%s", &ldap_escape(&**member)));
@@ -183,11 +185,11 @@ impl Groups {
         Ok(groups)
     }
 
-    /// Warns once if the base of groups does not exist. Nothing else would tell why nobody has a role.
+    /// Warns once if the group search base does not exist. Nothing else would explain why no user has a role.
     async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
-            && connection.lacks(base).await?
+            && connection.is_missing(base).await?
         {
             tracing::warn!(
                 "RNACOS_LDAP_GROUP_BASE_DN is {base}, but that LDAP entry does not exist or is not visible; groups \
@@ -199,7 +201,7 @@ impl Groups {
 }
 
 /// Active Directory puts more than 1,500 values into an attribute such as `memberOf;range=0-1499`.
-fn shows_groups(entry: &Entry) -> bool {
+fn exposes_member_of(entry: &Entry) -> bool {
     let is_member_of = |name: &str| {
         name.split(';')
             .next()
@@ -212,16 +214,16 @@ fn shows_groups(entry: &Entry) -> bool {
         .any(|(name, values)| is_member_of(name) && !values.is_empty())
 }
 
-/// The names of all entries that match, of any number.
+/// The DNs of all matching entries, however many there are.
 async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
     let attributes = vec![NO_ATTRIBUTES];
     let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> =
         vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(PAGE))];
     let ldap = &mut connection.ldap;
     let search = ldap.streaming_search_with(adapters, base, Scope::Subtree, filter, attributes);
-    let mut found = search.await.map_err(said)?;
+    let mut found = search.await.map_err(describe_error)?;
     let mut names = Vec::new();
-    while let Some(entry) = found.next().await.map_err(said)? {
+    while let Some(entry) = found.next().await.map_err(describe_error)? {
         names.push(SearchEntry::construct(entry).dn);
         if names.len() >= GROUPS_MAX {
             return Ok(names);
@@ -230,35 +232,35 @@ async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome
     let result = found.finish().await;
     match result.rc {
         0 | 10 | 32 | 34 => Ok(names),
-        // A limit of the directory. Roles of further groups are missing, so the log must say why.
+        // A server limit was reached. The roles of the remaining groups are missing, so the reason must be logged.
         3 | 4 | 11 => {
             tracing::warn!(
                 "LDAP server returned an incomplete group list (count: {}; {})",
                 names.len(),
-                refusal(&result)
+                describe_result(&result)
             );
             Ok(names)
         }
-        _ => Err(refusal(&result)),
+        _ => Err(describe_result(&result)),
     }
 }
 
-/// The groups that these groups belong to, from their attribute.
+/// The parent groups of these groups, read from their `memberOf` attribute.
 async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<String>> {
     let mut parents = Vec::new();
     for group in groups {
         let search = connection
             .ldap
             .search(group, Scope::Base, "(objectClass=*)", vec![MEMBER_OF]);
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
             0 => {}
-            // The group was deleted a moment ago, is on another server, or may not be read.
+            // The group was just deleted, is on another server, or is not readable.
             code if NO_ENTRY.contains(&code) => continue,
-            _ => return Err(refusal(&result)),
+            _ => return Err(describe_result(&result)),
         }
         for entry in entries {
-            parents.extend(Entry(SearchEntry::construct(entry)).texts(MEMBER_OF));
+            parents.extend(Entry(SearchEntry::construct(entry)).string_values(MEMBER_OF));
         }
     }
     Ok(parents)

@@ -1,10 +1,10 @@
-//! Asks the directory.
+//! The LDAP queries of a login.
 //!
-//! 1. Bind with the account of this server, and find the entry of the user. Exactly one must match.
+//! 1. Bind with the service account, and find the entry of the user. Exactly one must match.
 //! 2. Bind as this entry with the password.
-//! 3. Bind with the account again, and read the groups.
+//! 3. Bind with the service account again, and read the groups.
 //!
-//! Without an account of its own, the server makes the name of the entry, binds as the user, and reads as the user.
+//! Without a service account, the server builds the DN of the entry, and binds and reads as the user.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -16,76 +16,77 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
-    Connection, ENTRY_UUID, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, refusal, said,
+    Connection, ENTRY_UUID, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, describe_error,
+    describe_result,
 };
 use super::groups::{Groups, MEMBER_OF};
 use crate::SetUpError;
 use client::http::{Tls, TlsFiles, first_success};
-use domain::access::{Account, CompanyLogin, CompanyUser, LDAP};
+use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
-/// Maximum number of queries at the same time. Directories serve whole companies.
+/// Maximum number of concurrent queries. A directory is shared by an entire organisation.
 const QUERIES_MAX: usize = 16;
 
-/// Codes of LDAP for a server that cannot answer now, or not over this connection.
-const NOT_NOW: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
+/// LDAP result codes for a server that cannot respond now, or not over this connection.
+const UNAVAILABLE_CODES: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
-/// Those of them that one entry can cause, for example if another service checks its password.
-const OF_ONE_ENTRY: [u32; 2] = [1, 80];
+/// The subset of these codes that a single entry can cause, for example if another service checks its password.
+const PER_ENTRY_CODES: [u32; 2] = [1, 80];
 
-/// Codes of LDAP for more entries than were asked for, and for a value that the attribute cannot have.
-const TOO_MANY: u32 = 4;
+/// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
+const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const INVALID_VALUE: u32 = 21;
 
-/// How Active Directory says that an account is disabled or has expired, and how 389 Directory Server says the first.
+/// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
 const DISABLED: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
 
-/// What the directory says of a name and a password.
+/// The directory's result for a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum DirectoryAnswer {
-    /// They belong to this account.
-    Proven(CompanyLogin),
-    /// They belong to no account.
+pub(super) enum LdapQueryResult {
+    /// The credentials are valid for this account.
+    Proven(ExternalLogin),
+    /// The credentials are invalid.
     Refused,
-    /// The account that had this name is gone or disabled.
+    /// The account that had this name is deleted or disabled.
     Gone,
 }
 
-/// Why there is no answer.
+/// Reason why a query has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum NoAnswer {
-    /// Too many queries are under way.
+pub(super) enum LdapQueryError {
+    /// Too many queries are in progress.
     Busy,
-    /// The directory does not answer, or not as it must.
+    /// The directory is unresponsive, or its response is invalid.
     Silent(String),
-    /// It has failed at the entry of this user, and may work for others.
+    /// The query failed for this user's entry, and may succeed for others.
     ForThisUser(String),
 }
 
-/// The directory.
+/// Client for the LDAP directory.
 #[derive(Debug)]
-pub(super) struct Directory {
+pub(super) struct LdapClient {
     settings: settings::Ldap,
     tls: Option<Tls>,
     groups: Groups,
     permits: Arc<Semaphore>,
-    /// The server that has answered last. It is asked first.
+    /// The server that responded last, which is tried first.
     first: AtomicUsize,
 }
 
-/// A login that the servers are asked about.
-struct Question {
+/// A login to be verified by the servers.
+struct LoginQuery {
     user: String,
     password: String,
-    /// Id of the account that had this name at an earlier login.
+    /// ID of the account that had this name at an earlier login.
     id: Option<String>,
-    /// Whether a server has come to the entry of the user. What fails afterwards may fail for this entry alone.
+    /// Whether a server has reached the user's entry. A later failure may be specific to this entry.
     has_reached_entry: AtomicBool,
 }
 
-impl Directory {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<Directory, SetUpError> {
+impl LdapClient {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetUpError> {
         let uses_tls = settings.starttls || settings.urls.iter().any(|url| url.is_tls);
         let files = TlsFiles {
             authorities: settings.authorities.clone(),
@@ -104,7 +105,7 @@ impl Directory {
             parse_filter(&example)
                 .map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
         }
-        Ok(Directory {
+        Ok(LdapClient {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
             groups: Groups::new(settings)?,
             settings: settings.clone(),
@@ -113,42 +114,42 @@ impl Directory {
         })
     }
 
-    /// Asks whose name and password they are. `id` is that of the account that had this name at an earlier login.
-    pub(super) async fn ask(
+    /// Verifies a user name and password. `id` is the ID of the account that had this name at an earlier login.
+    pub(super) async fn authenticate(
         self: &Arc<Self>,
         user: &str,
         password: &str,
         id: Option<&str>,
         deadline: Instant,
-    ) -> Result<DirectoryAnswer, NoAnswer> {
+    ) -> Result<LdapQueryResult, LdapQueryError> {
         let permit = timeout_at(deadline, Arc::clone(&self.permits).acquire_owned()).await;
         let Ok(Ok(permit)) = permit else {
-            return Err(NoAnswer::Busy);
+            return Err(LdapQueryError::Busy);
         };
-        let question = Arc::new(Question {
+        let question = Arc::new(LoginQuery {
             user: user.to_owned(),
             password: password.to_owned(),
             id: id.map(str::to_owned),
             has_reached_entry: AtomicBool::new(false),
         });
         let (here, asked) = (Arc::clone(self), Arc::clone(&question));
-        // The LDAP library panics on some malformed answers. That must end nothing but this query.
+        // The LDAP library panics on some malformed responses. That must abort only this query.
         let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
             let _permit = permit;
-            here.answer(&asked, deadline).await
+            here.query_servers(&asked, deadline).await
         }));
         let answer = query
             .await
             .unwrap_or_else(|_| Err("malformed response".to_owned()));
         answer.map_err(|why| match question.has_reached_entry.load(Ordering::Relaxed) {
-            true => NoAnswer::ForThisUser(why),
-            false => NoAnswer::Silent(why),
+            true => LdapQueryError::ForThisUser(why),
+            false => LdapQueryError::Silent(why),
         })
     }
 
-    /// Asks the servers in turn. One that has not answered within its share of the time is not given up, but the next one is
-    /// asked too.
-    async fn answer(&self, question: &Question, deadline: Instant) -> Outcome<DirectoryAnswer> {
+    /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
+    /// parallel.
+    async fn query_servers(&self, question: &LoginQuery, deadline: Instant) -> Outcome<LdapQueryResult> {
         let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
         servers.rotate_left(self.first.load(Ordering::Relaxed));
         let shares = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
@@ -156,7 +157,7 @@ impl Directory {
         let mut attempts = Vec::new();
         for (at, url) in servers {
             attempts.push(async move {
-                let answer = timeout_at(deadline, self.answer_of(url, question)).await;
+                let answer = timeout_at(deadline, self.query_server(url, question)).await;
                 let answer = answer.unwrap_or_else(|_| Err("request timed out".to_owned()));
                 answer
                     .map(|answer| (at, answer))
@@ -164,7 +165,7 @@ impl Directory {
             });
         }
         let (at, answer) = first_success(attempts, share).await.map_err(|mut failures| {
-            // The log tells of each new text, so their order must not depend on the time.
+            // Each distinct message is logged, so the order of the failures must not depend on timing.
             failures.sort_unstable();
             failures.join("; ")
         })?;
@@ -172,7 +173,7 @@ impl Directory {
         Ok(answer)
     }
 
-    async fn answer_of(&self, url: &LdapUrl, question: &Question) -> Outcome<DirectoryAnswer> {
+    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> Outcome<LdapQueryResult> {
         let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
         match &self.settings.login {
             LdapLogin::Search { filter, .. } => self.search_and_bind(&mut connection, filter, question).await,
@@ -187,9 +188,9 @@ impl Directory {
         &self,
         connection: &mut Connection,
         filter: &str,
-        question: &Question,
-    ) -> Outcome<DirectoryAnswer> {
-        self.bind_own(connection).await?;
+        question: &LoginQuery,
+    ) -> Outcome<LdapQueryResult> {
+        self.bind_service_account(connection).await?;
         let (named, attributes) = (
             filter.replace("%s", &ldap_escape(&*question.user)),
             name_attributes(filter),
@@ -211,10 +212,10 @@ impl Directory {
             return Ok(if is_known {
                 refusal
             } else {
-                DirectoryAnswer::Refused
+                LdapQueryResult::Refused
             });
         }
-        self.bind_own(connection).await?;
+        self.bind_service_account(connection).await?;
         let groups = self.groups.of(connection, &entry).await?;
         Ok(self.login(&entry, &attributes, &groups))
     }
@@ -224,25 +225,25 @@ impl Directory {
         connection: &mut Connection,
         patterns: &[String],
         filter: Option<&str>,
-        question: &Question,
-    ) -> Outcome<DirectoryAnswer> {
+        question: &LoginQuery,
+    ) -> Outcome<LdapQueryResult> {
         let filter = filter.unwrap_or("(objectClass=*)");
         let filter = filter.replace("%s", &ldap_escape(&*question.user));
-        let mut refused = DirectoryAnswer::Refused;
+        let mut refused = LdapQueryResult::Refused;
         for pattern in patterns {
             let (dn, attributes) = (
                 pattern.replace("%s", &dn_escape(&*question.user)),
                 name_attributes(pattern),
             );
             match bind(connection, &dn, question).await? {
-                Some(DirectoryAnswer::Refused) => continue,
+                Some(LdapQueryResult::Refused) => continue,
                 Some(gone) => {
                     refused = gone;
                     continue;
                 }
                 None => {}
             }
-            // Only the entry that has bound counts. Below a base, another one could have the same name.
+            // Only the entry that was bound counts. Below a base, another entry could have the same name.
             if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
                 let groups = self.groups.of(connection, &entry).await?;
                 return Ok(self.login(&entry, &attributes, &groups));
@@ -255,15 +256,15 @@ impl Directory {
         Ok(refused)
     }
 
-    /// The answer for a name that no entry has. Its account may only have been renamed, so it is looked up by its id.
+    /// The result for a name without an entry. Its account may only have been renamed, so it is looked up by ID.
     async fn not_found(
         &self,
         connection: &mut Connection,
         filter: &str,
         id: Option<&str>,
-    ) -> Outcome<DirectoryAnswer> {
+    ) -> Outcome<LdapQueryResult> {
         let Some(id) = id else {
-            return Ok(DirectoryAnswer::Refused);
+            return Ok(LdapQueryResult::Refused);
         };
         let is_guid = id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
         let mut by_id = format!("({ENTRY_UUID}={})", ldap_escape(id));
@@ -274,7 +275,7 @@ impl Directory {
                 .map(|pair| format!("\\{}", String::from_utf8_lossy(pair)));
             by_id = format!("(|{by_id}({OBJECT_GUID}={}))", bytes.collect::<String>());
         }
-        // The filter of the settings may leave out disabled accounts.
+        // The configured filter may exclude disabled accounts.
         let filter = format!("(&{by_id}{})", any_name(filter));
         let search = connection.ldap.search(
             &self.settings.user_base,
@@ -282,15 +283,15 @@ impl Directory {
             &filter,
             vec![NO_ATTRIBUTES],
         );
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         Ok(match result.rc == 0 && entries.is_empty() {
-            true => DirectoryAnswer::Gone,
-            false => DirectoryAnswer::Refused,
+            true => LdapQueryResult::Gone,
+            false => LdapQueryResult::Refused,
         })
     }
 
-    /// Binds with the account of this server. Without one, the connection stays that of the user.
-    async fn bind_own(&self, connection: &mut Connection) -> Outcome<()> {
+    /// Binds with the service account. Without one, the connection stays bound as the user.
+    async fn bind_service_account(&self, connection: &mut Connection) -> Outcome<()> {
         let LdapLogin::Search { dn, password, .. } = &self.settings.login else {
             return Ok(());
         };
@@ -302,23 +303,28 @@ impl Directory {
             .ldap
             .simple_bind(dn, password.expose())
             .await
-            .map_err(said)?;
+            .map_err(describe_error)?;
         match bound.rc {
             0 => Ok(()),
             _ => Err(format!(
                 "bind as RNACOS_LDAP_BIND_DN was rejected ({})",
-                refusal(&bound)
+                describe_result(&bound)
             )),
         }
     }
 
-    /// The login of an entry whose password is right. Its name is in the first of these attributes that it has.
-    fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> DirectoryAnswer {
-        let first_of = |names: &[&str]| names.iter().find_map(|name| entry.texts(name).into_iter().next());
+    /// Builds the login for an entry whose password is valid. The name comes from the first of these attributes that is
+    /// present.
+    fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> LdapQueryResult {
+        let first_of = |names: &[&str]| {
+            names
+                .iter()
+                .find_map(|name| entry.string_values(name).into_iter().next())
+        };
         let lacks = |names: &[&str]| {
             let (dn, names) = (&entry.0.dn, names.join(" or "));
             tracing::warn!("rejected login: attribute {names} of {dn} is missing or not readable");
-            DirectoryAnswer::Refused
+            LdapQueryResult::Refused
         };
         let Some(id) = entry.id() else {
             return lacks(&[ENTRY_UUID, OBJECT_GUID]);
@@ -327,14 +333,17 @@ impl Directory {
             return lacks(attributes);
         };
         let shown = first_of(&["displayName", "cn"]).unwrap_or_else(|| user.clone());
-        let roles = self.settings.roles.of_member(|group| groups.contains(group));
-        DirectoryAnswer::Proven(CompanyLogin {
+        let roles = self
+            .settings
+            .roles
+            .roles_for_member(|group| groups.contains(group));
+        LdapQueryResult::Proven(ExternalLogin {
             user: user.to_lowercase().into(),
-            company: CompanyUser {
+            company: ExternalUser {
                 account: Account {
                     source: LDAP.into(),
                     id: id.into(),
-                    name: cut(&shown).into(),
+                    name: truncate_name(&shown).into(),
                 },
                 roles: roles.into_iter().map(Arc::from).collect(),
                 lacks_groups: false,
@@ -345,7 +354,7 @@ impl Directory {
     }
 }
 
-/// The only entry that matches, with the attributes that may have its name.
+/// Finds the single matching entry, with the attributes that may contain its name.
 async fn find(
     connection: &mut Connection,
     base: &str,
@@ -357,27 +366,30 @@ async fn find(
     let ldap = &mut connection.ldap;
     // Two are enough to know that there are several.
     ldap.with_search_options(SearchOptions::new().sizelimit(2));
-    let found = ldap.search(base, scope, filter, attributes).await.map_err(said)?;
+    let found = ldap
+        .search(base, scope, filter, attributes)
+        .await
+        .map_err(describe_error)?;
     let ldap3::SearchResult(mut entries, result) = found;
-    if entries.len() > 1 || result.rc == TOO_MANY {
+    if entries.len() > 1 || result.rc == SIZE_LIMIT_EXCEEDED {
         tracing::warn!("rejected login: multiple LDAP entries match {filter}");
         return Ok(None);
     }
     match result.rc {
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
         INVALID_VALUE => Ok(None),
-        code if !NO_ENTRY.contains(&code) => Err(refusal(&result)),
-        // Some directories answer so for an unknown name, too.
-        _ if scope == Scope::Subtree && connection.lacks(base).await? => Err(format!(
+        code if !NO_ENTRY.contains(&code) => Err(describe_result(&result)),
+        // Some directories also respond this way for an unknown name.
+        _ if scope == Scope::Subtree && connection.is_missing(base).await? => Err(format!(
             "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
              RNACOS_LDAP_BIND_DN ({})",
-            refusal(&result)
+            describe_result(&result)
         )),
         _ => Ok(None),
     }
 }
 
-/// The attributes that a filter or DN compares with the name, in its order.
+/// The attributes that a filter or DN compares with the user name, in order of appearance.
 fn name_attributes(pattern: &str) -> Vec<&str> {
     let names = pattern.match_indices("=%s").map(|(at, _)| {
         let name = pattern[..at].rsplit(['(', ',', '+']).next().unwrap_or_default();
@@ -386,7 +398,7 @@ fn name_attributes(pattern: &str) -> Vec<&str> {
     names.collect()
 }
 
-/// A filter for users that matches any name.
+/// Turns a user filter into one that matches any name.
 fn any_name(filter: &str) -> String {
     let filter = filter.replace("%s", "*");
     match filter.starts_with('(') {
@@ -395,29 +407,29 @@ fn any_name(filter: &str) -> String {
     }
 }
 
-/// Proves a password. `None` if the directory accepts it.
+/// Verifies a password by binding. `None` if the directory accepts it.
 async fn bind(
     connection: &mut Connection,
     dn: &str,
-    question: &Question,
-) -> Outcome<Option<DirectoryAnswer>> {
+    question: &LoginQuery,
+) -> Outcome<Option<LdapQueryResult>> {
     let bound = connection
         .ldap
         .simple_bind(dn, &question.password)
         .await
-        .map_err(said)?;
-    if bound.rc == 0 || OF_ONE_ENTRY.contains(&bound.rc) {
+        .map_err(describe_error)?;
+    if bound.rc == 0 || PER_ENTRY_CODES.contains(&bound.rc) {
         question.has_reached_entry.store(true, Ordering::Relaxed);
     }
     match bound.rc {
         0 => Ok(None),
-        code if NOT_NOW.contains(&code) => Err(refusal(&bound)),
-        _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(DirectoryAnswer::Gone)),
-        _ => Ok(Some(DirectoryAnswer::Refused)),
+        code if UNAVAILABLE_CODES.contains(&code) => Err(describe_result(&bound)),
+        _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(LdapQueryResult::Gone)),
+        _ => Ok(Some(LdapQueryResult::Refused)),
     }
 }
 
-/// A name for people, of limited length.
-fn cut(name: &str) -> &str {
+/// Truncates a display name to the maximum length.
+fn truncate_name(name: &str) -> &str {
     name.get(..name.floor_char_boundary(128)).unwrap_or_default()
 }

@@ -1,19 +1,19 @@
-//! Tells a client's own access token from the token of a person who has logged in to that client.
+//! Distinguishes a client's own access token from the token of a user who has logged in to that client.
 //!
-//! Both name the client, and no standard claim says which one a token is. So a token is the client's own only if it has the
-//! shape that a provider gives to the grant `client_credentials`. Any other token is a person's.
+//! Both name the client, and no standard claim distinguishes them. So a token is the client's own only if it has the
+//! claims that a provider issues for the `client_credentials` grant. Any other token is a user's.
 //!
 //! | provider | the client's own token |
 //! |---|---|
-//! | RFC 9068, Okta | `sub` is the client id, or is missing |
+//! | RFC 9068, Okta | `sub` is the client ID, or is missing |
 //! | Auth0 | `sub` is `CLIENT@clients` |
-//! | Keycloak | has `client_id` beside `azp`; its user is `service-account-CLIENT` |
+//! | Keycloak | has both `client_id` and `azp`; its user is `service-account-CLIENT` |
 //! | Entra ID | `idtyp` is `app`, or there is no `scp` |
 
 use serde_json::Value;
 
-/// Claims that only a person, or the login of a person, has.
-const OF_PERSONS: [&str; 17] = [
+/// Claims that occur only in the tokens of human users.
+const USER_ONLY_CLAIMS: [&str; 17] = [
     "amr",
     "auth_time",
     "email",
@@ -33,10 +33,11 @@ const OF_PERSONS: [&str; 17] = [
     "username",
 ];
 
-/// Whether `client` has got this token for itself. `names_user`: it has a claim that the settings take for a user's name.
-pub(super) fn is_client_itself(claims: &Value, client: &str, names_user: bool) -> bool {
+/// Whether `client` obtained this token for itself. `names_user` is whether the token has a claim that the settings use
+/// as a user name.
+pub(super) fn is_client_credentials_token(claims: &Value, client: &str, names_user: bool) -> bool {
     let has = |name: &str| !claims[name].is_null();
-    // Keycloak called the claim `clientId` before its version 21.
+    // Keycloak called the claim `clientId` before version 21.
     let repeats_client =
         claims["azp"] == client && (claims["client_id"] == client || claims["clientId"] == client);
     // Such a token has a `sid` too if the client gets refresh tokens.
@@ -47,7 +48,7 @@ pub(super) fn is_client_itself(claims: &Value, client: &str, names_user: bool) -
     if has("idtyp") {
         return claims["idtyp"] == "app";
     }
-    if names_user || OF_PERSONS.into_iter().any(has) {
+    if names_user || USER_ONLY_CLAIMS.into_iter().any(has) {
         return false;
     }
     let is_keycloak = claims["typ"] == "Bearer";
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_of_the_grant_client_credentials_are_the_clients_own() {
+    fn client_credentials_tokens_belong_to_client() {
         for claims in [
             json!({"typ": "Bearer", "azp": "Shop", "client_id": "Shop", "sub": "a1",
                 "preferred_username": "service-account-shop"}),
@@ -86,12 +87,12 @@ mod tests {
             json!({"client_id": "Shop", "sub": "Shop", "scope": "nacos"}),
             json!({"client_id": "Shop"}),
         ] {
-            assert!(is_client_itself(&claims, "Shop", false), "{claims}");
+            assert!(is_client_credentials_token(&claims, "Shop", false), "{claims}");
         }
     }
 
     #[test]
-    fn all_other_tokens_are_those_of_persons() {
+    fn other_tokens_belong_to_users() {
         for claims in [
             json!({"typ": "Bearer", "azp": "shop", "sub": "b2", "sid": "s", "preferred_username": "bob"}),
             json!({"typ": "Bearer", "azp": "shop", "sid": "s"}),
@@ -114,9 +115,9 @@ mod tests {
             json!({"client_id": "shop", "azp": "shop", "sub": "b2"}),
             json!({"client_id": "shop", "sub": "shop", "auth_time": 1}),
         ] {
-            assert!(!is_client_itself(&claims, "shop", false), "{claims}");
+            assert!(!is_client_credentials_token(&claims, "shop", false), "{claims}");
         }
-        assert!(!is_client_itself(
+        assert!(!is_client_credentials_token(
             &json!({"client_id": "shop", "login": "bob"}),
             "shop",
             true

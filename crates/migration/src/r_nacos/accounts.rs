@@ -1,4 +1,4 @@
-//! Users of r-nacos, and their roles and permissions here.
+//! Maps r-nacos users to rnacos users, roles and permissions.
 //!
 //! A manager becomes an administrator. Developers may read and write, visitors may read: in all namespaces through the
 //! roles `developer` and `visitor`, or in some through a role of their own.
@@ -6,30 +6,30 @@
 use std::collections::BTreeSet;
 
 use super::messages::{ALL_ALLOWED, ALL_DENIED, ENABLED, User};
-use crate::item::{self, Found, Item, Left, Permission, Role};
-use crate::source::{Each, Result};
+use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent};
+use crate::source::{ItemCallback, Result};
 
-/// Role of administrators.
+/// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
-/// Users, and the namespaces that a user may be kept out of.
+/// Users, and the namespaces from which a user may be excluded.
 #[derive(Debug, Default)]
 pub(super) struct Accounts {
     pub(super) users: Vec<User>,
     pub(super) namespaces: Vec<String>,
-    /// The source does not say which namespaces a user may use. Some may be meant to use only a few.
+    /// Whether the source omits which namespaces a user may access. Some users may be meant to access only a few.
     pub(super) lacks_scopes: bool,
 }
 
 /// The namespaces of a user.
 enum Scope {
     All,
-    /// Ids as people know them.
+    /// Namespace IDs as displayed to users.
     Some(BTreeSet<String>),
 }
 
 impl Accounts {
-    pub(super) fn finish(self, each: Each<'_>) -> Result<()> {
+    pub(super) fn finish(self, each: ItemCallback<'_>) -> Result<()> {
         let mut granted = BTreeSet::new();
         for user in &self.users {
             let what = || format!("user {}", user.name);
@@ -42,28 +42,28 @@ impl Accounts {
                     }
                     (true, _) => "the password hash is missing",
                 };
-                each(Left::because(what(), why))?;
+                each(SkippedItem::because(what(), why))?;
                 continue;
             };
-            each(Found::Item(Item::User(item::User {
+            each(SourceEvent::Item(Item::User(item::User {
                 user: user.name.clone(),
                 password: hash.to_owned(),
             })))?;
             let (role, permissions) = match self.role_of(user) {
                 Ok(found) => found,
                 Err(why) => {
-                    each(Left::because(format!("permissions of {}", user.name), why))?;
+                    each(SkippedItem::because(format!("permissions of {}", user.name), why))?;
                     continue;
                 }
             };
-            each(Found::Item(Item::Role(Role {
+            each(SourceEvent::Item(Item::Role(Role {
                 role,
                 user: user.name.clone(),
             })))?;
             for permission in permissions {
                 let name = (permission.role.clone(), permission.resource.clone());
                 if granted.insert(name) {
-                    each(Found::Item(Item::Permission(permission)))?;
+                    each(SourceEvent::Item(Item::Permission(permission)))?;
                 }
             }
         }

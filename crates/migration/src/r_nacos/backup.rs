@@ -1,20 +1,20 @@
-//! The route of r-nacos that answers with a transfer file, for whoever knows its `RNACOS_BACKUP_TOKEN`.
+//! The r-nacos route that returns a transfer file to callers with its `RNACOS_BACKUP_TOKEN`.
 
 use std::io::{self, Write};
 
 use client::http::Route;
-use client::{ClientError, Login, Transport};
+use client::{ClientError, Credentials, Transport};
 
-/// The route. It lies beside those of Nacos.
+/// The route's path, alongside the Nacos routes.
 const BACKUP: &str = "/backup";
 
 /// Number of bytes that are written at a time.
-const WRITTEN_AT_ONCE: usize = 1 << 20;
+const WRITE_CHUNK_BYTES: usize = 1 << 20;
 
 /// Writes a transfer file of at most `bytes_max` bytes to `out`, and returns it.
 ///
 /// # Errors
-/// A refusal, no answer, or the file cannot be written.
+/// The server rejects the request or does not respond, or the file cannot be written.
 pub async fn fetch_backup<Out: Write + Send + 'static>(
     route: &Route,
     token: &str,
@@ -23,7 +23,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
 ) -> Result<Out, ClientError> {
     let mut route = route.clone();
     "/rnacos".clone_into(&mut route.url.prefix);
-    let mut transport = Transport::by(route, Login::None)?;
+    let mut transport = Transport::with_route(route, Credentials::None)?;
     let mut streamed = match transport.stream(BACKUP, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(answer) => {
@@ -42,14 +42,14 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
             return Err(ClientError::Refused(why));
         }
         waiting.extend_from_slice(&part);
-        if waiting.len() >= WRITTEN_AT_ONCE {
+        if waiting.len() >= WRITE_CHUNK_BYTES {
             out = write(out, std::mem::take(&mut waiting)).await?;
         }
     }
     write(out, waiting).await
 }
 
-/// Writes on a thread that may block.
+/// Writes on a blocking thread.
 async fn write<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
     let written = tokio::task::spawn_blocking(move || out.write_all(&bytes).map(|()| out)).await;
     let written = written.unwrap_or_else(|error| Err(io::Error::other(error)));

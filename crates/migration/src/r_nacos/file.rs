@@ -1,21 +1,21 @@
-//! A file with the data of r-nacos. Its first bytes say which kind it is.
+//! Reads an r-nacos data file, detecting its format from the first bytes.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use super::packed::{self, read_packed};
+use super::tarball::{self, read_tarball};
 use super::transfer::{MAGIC, read_transfer};
-use crate::source::{Each, Result, SourceError};
+use crate::source::{ItemCallback, Result, SourceError};
 
 /// The first bytes of an SQLite file.
 const SQLITE: &[u8] = b"SQLite format 3\0";
 
-/// Reads a transfer file, an SQLite file made by `data-to-sqlite`, or a packed data folder.
+/// Reads a transfer file, an SQLite file created by `data-to-sqlite`, or an archive of a data directory.
 ///
 /// # Errors
-/// It is none of these, or is damaged.
-pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
+/// The file has another format or is corrupt.
+pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let mut file = BufReader::new(file);
     let head = file.fill_buf().map_err(SourceError::file(path))?;
@@ -32,8 +32,8 @@ pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
              sqlite`, or import a transfer file",
         );
     }
-    if packed::is_packed(head) {
-        return read_packed(file, each);
+    if tarball::is_tarball(head) {
+        return read_tarball(file, each);
     }
     if head.starts_with(b"PK") {
         return unreadable("this is a zip file; import it with `rnacos import zip`");

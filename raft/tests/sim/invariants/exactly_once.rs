@@ -1,21 +1,21 @@
-//! An operation takes effect once, however often it was sent (R16, R17), and an operation that was
-//! answered as done has taken effect (R48; thesis §6.3).
+//! An operation takes effect at most once, however often it was sent (R16, R17), and an acknowledged operation has
+//! taken effect (R48; thesis §6.3).
 
 use raft::Index;
 
 use super::super::machine::Outcome;
-use super::{Checked, Violation, WordMap};
+use super::{CheckResult, Violation, WordMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
-    /// Where each write of a client took effect, by its stamp.
+    /// Index at which each client write took effect, by stamp.
     effects: WordMap<u64, Index>,
 }
 
 impl ExactlyOnce {
-    /// The first application of an index had this outcome; later ones are the same by
-    /// [`super::state_machine_safety`].
-    pub(crate) fn applied(&mut self, index: Index, outcome: Outcome) -> Checked {
+    /// Records the outcome of the first application of an index. [`super::state_machine_safety`] ensures that later
+    /// ones are identical.
+    pub(crate) fn applied(&mut self, index: Index, outcome: Outcome) -> CheckResult {
         let Outcome::Written { op, stamp, .. } = outcome else {
             return Ok(());
         };
@@ -28,8 +28,8 @@ impl ExactlyOnce {
         }
     }
 
-    /// The client is told that the operation is done.
-    pub(crate) fn answered(&self, stamp: u64) -> Checked {
+    /// Checks an operation that is being acknowledged to its client.
+    pub(crate) fn check_acknowledged(&self, stamp: u64) -> CheckResult {
         if self.effects.contains_key(&stamp) {
             return Ok(());
         }

@@ -1,10 +1,10 @@
-//! Cursors only rise (Raft paper, figure 2: "increases monotonically"), and nothing is applied that is
-//! not durable on the own disk (design, R46: applied ≤ min(commit, own durable)).
+//! Cursors never decrease (Raft paper, figure 2: "increases monotonically"), and a node applies only entries that are
+//! durable on its own disk (design, R46: applied ≤ min(commit, own durable)).
 
 use raft::{Entry, Index, Term, Token};
 
 use super::super::disk::Disk;
-use super::{Checked, Violation};
+use super::{CheckResult, Violation};
 
 /// Cursors of one run of a process.
 #[derive(Clone, Copy, Debug, Default)]
@@ -15,7 +15,7 @@ pub(crate) struct Cursors {
 }
 
 impl Cursors {
-    /// At the start, with the term found on the disk.
+    /// Creates the cursors at startup, with the term recovered from disk.
     pub(crate) fn starting(term: Term) -> Cursors {
         Cursors {
             term,
@@ -23,29 +23,29 @@ impl Cursors {
         }
     }
 
-    /// The core says it is in this term.
-    pub(crate) fn term(&mut self, term: Term) -> Checked {
-        rises("term", self.term.0, term.0)?;
+    /// Checks the term that the core reports.
+    pub(crate) fn term(&mut self, term: Term) -> CheckResult {
+        check_monotonic("term", self.term.0, term.0)?;
         self.term = term;
         Ok(())
     }
 
-    /// A write was handed out.
-    pub(crate) fn token(&mut self, token: Token) -> Checked {
-        rises("token", self.token.0 + 1, token.0)?;
+    /// Checks the token of a submitted write.
+    pub(crate) fn token(&mut self, token: Token) -> CheckResult {
+        check_monotonic("token", self.token.0 + 1, token.0)?;
         self.token = token;
         Ok(())
     }
 
-    /// The commit index in the hard state.
-    pub(crate) fn commit(&mut self, commit: Index) -> Checked {
-        rises("commit", self.commit.0, commit.0)?;
+    /// Checks the commit index in the hard state.
+    pub(crate) fn commit(&mut self, commit: Index) -> CheckResult {
+        check_monotonic("commit", self.commit.0, commit.0)?;
         self.commit = commit;
         Ok(())
     }
 }
 
-fn rises(what: &str, from: u64, to: u64) -> Checked {
+fn check_monotonic(what: &str, from: u64, to: u64) -> CheckResult {
     if to >= from {
         return Ok(());
     }
@@ -55,8 +55,8 @@ fn rises(what: &str, from: u64, to: u64) -> Checked {
     ))
 }
 
-/// The core gives this entry out to be applied after `previous`.
-pub(crate) fn applies(disk: &Disk, previous: Index, entry: &Entry) -> Checked {
+/// Checks an entry that the core emits to be applied after `previous`.
+pub(crate) fn check_apply(disk: &Disk, previous: Index, entry: &Entry) -> CheckResult {
     if entry.index() != previous.next() {
         let text = format!("index {} is to be applied after {previous}", entry.index());
         return Err(Violation::new("monotone_progress", text));

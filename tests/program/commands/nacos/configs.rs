@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use domain::model::Md5;
 use serde_json::{Value, json};
 
-use super::mock::{Answer, Asked, Kind, State, failure, json, success};
+use super::mock::{Kind, MockRequest, MockResponse, State, failure, json, success};
 
-/// Namespace, group and data id.
+/// Namespace, group and Data ID.
 pub(crate) type Key = (String, String, String);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl Stored {
         Md5::of(self.content.as_bytes()).to_string()
     }
 
-    /// The content in answers to operators.
+    /// The content as the admin API returns it.
     pub(super) fn shown(&self, has_plugin: bool) -> String {
         if has_plugin && !self.encrypted_data_key.is_empty() {
             return self.content.chars().rev().collect();
@@ -40,7 +40,7 @@ impl Stored {
 #[derive(Default)]
 pub(crate) struct Configs {
     pub(crate) all: BTreeMap<Key, Stored>,
-    /// Key, operation, and the text before an update or a deletion.
+    /// Key, operation, and the content before an update or a deletion.
     history: Vec<(Key, char, Stored)>,
 }
 
@@ -66,7 +66,7 @@ impl Configs {
         }
     }
 
-    /// The configs of a namespace whose names fit the patterns.
+    /// The configs of a namespace whose names match the patterns.
     fn like(&self, (namespace, group, data_id): &Key) -> Vec<(&Key, &Stored)> {
         let fits = |name: &str, pattern: &str| match pattern.trim_matches('*') {
             "" => true,
@@ -81,8 +81,8 @@ impl Configs {
     }
 }
 
-/// The key in the parameters with these names.
-pub(super) fn key(asked: &Asked, names: [&str; 3]) -> Key {
+/// Reads the config key from the parameters with these names.
+pub(super) fn key(asked: &MockRequest, names: [&str; 3]) -> Key {
     let [namespace, group, data_id] = names.map(|name| asked.text(name).to_owned());
     (namespace, group, data_id)
 }
@@ -97,7 +97,7 @@ fn is_legal((_, group, data_id): &Key) -> bool {
 }
 
 /// The attributes of a publish. Missing ones are deleted, except application and tags.
-pub(super) fn published(asked: &Asked, before: Option<&Stored>, tags: &str, has_keys: bool) -> Stored {
+pub(super) fn published(asked: &MockRequest, before: Option<&Stored>, tags: &str, has_keys: bool) -> Stored {
     let text = |name: &str| asked.text(name).to_owned();
     let or_before = |name: &str, field: fn(&Stored) -> &String| match asked.param(name) {
         Some(value) => value.to_owned(),
@@ -136,8 +136,8 @@ fn history_row(at: usize, (key, operation, stored): &(Key, char, Stored), is_who
 }
 
 impl State {
-    /// Publishes, unless the condition in the header does not hold.
-    fn publish(&mut self, asked: &Asked, key: &Key, tags: &str) -> bool {
+    /// Publishes, unless the condition in the header fails.
+    fn publish(&mut self, asked: &MockRequest, key: &Key, tags: &str) -> bool {
         if let Some(meanwhile) = self.meanwhile.take() {
             meanwhile(&mut self.configs);
         }
@@ -151,7 +151,7 @@ impl State {
         let has_keys = matches!(self.kind, Kind::Nacos3 | Kind::Nacos24);
         let mut new = published(asked, before.as_ref(), tags, has_keys);
         if self.kind == Kind::RNacos {
-            // It has no place for anything else.
+            // This server stores no other attributes.
             new = Stored {
                 content: new.content,
                 kind: new.kind,
@@ -163,20 +163,20 @@ impl State {
         true
     }
 
-    fn history(&self, asked: &Asked, key: &Key) -> Value {
+    fn history(&self, asked: &MockRequest, key: &Key) -> Value {
         let rows = self.configs.history.iter().enumerate().rev();
         let rows = rows.filter(|(_, row)| row.0 == *key);
         let rows: Vec<_> = rows.map(|(at, row)| history_row(at, row, false)).collect();
         json!({"totalCount": rows.len(), "pageItems": asked.page(&rows)})
     }
 
-    fn history_detail(&self, asked: &Asked) -> Option<Value> {
+    fn history_detail(&self, asked: &MockRequest) -> Option<Value> {
         let at: usize = asked.text("nid").parse().ok()?;
         let row = self.configs.history.get(at)?;
         Some(history_row(at, row, true))
     }
 
-    pub(crate) fn configs_v3(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn configs_v3(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let key = key(asked, ["namespaceId", "groupName", "dataId"]);
         let missing = || failure(404, 20_004, "resource not found", "Config not exist");
         if !is_legal(&key) && !asked.path.ends_with("/list") {
@@ -230,7 +230,7 @@ impl State {
         })
     }
 
-    pub(crate) fn configs_v1(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn configs_v1(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let key = key(asked, ["tenant", "group", "dataId"]);
         let is_mock_of_r_nacos = self.kind == Kind::RNacos;
         Some(match (asked.verb.as_str(), asked.path.as_str()) {

@@ -1,5 +1,5 @@
-//! A server that reads from a request only what the controllers of Nacos read: these parameters and headers, with these
-//! names. Everything else is ignored, as there. rnacos itself accepts more, so tests against it alone miss a wrong name.
+//! A mock server that reads exactly the parameters and headers that the Nacos controllers read, and ignores all others,
+//! as Nacos does. rnacos itself accepts more, so testing only against rnacos would miss a wrong name.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -12,33 +12,33 @@ use super::configs::{self, Configs};
 use super::others::Others;
 use super::services::Services;
 
-/// Whose controllers answer.
+/// The server that the mock simulates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// API v3 alone.
+    /// API v3 only.
     Nacos3,
-    /// API v1, with conditions and keys of encrypted configs.
+    /// API v1, with conditional publish and encrypted data keys.
     Nacos24,
-    /// API v1 without these.
+    /// API v1, without conditional publish and encrypted data keys.
     Nacos22,
-    /// The part of API v1 that r-nacos has.
+    /// The subset of API v1 that r-nacos implements.
     RNacos,
 }
 
-/// A request.
-pub(crate) struct Asked {
+/// A request to the mock.
+pub(crate) struct MockRequest {
     pub(crate) verb: String,
     pub(crate) path: String,
     params: BTreeMap<String, String>,
     headers: BTreeMap<String, String>,
 }
 
-impl Asked {
+impl MockRequest {
     pub(crate) fn param(&self, name: &str) -> Option<&str> {
         self.params.get(name).map(String::as_str)
     }
 
-    /// A parameter with a default value.
+    /// Returns a parameter, or an empty string if it is missing.
     pub(crate) fn text(&self, name: &str) -> &str {
         self.param(name).unwrap_or_default()
     }
@@ -60,41 +60,41 @@ impl Asked {
     }
 }
 
-/// Status, further headers, and body.
-pub(crate) type Answer = (u16, Vec<(&'static str, String)>, String);
+/// Status, additional headers, and body.
+pub(crate) type MockResponse = (u16, Vec<(&'static str, String)>, String);
 
-pub(crate) fn json(value: &Value) -> Answer {
+pub(crate) fn json(value: &Value) -> MockResponse {
     (200, Vec::new(), value.to_string())
 }
 
-/// A successful answer of API v3.
-pub(crate) fn success(data: &Value) -> Answer {
+/// A success response of API v3.
+pub(crate) fn success(data: &Value) -> MockResponse {
     json(&json!({"code": 0, "message": "success", "data": data}))
 }
 
-/// A refusal of API v3.
-pub(crate) fn failure(status: u16, code: i64, message: &str, data: &str) -> Answer {
+/// An error response of API v3.
+pub(crate) fn failure(status: u16, code: i64, message: &str, data: &str) -> MockResponse {
     let body = json!({"code": code, "message": message, "data": data});
     (status, Vec::new(), body.to_string())
 }
 
-/// What somebody else does to the configs.
-type Change = Box<dyn FnOnce(&mut Configs) + Send>;
+/// A concurrent change to the configs by another client.
+type ConcurrentChange = Box<dyn FnOnce(&mut Configs) + Send>;
 
 pub(crate) struct State {
     pub(crate) kind: Kind,
     pub(crate) configs: Configs,
-    /// Addresses and content of the variants, by config and tag. The beta variant has no tag.
+    /// Addresses and content of the gray versions, by config and tag. The beta version has no tag.
     pub(crate) variants: BTreeMap<(configs::Key, String), (String, configs::Stored)>,
     pub(crate) services: Services,
     pub(crate) others: Others,
-    /// Whether it has an encryption plugin. The cipher text of this one is the plain text backwards.
+    /// Whether the server has an encryption plugin. The mock's ciphertext is the reversed plaintext.
     pub(crate) has_plugin: bool,
-    /// Called once, before the next publish is handled: what somebody else does at that moment.
-    pub(crate) meanwhile: Option<Change>,
+    /// Called once, before the next publish is handled, to simulate a concurrent change.
+    pub(crate) meanwhile: Option<ConcurrentChange>,
 }
 
-/// A running server. It ends with the test's process.
+/// A running mock server. It runs until the test process exits.
 #[derive(Clone)]
 pub(crate) struct Mock {
     pub(crate) url: String,
@@ -147,18 +147,18 @@ impl Mock {
 }
 
 impl State {
-    fn answer(&mut self, asked: &Asked) -> Answer {
+    fn answer(&mut self, asked: &MockRequest) -> MockResponse {
         let answer = match self.kind {
             Kind::Nacos3 => self.v3(asked),
             Kind::Nacos24 | Kind::Nacos22 | Kind::RNacos => self.v1(asked),
         };
-        // Spring's answer for a route that does not exist.
+        // Spring's response for an unknown route.
         let none = json!({"timestamp": "", "status": 404, "error": "Not Found", "path": asked.path});
         answer.unwrap_or_else(|| (404, Vec::new(), none.to_string()))
     }
 }
 
-fn read(reader: &mut BufReader<&TcpStream>) -> Option<Asked> {
+fn read(reader: &mut BufReader<&TcpStream>) -> Option<MockRequest> {
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
     let mut words = line.split(' ');
@@ -178,11 +178,11 @@ fn read(reader: &mut BufReader<&TcpStream>) -> Option<Asked> {
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-    // Requests to a proxy have the whole URL.
+    // Requests to a proxy contain the absolute URL.
     let path = path.find("/nacos/").map_or(path, |at| &path[at..]);
     let query = form_urlencoded::parse(query.as_bytes()).into_owned();
     let pairs = query.chain(form_urlencoded::parse(&body).into_owned());
-    Some(Asked {
+    Some(MockRequest {
         verb,
         path: path.strip_prefix("/nacos").unwrap_or(path).to_owned(),
         params: pairs.collect(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::mock::{Answer, Asked, Kind, State, failure, json, success};
+use super::mock::{Kind, MockRequest, MockResponse, State, failure, json, success};
 
 /// A persistent instance.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,14 +22,14 @@ pub(crate) struct Stored {
 /// Namespace, and group with name.
 pub(crate) type Key = (String, String);
 
-/// What is set for a service. A service without it exists through its instances.
+/// The settings of a service. A service without settings exists implicitly through its instances.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Settings {
-    /// Applications can register only then.
+    /// Applications can register only if this is true.
     pub(crate) is_ephemeral: bool,
     pub(crate) threshold: f64,
     pub(crate) metadata: Value,
-    /// Expression of a selector by labels; empty for none.
+    /// Label selector expression; empty for none.
     pub(crate) selector: String,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Services {
     pub(crate) settings: BTreeMap<Key, Settings>,
     /// Health checker and metadata of clusters.
     pub(crate) checks: BTreeMap<(Key, String), (Value, Value)>,
-    /// Weight and state that an operator has set, by address. They win over each registration.
+    /// Operator overrides of weight and enabled state, by address. They take precedence over any registration.
     pub(crate) overrides: BTreeMap<String, (f64, bool)>,
 }
 
@@ -70,13 +70,13 @@ impl Services {
         (!rows.is_empty()).then_some(rows)
     }
 
-    /// The services of a namespace whose name contains a text.
-    fn list(&self, asked: &Asked) -> Vec<Value> {
+    /// The services of a namespace whose name contains a search string.
+    fn list(&self, asked: &MockRequest) -> Vec<Value> {
         let used = self.instances.iter().map(|it| &it.service);
         let all: BTreeSet<_> = used.chain(self.settings.keys()).collect();
         let rows = all.into_iter().filter_map(|(namespace, service)| {
             let (group, name) = service.split_once("@@").expect("a grouped name");
-            // The text is a regular expression, in which `$` is the end.
+            // The search string is a regular expression, so `$` matches the end.
             let part = asked.text("serviceNameParam");
             let is_wanted =
                 *namespace == self::namespace(asked) && name.contains(part) && !part.contains('$');
@@ -96,8 +96,8 @@ impl Services {
             .then(|| self.settings.get(service).cloned().unwrap_or(none))
     }
 
-    /// Returns whether this was possible. Only API v2 and v3 read `ephemeral`.
-    fn set(&mut self, asked: &Asked, is_new: bool, is_ephemeral: bool) -> bool {
+    /// Creates or updates a service, and returns whether that succeeded. Only API v2 and v3 read `ephemeral`.
+    fn set(&mut self, asked: &MockRequest, is_new: bool, is_ephemeral: bool) -> bool {
         let service = service(asked);
         if self.has(&service) == is_new {
             return false;
@@ -116,7 +116,7 @@ impl Services {
         true
     }
 
-    /// A service with its clusters, which have the names of API v1 and v3 for their own names.
+    /// Returns a service and its clusters. Each cluster has its name in both the API v1 and the API v3 field.
     fn described(&self, service: &Key) -> Option<(Value, Vec<Value>)> {
         let set = self.settings(service)?;
         let selector = match set.selector.as_str() {
@@ -136,7 +136,7 @@ impl Services {
         ))
     }
 
-    fn set_cluster(&mut self, asked: &Asked) {
+    fn set_cluster(&mut self, asked: &MockRequest) {
         assert!(
             self.has(&service(asked)) && asked.param("checkPort").is_some(),
             "Nacos refuses this"
@@ -145,7 +145,7 @@ impl Services {
         self.checks.insert((service(asked), cluster(asked)), set);
     }
 
-    fn set_instance(&mut self, asked: &Asked) {
+    fn set_instance(&mut self, asked: &MockRequest) {
         let set = (
             asked.text("weight").parse().expect("a number"),
             asked.text("enabled") != "false",
@@ -167,7 +167,7 @@ impl Services {
         names
     }
 
-    fn register(&mut self, asked: &Asked) {
+    fn register(&mut self, asked: &MockRequest) {
         let text = |name: &str| asked.text(name).to_owned();
         assert_eq!(asked.text("ephemeral"), "false", "a command sends no beats");
         let new = Stored {
@@ -186,7 +186,7 @@ impl Services {
         self.instances.push(new);
     }
 
-    fn deregister(&mut self, asked: &Asked) {
+    fn deregister(&mut self, asked: &MockRequest) {
         let address = (asked.text("ip"), asked.text("port"));
         let (service, cluster) = (service(asked), cluster(asked));
         self.instances.retain(|it| {
@@ -196,27 +196,27 @@ impl Services {
 }
 
 /// An empty parameter counts as a missing one.
-fn namespace(asked: &Asked) -> String {
+fn namespace(asked: &MockRequest) -> String {
     let given = asked.param("namespaceId").filter(|id| !id.is_empty());
     given.unwrap_or("public").to_owned()
 }
 
 /// A filter in front of the controllers joins group and name.
-fn service(asked: &Asked) -> Key {
+fn service(asked: &MockRequest) -> Key {
     let name = format!("{}@@{}", asked.text("groupName"), asked.text("serviceName"));
     (namespace(asked), name)
 }
 
-fn cluster(asked: &Asked) -> String {
+fn cluster(asked: &MockRequest) -> String {
     let given = asked.param("clusterName").filter(|name| !name.is_empty());
     given.unwrap_or("DEFAULT").to_owned()
 }
 
-fn metadata(asked: &Asked) -> Value {
+fn metadata(asked: &MockRequest) -> Value {
     parsed(asked, "metadata")
 }
 
-fn parsed(asked: &Asked, name: &str) -> Value {
+fn parsed(asked: &MockRequest, name: &str) -> Value {
     match asked.text(name) {
         "" => json!({}),
         text => serde_json::from_str(text).expect("JSON"),
@@ -228,12 +228,12 @@ fn row(it: &Stored) -> Value {
         "enabled": it.is_enabled, "ephemeral": false, "metadata": it.metadata})
 }
 
-fn ok() -> Answer {
+fn ok() -> MockResponse {
     (200, Vec::new(), "ok".to_owned())
 }
 
 impl State {
-    pub(crate) fn services_v3(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn services_v3(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let services = &mut self.services;
         let is_ephemeral = asked.text("ephemeral") == "true";
         Some(match (asked.verb.as_str(), asked.path.as_str()) {
@@ -253,7 +253,7 @@ impl State {
                 services.set_cluster(asked);
                 success(&json!("ok"))
             }
-            // Each namespace has one client here.
+            // The mock has one client per namespace.
             ("GET", "/v3/admin/ns/client/list") => {
                 success(&json!(services.names().keys().collect::<Vec<_>>()))
             }
@@ -288,7 +288,7 @@ impl State {
         })
     }
 
-    pub(crate) fn services_v1(&mut self, asked: &Asked) -> Option<Answer> {
+    pub(crate) fn services_v1(&mut self, asked: &MockRequest) -> Option<MockResponse> {
         let services = &mut self.services;
         let is_r_nacos = self.kind == Kind::RNacos;
         Some(match (asked.verb.as_str(), asked.path.as_str()) {
@@ -328,7 +328,7 @@ impl State {
                 let rows = services.instances(&service(asked), asked.param("clusterName")?)?;
                 json(&json!({"count": rows.len(), "list": asked.page(&rows)}))
             }
-            // It makes services for persistent instances only, whatever it is asked for.
+            // API v1 creates services only for persistent instances, regardless of the request.
             ("POST", "/v1/ns/service") if services.set(asked, true, false) => ok(),
             ("PUT", "/v1/ns/service") if services.set(asked, false, false) => ok(),
             ("POST", "/v2/ns/service") if services.set(asked, true, asked.text("ephemeral") == "true") => {

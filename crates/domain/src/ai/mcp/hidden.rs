@@ -1,26 +1,26 @@
-//! Versions of an MCP server that clients do not get: a draft, and versions that were taken offline.
+//! MCP server versions that are hidden from clients: the draft, and versions that were taken offline.
 //!
-//! They have configs like the others, but the summary lists them in a field of its own. Gateways, and servers of Nacos,
-//! know only the list of the published ones. A server that has only a draft has neither a latest version nor a protocol in
-//! its summary, so gateways pass it by.
+//! They have configs like other versions, but the summary lists them in a separate field. Gateways and Nacos servers
+//! read only the list of published versions. A server that has only a draft has neither a latest version nor a protocol
+//! in its summary, so gateways skip it.
 
 use serde_json::{Value, json};
 
-use super::{COMMON, Summary};
+use super::{SHARED_FIELDS, Summary};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
 use crate::ai::{list, text, utc};
 
 const FIELD: &str = "hiddenVersions";
 
-/// A change of the state of a version.
+/// A state transition of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Turn {
+pub enum VersionTransition {
     /// Publishes a draft.
     Submit,
     /// Publishes a version that was submitted before.
     Publish,
-    /// As [`Turn::Publish`], and the version becomes the latest one, even if others are greater.
+    /// Like [`VersionTransition::Publish`], and the version becomes the latest, even if higher versions exist.
     MakeLatest,
     /// Publishes a version in any state.
     ForcePublish,
@@ -28,21 +28,21 @@ pub enum Turn {
     TakeOffline,
 }
 
-impl Turn {
-    /// The state afterwards, for a version that is in the state `from`; `None` if that does not allow it.
+impl VersionTransition {
+    /// The resulting state for a version in the state `from`; `None` if the transition is not allowed.
     pub fn state(self, from: State) -> Option<State> {
         match (self, from) {
-            (Turn::Submit, State::Draft)
-            | (Turn::Publish | Turn::MakeLatest, State::Online | State::Offline)
-            | (Turn::ForcePublish, _) => Some(State::Online),
-            (Turn::TakeOffline, State::Online | State::Offline) => Some(State::Offline),
+            (VersionTransition::Submit, State::Draft)
+            | (VersionTransition::Publish | VersionTransition::MakeLatest, State::Online | State::Offline)
+            | (VersionTransition::ForcePublish, _) => Some(State::Online),
+            (VersionTransition::TakeOffline, State::Online | State::Offline) => Some(State::Offline),
             _ => None,
         }
     }
 }
 
 impl Summary {
-    /// The version after the greatest one.
+    /// The version that follows the highest one.
     pub fn next_version(&self) -> String {
         let greatest = self
             .states()
@@ -71,7 +71,7 @@ impl Summary {
             .map(|(_, state)| state)
     }
 
-    /// The versions that clients do not get, with their states.
+    /// The versions hidden from clients, with their states.
     pub fn hidden(&self) -> impl Iterator<Item = (&str, State)> {
         let all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
         all.filter_map(|one| {
@@ -83,7 +83,7 @@ impl Summary {
         })
     }
 
-    /// All versions with their states: first those that clients do not get.
+    /// All versions with their states, hidden versions first.
     pub fn states(&self) -> impl Iterator<Item = (&str, State)> {
         let published = self.versions().map(|version| (version, State::Online));
         self.hidden().chain(published)
@@ -97,7 +97,7 @@ impl Summary {
             .map(|(version, _)| version)
     }
 
-    /// When a hidden version got its state.
+    /// When a hidden version entered its current state.
     pub fn hidden_since(&self, version: &str) -> Option<&str> {
         let mut all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
         let found = all.find(|one| text(one, "version") == Some(version))?;
@@ -106,10 +106,10 @@ impl Summary {
 
     /// Adds a hidden version, or hides a published one.
     pub fn hide(&mut self, version: &str, state: State, now_ms: i64) {
-        self.forget_hidden(version);
+        self.remove_hidden(version);
         if !self.remove(version) {
             self.0
-                .retain(|name, _| name == "name" || !COMMON.contains(&name.as_str()));
+                .retain(|name, _| name == "name" || !SHARED_FIELDS.contains(&name.as_str()));
         }
         let hidden = json!({"version": version, "status": state.as_str(), "release_date": utc(now_ms)});
         match self.0.get_mut(FIELD).and_then(Value::as_array_mut) {
@@ -119,7 +119,7 @@ impl Summary {
     }
 
     /// Removes a hidden version; does nothing for others.
-    pub fn forget_hidden(&mut self, version: &str) {
+    pub fn remove_hidden(&mut self, version: &str) {
         let Some(all) = self.0.get_mut(FIELD).and_then(Value::as_array_mut) else {
             return;
         };
@@ -142,17 +142,23 @@ mod tests {
     }
 
     #[test]
-    fn only_a_submitted_version_is_published() {
-        assert_eq!(Turn::Submit.state(State::Draft), Some(State::Online));
-        assert_eq!(Turn::Submit.state(State::Online), None);
-        assert_eq!(Turn::Publish.state(State::Draft), None);
-        assert_eq!(Turn::Publish.state(State::Offline), Some(State::Online));
-        assert_eq!(Turn::ForcePublish.state(State::Draft), Some(State::Online));
-        assert_eq!(Turn::TakeOffline.state(State::Draft), None);
+    fn only_submitted_version_can_be_published() {
+        assert_eq!(VersionTransition::Submit.state(State::Draft), Some(State::Online));
+        assert_eq!(VersionTransition::Submit.state(State::Online), None);
+        assert_eq!(VersionTransition::Publish.state(State::Draft), None);
+        assert_eq!(
+            VersionTransition::Publish.state(State::Offline),
+            Some(State::Online)
+        );
+        assert_eq!(
+            VersionTransition::ForcePublish.state(State::Draft),
+            Some(State::Online)
+        );
+        assert_eq!(VersionTransition::TakeOffline.state(State::Draft), None);
     }
 
     #[test]
-    fn a_draft_is_hidden_until_it_is_released() {
+    fn draft_is_hidden_until_released() {
         let mut summary = Summary(
             json!({"name": "weather"})
                 .as_object()
@@ -177,7 +183,7 @@ mod tests {
             !summary.0.contains_key("frontProtocol"),
             "gateways would follow it"
         );
-        summary.forget_hidden("1.0.0");
+        summary.remove_hidden("1.0.0");
         assert_eq!(summary.state("1.0.0"), None);
     }
 }

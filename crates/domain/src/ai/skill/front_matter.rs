@@ -1,40 +1,41 @@
-//! Reads the block between two lines `---` at the beginning of `SKILL.md`.
+//! Parses the front matter of `SKILL.md`: the block between the two `---` lines at the start.
 //!
-//! It should be YAML. Coding agents and Nacos also accept lines such as `description: Use when: …`, so many skills have
-//! them. If the block is not YAML as a whole, each entry is read alone, and one that is not YAML counts as plain text.
+//! The block should be YAML, but coding agents and Nacos also accept lines such as `description: Use when: …`, so many
+//! skills have them. If the block is not valid YAML, each entry is parsed separately, and an invalid entry is treated
+//! as plain text.
 
 use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Parser};
 
-use super::BadSkill;
+use super::InvalidSkill;
 
-/// The fields that the registry reads. A dot separates a field from the one that contains it.
-const WANTED: [&str; 4] = ["name", "description", "version", "metadata.version"];
+/// The fields that the registry reads. A dot denotes a nested field.
+const KNOWN_FIELDS: [&str; 4] = ["name", "description", "version", "metadata.version"];
 
 /// A value that is not blank.
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) text: String,
-    /// Its line in the file, from 1.
+    /// Line number in the file, starting at 1.
     pub(super) line: usize,
 }
 
-/// Those of [`WANTED`] that the block has.
+/// The [`KNOWN_FIELDS`] fields that are present in the block.
 pub(super) type Fields = BTreeMap<&'static str, Field>;
 
 /// Reads the fields of a `SKILL.md`.
-pub(super) fn read(main: &[u8]) -> Result<Fields, BadSkill> {
+pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
     let main = std::str::from_utf8(main).map_err(|error| {
         let before = main.iter().take(error.valid_up_to());
-        BadSkill::Encoding(before.filter(|byte| **byte == b'\n').count() + 1)
+        InvalidSkill::Encoding(before.filter(|byte| **byte == b'\n').count() + 1)
     })?;
     if main.starts_with("-\0") || main.starts_with("\0-") {
-        return Err(BadSkill::Encoding(1));
+        return Err(InvalidSkill::Encoding(1));
     }
     let main = main.trim_start_matches('\u{feff}');
     let main = main.replace("\r\n", "\n").replace('\r', "\n");
-    let (yaml, _) = split(&main).ok_or(BadSkill::NoBlock)?;
+    let (yaml, _) = split(&main).ok_or(InvalidSkill::NoBlock)?;
     let mut fields = Fields::new();
     if !read_yaml(yaml, 2, "", &mut fields) {
         read_entries(yaml, 2, "", &mut fields)?;
@@ -42,7 +43,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, BadSkill> {
     Ok(fields)
 }
 
-/// The block, and the text from the second line `---` on.
+/// Splits the file into the block and the remainder, which starts at the second `---` line.
 fn split(main: &str) -> Option<(&str, &str)> {
     let (first, rest) = main.split_once('\n')?;
     if first.trim_start_matches('\u{feff}').trim_end() != "---" {
@@ -58,7 +59,7 @@ fn split(main: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// Whether two files differ at most in a line `version:` of the block. Nacos and rnacos 0.3 write that line.
+/// Whether two files differ at most in the `version:` line of the block. Nacos and rnacos 0.3 write that line.
 pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
         let (yaml, rest) = split(std::str::from_utf8(main).ok()?)?;
@@ -68,7 +69,8 @@ pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     without_version(one).is_some_and(|one| Some(one) == without_version(other))
 }
 
-/// Adds the fields of a mapping that begins in this line. Returns false, and adds nothing, if the text is none.
+/// Adds the fields of the mapping that starts at `first_line`. Returns false, and adds nothing, if the text is not a
+/// mapping.
 fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> bool {
     // For each open collection: `None` for a list; for a mapping, the key whose value comes next.
     let mut open: Vec<Option<Option<String>>> = Vec::new();
@@ -112,8 +114,13 @@ fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -
     true
 }
 
-/// Reads each entry alone. An entry is a line and those after it that are indented more.
-fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> Result<(), BadSkill> {
+/// Parses each entry separately. An entry is a line and the more deeply indented lines that follow it.
+fn read_entries(
+    yaml: &str,
+    first_line: usize,
+    prefix: &str,
+    fields: &mut Fields,
+) -> Result<(), InvalidSkill> {
     let indent = |line: &str| line.len() - line.trim_start().len();
     let is_filler = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
     let mut lines = yaml.split_inclusive('\n').zip(first_line..).peekable();
@@ -128,7 +135,7 @@ fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields
         }
         let entry = head.trim().split_once(':');
         let entry = entry.filter(|(key, _)| !key.trim().contains(char::is_whitespace));
-        let (key, value) = entry.ok_or(BadSkill::Line(line))?;
+        let (key, value) = entry.ok_or(InvalidSkill::Line(line))?;
         if key == "metadata" && prefix.is_empty() {
             read_entries(&rest, line + 1, "metadata.", fields)?;
             continue;
@@ -142,7 +149,7 @@ fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields
 
 fn add(fields: &mut Fields, name: &str, text: &str, line: usize) {
     let text = text.trim();
-    if let Some(name) = WANTED.into_iter().find(|wanted| *wanted == name)
+    if let Some(name) = KNOWN_FIELDS.into_iter().find(|wanted| *wanted == name)
         && !text.is_empty()
     {
         let text = text.to_owned();

@@ -2,24 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use crate::naming::bugs::{Bug, has};
-use crate::naming::{Bucket, Origin, RecordKey, Registry, Revision};
+use crate::naming::bugs::{Bug, is_bug_enabled};
+use crate::naming::{BucketPage, Origin, RecordKey, Registry, Revision};
 
 use super::{Distro, VERIFY_MS};
 use crate::distro::GRACE_MS;
-use crate::distro::message::{Heard, Message};
+use crate::distro::message::{Message, OriginDigest};
 
-/// Maximum number of buckets asked for at a time. One page of each fits into the peer's queue.
-const BUCKETS_PER_ASK: usize = 16;
+/// Maximum number of buckets per request. One page of each fits into the peer's queue.
+const BUCKETS_PER_REQUEST: usize = 16;
 
 /// Buckets of one origin that are being fetched from a peer.
 #[derive(Debug)]
 pub(super) struct Pull {
-    /// Not asked for yet.
+    /// Buckets not yet requested.
     to_ask: BTreeSet<usize>,
-    /// Asked for.
+    /// Buckets already requested.
     asked: BTreeSet<usize>,
-    /// Partly received: the bucket and the last record received of it.
+    /// Partially received buckets, each with its last received record.
     rest: Vec<(usize, RecordKey)>,
     /// The lowest revision up to which any received bucket is complete.
     through: Revision,
@@ -31,23 +31,23 @@ impl Distro {
         now_ms: u64,
         registry: &mut Registry,
         from: u64,
-        heard: Vec<Heard>,
+        heard: Vec<OriginDigest>,
         begin_again: bool,
     ) {
         let living: BTreeSet<Origin> = self.peers.values().filter_map(|peer| peer.origin).collect();
         let me = self.me.node;
-        // Records of an earlier run of this node are copies like any others: they are kept for the grace period, and
-        // this run does not take them over as its own.
+        // Records of an earlier run of this node are ordinary copies: they are kept for the grace period, and this run
+        // does not adopt them as its own.
         let own = self.me;
         let others = heard.into_iter().filter(|heard| {
-            heard.origin.node != me || (heard.origin.boot < own.boot && !has(Bug::OwnBootIgnored))
+            heard.origin.node != me || (heard.origin.boot < own.boot && !is_bug_enabled(Bug::OwnBootIgnored))
         });
-        let others: Vec<Heard> = others.collect();
-        self.note_hearing(now_ms, from, &others, &living);
+        let others: Vec<OriginDigest> = others.collect();
+        self.record_reachability(now_ms, from, &others, &living);
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        for Heard {
+        for OriginDigest {
             origin,
             known,
             newest,
@@ -56,10 +56,10 @@ impl Distro {
             absent_ms,
         } in others
         {
-            let ours = registry.known(origin);
+            let ours = registry.floor_of(origin);
             let compare = if Some(origin) == peer.origin {
                 peer.load_to.get_or_insert(known);
-                // If the revisions differ, changes are still on their way and a difference means nothing.
+                // If the revisions differ, changes are still in flight and a digest mismatch is expected.
                 ours == known || begin_again
             } else {
                 let given_up = self.given_up.get(&origin.node);
@@ -69,29 +69,35 @@ impl Distro {
                 }
                 // A connected origin is the better source of its own records. Of two nodes that know the same revision,
                 // only one fetches from the other. The exception is a record received ahead of its batch, which only
-                // one of them may have; asking then does no harm.
+                // one of them may have; an extra request is then harmless.
                 let has_early_record = newest > known || registry.newest_of(origin) > ours;
                 let gives_way = from < me || has_early_record;
                 !living.contains(&origin) && (known > ours || (known == ours && gives_way))
             };
-            // A fetch in progress already returns the present state.
+            // A fetch in progress already returns the current state.
             if !compare || peer.pulls.contains_key(&origin) {
                 continue;
             }
             let digest = registry.digest_of(origin).cloned().unwrap_or_default();
             let pull = Pull {
-                to_ask: digest.differing(&sums).into_iter().collect(),
+                to_ask: digest.mismatched_buckets(&sums).into_iter().collect(),
                 asked: BTreeSet::new(),
                 rest: Vec::new(),
                 through: known,
             };
             peer.pulls.insert(origin, pull);
         }
-        self.ask(now_ms, registry, from);
+        self.request_buckets(now_ms, registry, from);
     }
 
-    /// Notes which origins a peer is connected to, and for how long the others have been unreachable.
-    fn note_hearing(&mut self, now_ms: u64, from: u64, others: &[Heard], living: &BTreeSet<Origin>) {
+    /// Records which origins a peer is connected to, and how long the others have been unreachable.
+    fn record_reachability(
+        &mut self,
+        now_ms: u64,
+        from: u64,
+        others: &[OriginDigest],
+        living: &BTreeSet<Origin>,
+    ) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
@@ -121,8 +127,8 @@ impl Distro {
         }
     }
 
-    /// Asks for the next buckets that differ. Once all are received, updates the known revision and ends the fetch.
-    pub(super) fn ask(&mut self, now_ms: u64, registry: &mut Registry, from: u64) {
+    /// Requests the next differing buckets. Once all are received, updates the known revision and ends the fetch.
+    pub(super) fn request_buckets(&mut self, now_ms: u64, registry: &mut Registry, from: u64) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
@@ -143,17 +149,17 @@ impl Distro {
                 continue;
             }
             if pull.to_ask.is_empty() {
-                registry.replaced_all(*origin, pull.through);
+                registry.finish_full_sync(*origin, pull.through);
                 if Some(*origin) == peer.origin {
                     messages.push(Message::Known {
                         origin: *origin,
-                        known: registry.known(*origin),
+                        known: registry.floor_of(*origin),
                         go_on: true,
                     });
                 }
                 continue;
             }
-            let buckets: Vec<usize> = pull.to_ask.iter().take(BUCKETS_PER_ASK).copied().collect();
+            let buckets: Vec<usize> = pull.to_ask.iter().take(BUCKETS_PER_REQUEST).copied().collect();
             for bucket in &buckets {
                 pull.to_ask.remove(bucket);
                 pull.asked.insert(*bucket);
@@ -167,11 +173,11 @@ impl Distro {
         peer.pulls
             .retain(|_, pull| !pull.to_ask.is_empty() || !pull.asked.is_empty());
         for message in messages {
-            self.say(now_ms, from, message);
+            self.enqueue(now_ms, from, message);
         }
     }
 
-    pub(super) fn on_bucket(&mut self, now_ms: u64, registry: &mut Registry, from: u64, bucket: Bucket) {
+    pub(super) fn on_bucket(&mut self, now_ms: u64, registry: &mut Registry, from: u64, bucket: BucketPage) {
         let (origin, number, through) = (bucket.origin, bucket.bucket, bucket.through);
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
@@ -191,6 +197,6 @@ impl Distro {
             // The origin was restarted in the meantime.
             Err(_) => drop(peer.pulls.remove(&origin)),
         }
-        self.ask(now_ms, registry, from);
+        self.request_buckets(now_ms, registry, from);
     }
 }

@@ -1,8 +1,8 @@
-//! The instances of a service as DNS shows them: addresses, and hosts with port and weight.
+//! The DNS view of the instances of a service: addresses, and hosts with port and weight.
 //!
-//! Each list is sorted by a hash that all nodes share, and is read as a ring. If a message cannot hold a whole list, an
-//! asker gets the part that begins at the hash of its own address. That part is the same on every node, and an instance
-//! that comes or goes moves at most one other in or out of it.
+//! Each list is sorted by a hash that is the same on all nodes, and is read as a ring. If the full list does not fit in
+//! a response, a client gets the subset that starts at the hash of its own address. That subset is the same on every
+//! node, and adding or removing an instance moves at most one other instance into or out of it.
 
 use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -14,16 +14,17 @@ use crate::model::{ServiceKey, address, dns};
 
 use super::super::view::View;
 
-/// One state of a service.
+/// A snapshot of a service for DNS queries.
 #[derive(Debug)]
 pub struct DnsService {
     /// The service.
     pub key: ServiceKey,
-    /// Made by the first reader, because it takes milliseconds for a large service, and the registry is unlocked by then.
+    /// Computed lazily by the first reader after the registry is unlocked, because it takes milliseconds for a large
+    /// service.
     targets: LazyLock<Targets, Box<dyn FnOnce() -> Targets + Send>>,
 }
 
-/// The instances that may get traffic. No list has an item twice.
+/// The instances that may receive traffic. The lists contain no duplicates.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Targets {
     /// For A records.
@@ -31,26 +32,26 @@ pub struct Targets {
     /// For AAAA records.
     pub v6: Box<[Ipv6Addr]>,
     /// For SRV records.
-    pub ports: Box<[Target]>,
+    pub ports: Box<[SrvTarget]>,
 }
 
 /// The content of an SRV record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    /// Where the instance is.
+pub struct SrvTarget {
+    /// The host of the instance.
     pub host: Host,
-    /// Its port.
+    /// The port of the instance.
     pub port: u16,
-    /// Its weight times 100, from 1 to 65,535.
+    /// The instance weight times 100, from 1 to 65,535.
     pub weight: u16,
 }
 
-/// What an instance is registered with.
+/// The host with which an instance is registered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Host {
     /// An IP address.
     Address(IpAddr),
-    /// A host name that DNS can hold, without a final dot.
+    /// A valid DNS host name, without a trailing dot.
     Name(Box<str>),
 }
 
@@ -62,20 +63,21 @@ impl DnsService {
         }
     }
 
-    /// The instances that may get traffic. Call this without the lock of the registry.
+    /// Returns the instances that may receive traffic. Do not call this while holding the registry lock.
     pub fn targets(&self) -> &Targets {
         &self.targets
     }
 }
 
 impl Targets {
-    /// The protection threshold is already applied in `view`. As in an SDK, health and weight decide after it.
+    /// The protection threshold is already applied in `view`. As in an SDK, instances are then filtered by health and
+    /// weight.
     fn of(view: &View) -> Targets {
         let serving = view.hosts.iter();
-        let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_out());
-        let mut ports: Vec<Target> = serving
+        let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_offline());
+        let mut ports: Vec<SrvTarget> = serving
             .filter_map(|(endpoint, seen)| {
-                Some(Target {
+                Some(SrvTarget {
                     host: Host::parse(&endpoint.ip)?,
                     port: endpoint.port,
                     // The conversion saturates.
@@ -83,9 +85,9 @@ impl Targets {
                 })
             })
             .collect();
-        // An instance may be registered in several clusters, or in several spellings. The highest weight stays.
-        ports.sort_by_cached_key(|target| (target.place(), Reverse(target.weight)));
-        ports.dedup_by_key(|target| target.place());
+        // An instance may be registered in several clusters or with several spellings. Keep the highest weight.
+        ports.sort_by_cached_key(|target| (target.ring_position(), Reverse(target.weight)));
+        ports.dedup_by_key(|target| target.ring_position());
         let (mut v4, mut v6) = (Vec::new(), Vec::new());
         for target in &ports {
             match target.host {
@@ -103,30 +105,30 @@ impl Targets {
 }
 
 impl Host {
-    /// `None` for a host name that DNS cannot hold.
+    /// Parses an IP address or host name. Returns `None` if the host name is not valid in DNS.
     pub fn parse(text: &str) -> Option<Host> {
         if let Some(address) = address::ip(text) {
             return Some(Host::Address(address));
         }
         let name = text.strip_suffix('.').unwrap_or(text);
-        (name.len() <= dns::NAME_MAX && dns::is_labels(name)).then(|| Host::Name(name.into()))
+        (name.len() <= dns::NAME_MAX && dns::has_valid_labels(name)).then(|| Host::Name(name.into()))
     }
 }
 
-/// An item of a ring.
-pub trait Placed {
-    /// Its place in the ring.
-    fn place(&self) -> u64;
+/// An item on a hash ring.
+pub trait RingItem {
+    /// Returns the position of the item on the ring.
+    fn ring_position(&self) -> u64;
 }
 
-impl<Address: Copy + Into<IpAddr>> Placed for Address {
-    fn place(&self) -> u64 {
+impl<Address: Copy + Into<IpAddr>> RingItem for Address {
+    fn ring_position(&self) -> u64 {
         hash((*self).into(), 0)
     }
 }
 
-impl Placed for Target {
-    fn place(&self) -> u64 {
+impl RingItem for SrvTarget {
+    fn ring_position(&self) -> u64 {
         let seed = u64::from(self.port);
         match &self.host {
             Host::Address(address) => hash(*address, seed),
@@ -135,16 +137,17 @@ impl Placed for Target {
     }
 }
 
-/// All positions of a list of [`Targets`], beginning with those that this asker gets if not all fit.
-pub fn part_for(asker: IpAddr, ring: &[impl Placed]) -> impl Iterator<Item = usize> {
-    // Another seed than that of any item, so that an instance does not always get itself.
+/// Returns all indexes of a list in [`Targets`], starting with those that this client gets if the response is
+/// truncated.
+pub fn ring_order_for(asker: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
+    // Use a different seed than any item, so that an instance does not always resolve to itself.
     let place = hash(asker, u64::MAX);
-    let start = ring.partition_point(|item| item.place() < place);
+    let start = ring.partition_point(|item| item.ring_position() < place);
     (start..ring.len()).chain(0..start)
 }
 
-fn ring<Address: Placed + PartialEq>(mut addresses: Vec<Address>) -> Box<[Address]> {
-    addresses.sort_by_cached_key(Placed::place);
+fn ring<Address: RingItem + PartialEq>(mut addresses: Vec<Address>) -> Box<[Address]> {
+    addresses.sort_by_cached_key(RingItem::ring_position);
     addresses.dedup();
     addresses.into()
 }

@@ -1,5 +1,5 @@
-//! Index of the services that appear in lists, and the number of instances. It is updated with every change, so that
-//! the cost of a page depends on the page alone.
+//! Index of the services that appear in lists, and the instance count. It is updated on every change, so the cost of a
+//! page depends only on the page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -8,23 +8,23 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 
 use super::super::dns::DnsIndex;
 use super::super::service::{InstanceView, Service};
-use super::super::view::Tally;
+use super::super::view::ServiceCounts;
 use super::Registry;
 
 /// Services by namespace and group, each level sorted by name.
 #[derive(Debug, Default)]
-pub(in crate::naming) struct Listed {
+pub(in crate::naming) struct ServiceIndex {
     services: BTreeMap<Box<str>, BTreeMap<Box<str>, BTreeSet<ServiceKey>>>,
     /// Number of visible instances of all services, including disabled and unhealthy ones.
     pub(super) instances: usize,
     /// Approximate memory of the instances of all services, including those that readers do not see.
     pub(in crate::naming) entry_bytes: usize,
     count: usize,
-    /// The same services by their names in DNS; `None` on a node that does not answer it.
+    /// The same services by DNS name; `None` if this node does not serve DNS.
     pub(in crate::naming) dns: Option<Box<DnsIndex>>,
 }
 
-impl Listed {
+impl ServiceIndex {
     /// Sets whether a service appears in lists.
     pub(super) fn set(&mut self, key: &ServiceKey, listed: bool) {
         if let Some(dns) = &mut self.dns {
@@ -51,10 +51,10 @@ impl Listed {
         }
     }
 
-    /// Takes note that readers see a change of a service.
+    /// Records a visible change to a service.
     pub(super) fn changed(&mut self, key: &ServiceKey) {
         if let Some(dns) = &mut self.dns {
-            dns.changed(key);
+            dns.invalidate(key);
         }
     }
 
@@ -63,8 +63,7 @@ impl Listed {
     }
 }
 
-/// Lists show services that have an instance, that lost their last one less than a minute ago, or that an operator
-/// created.
+/// A service is listed if it has an instance, lost its last one less than a minute ago, or was created by an operator.
 impl Registry {
     /// Listed services of a group, sorted by name; `None` if there are none.
     pub fn listed_in(&self, namespace: &NamespaceId, group: &str) -> Option<&BTreeSet<ServiceKey>> {
@@ -93,8 +92,8 @@ impl Registry {
         groups.flat_map(BTreeMap::values).map(BTreeSet::len).sum()
     }
 
-    /// Listed services of a namespace from a position on, sorted by group and name. Groups before it are skipped as a
-    /// whole.
+    /// Returns the listed services of a namespace from an offset, sorted by group and name. Earlier groups are skipped
+    /// without iterating over them.
     pub fn listed_from<'a>(
         &'a self,
         namespace: &NamespaceId,
@@ -138,15 +137,18 @@ impl Registry {
     }
 
     /// Numbers of instances and clusters of a service.
-    pub fn tally(&self, service: &ServiceKey) -> Tally {
-        self.services.get(service).map(Service::tally).unwrap_or_default()
+    pub fn service_counts(&self, service: &ServiceKey) -> ServiceCounts {
+        self.services
+            .get(service)
+            .map(Service::service_counts)
+            .unwrap_or_default()
     }
 
     /// Number of connections of this node that have registered instances, and number of these instances.
     pub fn connection_counts(&self) -> (usize, usize) {
         let kept = self.connections.values().map(BTreeSet::len).sum();
         let connections = self.connections.len();
-        (connections.saturating_sub(self.kept_for_returning()), kept)
+        (connections.saturating_sub(self.adopted_connection_count()), kept)
     }
 
     /// Number of services that appear in lists.
@@ -159,8 +161,8 @@ impl Registry {
         self.listed.instances
     }
 
-    /// Updates the index after a service was added, removed, or got other settings.
-    pub(in crate::naming) fn relist(&mut self, key: &ServiceKey) {
+    /// Updates the index after a service was added, removed or reconfigured.
+    pub(in crate::naming) fn update_index(&mut self, key: &ServiceKey) {
         let listed = self.is_listed(key);
         self.listed.set(key, listed);
     }
@@ -193,9 +195,9 @@ mod tests {
     }
 
     #[test]
-    fn pages_go_by_group_and_name() {
+    fn pages_are_ordered_by_group_and_name() {
         let mut registry = registry();
-        // Sorted by whole names, `b-1@@…` would come before `b@@…`.
+        // When sorted by full name, `b-1@@…` would come before `b@@…`.
         for (group, name) in [("b", "y"), ("b-1", "x"), ("b", "x"), ("1", "z"), ("a", "x")] {
             add(&mut registry, &key("", group, name), 1);
         }
@@ -221,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn services_are_shown_while_they_hold_something_or_were_made() {
+    fn services_are_listed_if_populated_or_created_explicitly() {
         let mut registry = registry();
         let (made, used) = (key("", "g", "made"), key("", "g", "used"));
         registry.set_service(0, &made, Some(ServiceMetadata::default()));

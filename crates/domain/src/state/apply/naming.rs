@@ -10,21 +10,21 @@ use bytes::Bytes;
 use raft::Index;
 use storage::{StorageError, Table, Tables};
 
-use super::{ApplyFault, Pending};
+use super::{ApplyError, PendingChanges};
 use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, InstanceOverride, OverridePatch, Persistent, Replicated, ServiceMetadata, ServiceRefusal,
+    ClusterMetadata, InstanceOverride, OverridePatch, Replicated, ServiceMetadata, ServiceRejection,
+    StoredInstance,
 };
-use crate::state::command::LEVEL_4;
 use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
 use crate::state::rows::naming as rows;
-use crate::state::{OVERRIDE_TEXT_MAX, State};
+use crate::state::{Feature, OVERRIDE_METADATA_BYTES_MAX, State};
 
-/// Naming rows that the current range has written, which the tables do not contain yet, or has read, so that each row
-/// is looked up once. `None` for rows that do not exist.
+/// Naming rows that the current range has written but not yet committed, or has read, so that each row is looked up
+/// only once. `None` for rows that do not exist.
 #[derive(Debug, Default)]
 pub(super) struct RowCache(BTreeMap<(Table, Vec<u8>), Option<Bytes>>);
 
@@ -45,7 +45,7 @@ impl RowCache {
         for row in tables.scan(table, prefix) {
             keys.insert(row?.0.to_vec(), true);
         }
-        let written = self.beginning_with(table, prefix);
+        let written = self.rows_with_prefix(table, prefix);
         keys.extend(written.map(|(key, row)| (key.to_vec(), row.is_some())));
         Ok(keys
             .into_iter()
@@ -55,7 +55,7 @@ impl RowCache {
 
     /// Returns whether any key begins with `prefix`; stops at the first one.
     pub(super) fn any(&self, tables: &Tables, table: Table, prefix: &[u8]) -> Result<bool, StorageError> {
-        if self.beginning_with(table, prefix).any(|(_, row)| row.is_some()) {
+        if self.rows_with_prefix(table, prefix).any(|(_, row)| row.is_some()) {
             return Ok(true);
         }
         for row in tables.scan(table, prefix) {
@@ -68,7 +68,7 @@ impl RowCache {
         Ok(false)
     }
 
-    fn beginning_with<'a>(
+    fn rows_with_prefix<'a>(
         &'a self,
         table: Table,
         prefix: &'a [u8],
@@ -81,7 +81,7 @@ impl RowCache {
     }
 }
 
-impl Pending {
+impl PendingChanges {
     /// Reads a row, including changes made by this range.
     pub(super) fn read(&mut self, table: Table, key: Vec<u8>) -> Result<Option<Bytes>, StorageError> {
         self.naming.get(&self.tables, table, key)
@@ -116,10 +116,10 @@ impl Pending {
 impl State {
     pub(super) fn execute_naming(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         command: NamingCommand,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         match command {
             NamingCommand::InstancePut {
                 service,
@@ -137,7 +137,7 @@ impl State {
             } => self.put_switch(pending, name, value, expected, index),
             NamingCommand::ServiceCreate { service, set } => {
                 if self.has_instances(pending, &service)? || self.service(pending, &service)?.is_some() {
-                    return Ok(Outcome::NamingRefused(ServiceRefusal::Exists));
+                    return Ok(Outcome::NamingRefused(ServiceRejection::Exists));
                 }
                 write_service(pending, service, set, index)?;
                 Ok(Outcome::NamingDone)
@@ -145,10 +145,10 @@ impl State {
             NamingCommand::ServicePut { service, set } => self.put_service(pending, service, set, index),
             NamingCommand::ServiceRemove(service) => {
                 if self.has_instances(pending, &service)? {
-                    return Ok(Outcome::NamingRefused(ServiceRefusal::NotEmpty));
+                    return Ok(Outcome::NamingRefused(ServiceRejection::NotEmpty));
                 }
                 if self.service(pending, &service)?.is_none() {
-                    return Ok(Outcome::NamingRefused(ServiceRefusal::Missing));
+                    return Ok(Outcome::NamingRefused(ServiceRejection::Missing));
                 }
                 self.remove_service(pending, &service, index)?;
                 Ok(Outcome::NamingDone)
@@ -170,12 +170,12 @@ impl State {
 
     fn put_switch(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         name: Box<str>,
         value: Box<str>,
         expected: Option<Md5>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let key = name.as_bytes();
         if let Some(expected) = expected {
             let row = pending.read(rows::SWITCHES, key.to_vec())?;
@@ -203,15 +203,15 @@ impl State {
 
     fn put_instance(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         endpoint: Endpoint,
-        persistent: Persistent,
+        persistent: StoredInstance,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let settings = self.service(pending, &service)?;
         if settings.is_some_and(|(set, _)| set.ephemeral) {
-            return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
+            return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
         let before = self.instance(pending, &service, &endpoint)?;
         if before.as_ref() != Some(&persistent) {
@@ -222,11 +222,11 @@ impl State {
 
     fn remove_instance(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         endpoint: Endpoint,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let there = self.instance(pending, &service, &endpoint)?.is_some();
         if there {
             write_instance(pending, service, endpoint, None, index)?;
@@ -236,17 +236,17 @@ impl State {
 
     fn set_health(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         results: Vec<(ServiceKey, Endpoint, bool)>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, endpoint, healthy) in results {
             let before = self.instance(pending, &service, &endpoint)?;
             let Some(before) = before.filter(|before| before.healthy != healthy) else {
                 continue;
             };
-            let persistent = Persistent { healthy, ..before };
+            let persistent = StoredInstance { healthy, ..before };
             write_instance(pending, service, endpoint, Some(persistent), index)?;
             changed += 1;
         }
@@ -255,16 +255,16 @@ impl State {
 
     fn put_service(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         mut set: ServiceMetadata,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         if let Some((before, _)) = self.service(pending, &service)? {
             set.ephemeral = before.ephemeral;
             set.awaits_instances |= before.awaits_instances;
         } else if set.ephemeral && self.has_instances(pending, &service)? {
-            return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
+            return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
         write_service(pending, service, set, index)?;
         Ok(Outcome::NamingDone)
@@ -272,25 +272,25 @@ impl State {
 
     fn put_cluster(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: ServiceKey,
         cluster: Arc<str>,
         set: ClusterMetadata,
         ephemeral: bool,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let settings = match self.service(pending, &service)? {
             Some((settings, _)) => settings,
             None if ephemeral && self.has_instances(pending, &service)? => {
-                return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
+                return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
             }
             None => ServiceMetadata {
                 ephemeral,
                 ..ServiceMetadata::default()
             },
         };
-        // The row of the service carries the index of the newest change to any of its parts. A sweep compares this
-        // index and leaves services alone that have changed.
+        // The service row records the index of the newest change to any part of the service. A sweep compares this
+        // index and skips services that have changed.
         write_service(pending, service.clone(), settings, index)?;
         let key = rows::cluster_key(&service, &cluster);
         pending.write(rows::CLUSTERS, key, Some(rows::cluster(&set)))?;
@@ -306,15 +306,15 @@ impl State {
         Ok(Outcome::NamingDone)
     }
 
-    /// Changes all of the given overrides, or none if one is refused.
+    /// Updates all of the given overrides, or none if one is rejected.
     fn put_overrides(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         endpoints: Vec<Endpoint>,
         patch: &OverridePatch,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut patched = Vec::with_capacity(endpoints.len());
         for endpoint in endpoints {
             let before = self.instance_override(pending, service, &endpoint)?;
@@ -324,13 +324,17 @@ impl State {
                 continue;
             }
             let mut after = before.patched(patch);
-            // An instance that is put back is as its application registers it, which can then disable it again.
+            // An instance that is brought back online reverts to its registered state, so its application can disable
+            // it again.
             let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
-            if self.level >= LEVEL_4 && is_put_back && !may_be_stored_disabled(pending, service, &endpoint)? {
+            if Feature::InstanceRelease.is_enabled_at(self.level)
+                && is_put_back
+                && !may_be_stored_disabled(pending, service, &endpoint)?
+            {
                 after.enabled = None;
             }
-            if after.text_bytes() > OVERRIDE_TEXT_MAX {
-                return Ok(Outcome::NamingRefused(ServiceRefusal::TooLarge));
+            if after.text_bytes() > OVERRIDE_METADATA_BYTES_MAX {
+                return Ok(Outcome::NamingRefused(ServiceRejection::TooLarge));
             }
             patched.push((endpoint, after));
         }
@@ -343,11 +347,11 @@ impl State {
 
     fn sweep(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         services: Vec<(ServiceKey, Index)>,
         overrides: Vec<(ServiceKey, Endpoint, Index)>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, seen) in services {
             let settings = self.service(pending, &service)?;
@@ -355,7 +359,7 @@ impl State {
                 continue;
             };
             if set.awaits_instances {
-                // The row gets a new index, so a repetition of this command does not remove it.
+                // The row gets a new index, so a retry of this command does not remove it.
                 set.awaits_instances = false;
                 write_service(pending, service, set, index)?;
             } else if !self.has_instances(pending, &service)? {
@@ -376,11 +380,11 @@ impl State {
     /// Removes the settings of a service, its clusters and its instances.
     fn remove_service(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         index: Index,
-    ) -> Result<(), ApplyFault> {
-        let parts = rows::parts_key(service);
+    ) -> Result<(), ApplyError> {
+        let parts = rows::service_key_prefix(service);
         for key in pending.naming.keys(&self.tables, rows::OVERRIDES, &parts)? {
             let (service, endpoint) = rows::read_override_key(&key)?;
             write_override(pending, service, endpoint, None, index)?;
@@ -404,16 +408,16 @@ impl State {
         Ok(())
     }
 
-    fn has_instances(&self, pending: &Pending, service: &ServiceKey) -> Result<bool, ApplyFault> {
-        let parts = rows::parts_key(service);
+    fn has_instances(&self, pending: &PendingChanges, service: &ServiceKey) -> Result<bool, ApplyError> {
+        let parts = rows::service_key_prefix(service);
         Ok(pending.naming.any(&self.tables, rows::INSTANCES, &parts)?)
     }
 
     fn service(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
-    ) -> Result<Option<(ServiceMetadata, Index)>, ApplyFault> {
+    ) -> Result<Option<(ServiceMetadata, Index)>, ApplyError> {
         let key = service.as_bytes().to_vec();
         let row = pending.naming.get(&self.tables, rows::SERVICES, key)?;
         Ok(row.map(rows::read_service).transpose()?)
@@ -421,10 +425,10 @@ impl State {
 
     fn instance(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         endpoint: &Endpoint,
-    ) -> Result<Option<Persistent>, ApplyFault> {
+    ) -> Result<Option<StoredInstance>, ApplyError> {
         let key = rows::endpoint_key(service, endpoint);
         let row = pending.naming.get(&self.tables, rows::INSTANCES, key)?;
         Ok(row.map(rows::read_instance).transpose()?)
@@ -432,10 +436,10 @@ impl State {
 
     fn instance_override(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         service: &ServiceKey,
         endpoint: &Endpoint,
-    ) -> Result<Option<(InstanceOverride, Index)>, ApplyFault> {
+    ) -> Result<Option<(InstanceOverride, Index)>, ApplyError> {
         let key = rows::endpoint_key(service, endpoint);
         let row = pending.naming.get(&self.tables, rows::OVERRIDES, key)?;
         Ok(row.map(rows::read_instance_override).transpose()?)
@@ -443,7 +447,7 @@ impl State {
 }
 
 fn write_service(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: ServiceKey,
     set: ServiceMetadata,
     index: Index,
@@ -456,10 +460,10 @@ fn write_service(
 }
 
 fn write_instance(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
-    set: Option<Persistent>,
+    set: Option<StoredInstance>,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
@@ -476,7 +480,7 @@ fn write_instance(
 }
 
 fn write_override(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
     set: Option<InstanceOverride>,
@@ -496,12 +500,12 @@ fn write_override(
     Ok(())
 }
 
-/// Whether an instance could stay out without an override. The copy of a followed registry takes on what an operator has set.
+/// Whether an instance could stay offline without an override. A copy from a synced registry inherits operator changes.
 fn may_be_stored_disabled(
-    pending: &mut Pending,
+    pending: &mut PendingChanges,
     service: &ServiceKey,
     endpoint: &Endpoint,
-) -> Result<bool, ApplyFault> {
+) -> Result<bool, ApplyError> {
     let key = rows::endpoint_key(service, endpoint);
     if pending.read(crate::kinds::tables::COPIES, key.clone())?.is_some() {
         return Ok(true);

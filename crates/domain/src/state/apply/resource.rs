@@ -1,10 +1,10 @@
-//! Applying changes of prompts and skills.
+//! Applies changes to prompts and skills.
 
 use std::sync::Arc;
 
 use raft::Index;
 
-use super::{ApplyFault, Pending};
+use super::{ApplyError, PendingChanges};
 use crate::ai::resource::{Put, Resource};
 use crate::state::State;
 use crate::state::event::Event;
@@ -12,14 +12,14 @@ use crate::state::outcome::Outcome;
 use crate::state::rows::resource as rows;
 
 impl State {
-    /// Stores a resource, if nobody has changed it since the proposer read it. The rules for changes are those of the
-    /// proposer; see [`crate::ai::resource`].
+    /// Stores a resource, unless it has changed since the proposer read it. The proposer enforces the rules for
+    /// changes; see [`crate::ai::resource`].
     pub(super) fn put_resource(
         &self,
-        pending: &mut Pending,
+        pending: &mut PendingChanges,
         put: Put,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
+    ) -> Result<Outcome, ApplyError> {
         let Put {
             key,
             expected,
@@ -36,8 +36,8 @@ impl State {
             revision: index.0,
             ..resource
         });
-        // Contents are not read while applying, and the resource has their MD5s. So they are written past the cache and the
-        // digest, which would read all of them at each start.
+        // Contents are not read during apply, and the resource contains their MD5s. So they bypass the cache and the
+        // digest, which would read all of them on every start.
         if after.is_none() {
             for stored in before.iter().flat_map(|before| &before.versions) {
                 pending
@@ -63,8 +63,12 @@ impl State {
     }
 }
 
-/// A proposed change whose versions have the time at which it is published, and not that of the proposal.
-pub(super) fn dated(pending: &mut Pending, mut put: Put, now_ms: i64) -> Result<Put, ApplyFault> {
+/// Sets the version timestamps of a proposed change to the publish time instead of the proposal time.
+pub(super) fn with_publish_time(
+    pending: &mut PendingChanges,
+    mut put: Put,
+    now_ms: i64,
+) -> Result<Put, ApplyError> {
     let before = pending.read(rows::RESOURCES, rows::key(&put.key))?;
     let before = before.map(rows::read_resource).transpose()?.unwrap_or_default();
     for stored in put.resource.iter_mut().flat_map(|after| &mut after.versions) {

@@ -1,20 +1,20 @@
-//! What releases ask the state: which changes one has made, and whether one would be refused.
+//! Queries for releases: which changes a release made, and whether a release would be rejected.
 
 use std::ops::ControlFlow;
 
 use super::{ReadError, Reader, history_error, stored_rows};
 use crate::config::History;
-use crate::config::batch::{self, Expected, Step, StepRefusal, Stored};
+use crate::config::batch::{self, BatchStepError, Expected, Step, StoredConfigVersions};
 use crate::model::{ConfigKey, NamespaceId};
-use crate::state::apply::numbers;
+use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
 use crate::state::outcome::Outcome;
 use crate::state::rows;
 
 impl Reader {
-    /// Calls `found` with the history rows of all configs of a namespace, or of all namespaces, also of deleted ones. The
-    /// rows of one config come newest first, and `Break` goes on to the next config. A row that has created a config may
-    /// lack its content.
+    /// Calls `found` with the history rows of all configs, including deleted ones, in one namespace or in all. The rows
+    /// of a config are visited newest first, and `Break` skips to the next config. The row that created a config may be
+    /// missing its content.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -38,24 +38,28 @@ impl Reader {
                 }
             }
         }
-        self.whole(())
+        self.check_not_reloading(())
     }
 
-    /// The refusal that a change of configs would get now because of what is stored; `None` if it would be made.
-    pub fn unexpected_by(&self, command: &Command) -> Option<Outcome> {
+    /// Returns the outcome with which the current state would reject a config change; `None` if the change would be
+    /// applied.
+    pub fn predict_rejection(&self, command: &Command) -> Option<Outcome> {
         let decide = |steps: &[Step]| {
-            let stored = |key: &ConfigKey| Stored {
+            let stored = |key: &ConfigKey| StoredConfigVersions {
                 formal: self.get(key),
                 grays: self.grays(key),
             };
-            batch::decide(steps, stored, |position| numbers(self.applied(), position as u64)).err()
+            batch::decide(steps, stored, |position| {
+                allocate_ids(self.applied(), position as u64)
+            })
+            .err()
         };
         match command {
             Command::ConfigPut(publish) => {
                 let step = Step::publish((**publish).clone(), Expected::Anything);
                 decide(&[step]).map(|(_, reason)| match reason {
-                    StepRefusal::Gray(error) => Outcome::GrayRefused(error),
-                    StepRefusal::Unexpected => Outcome::CasMismatch,
+                    BatchStepError::Gray(error) => Outcome::GrayRefused(error),
+                    BatchStepError::Unexpected => Outcome::CasMismatch,
                 })
             }
             Command::ConfigBatch(steps) => decide(steps).map(|(position, reason)| Outcome::BatchRefused {

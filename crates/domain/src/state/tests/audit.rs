@@ -8,13 +8,13 @@ use super::run;
 use super::support::{Log, Node, authorship, key, put};
 use crate::access::{Edit, PasswordHash};
 use crate::config::Removal;
-use crate::follow::{Edit as FollowEdit, Phase, Task};
+use crate::follow::{SyncEdit as FollowEdit, SyncPhase, SyncTask};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::namespace::NamespaceData;
 use crate::naming::{Metadata, MetadataPatch, OverridePatch};
 use crate::state::audit::describe;
-use crate::state::command::{LEVEL_3, NamingCommand};
-use crate::state::{ACCESS_LEVEL, Author, Command, Outcome};
+use crate::state::command::NamingCommand;
+use crate::state::{Author, Command, Outcome};
 
 /// Time, user, action and target of every row, newest first.
 fn rows(node: &Node) -> Vec<(i64, String, String, String)> {
@@ -35,17 +35,17 @@ fn run_by(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command: &Com
         address: "10.0.0.7".to_owned(),
         ..Author::default()
     };
-    let payload = command.encode_by(Some(&author), log.session, log.low_watermark);
+    let payload = command.encode_with_author(Some(&author), log.session, log.low_watermark);
     let entry = log.entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
 #[test]
-fn changes_are_told_from_their_level_on_and_trimmed_by_age() {
+fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     let (mut node, mut log) = Node::with_session();
     let _early = run(&mut node, &mut log, put("a", "1", 1));
     assert_eq!(rows(&node), [], "older versions write no such rows");
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(ACCESS_LEVEL));
+    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(2));
 
     let _put = run(&mut node, &mut log, put("a", "2", 2));
     let removal = Removal {
@@ -100,7 +100,7 @@ fn changes_are_told_from_their_level_on_and_trimmed_by_age() {
 }
 
 #[test]
-fn a_changed_instance_tells_what_was_changed() {
+fn instance_audit_row_describes_change() {
     let target = |level, patch| {
         let command = Command::Naming(NamingCommand::OverridePut {
             service: ServiceKey::new(&NamespaceId::default(), "g", "s"),
@@ -119,25 +119,25 @@ fn a_changed_instance_tells_what_was_changed() {
         until_ms,
         ..OverridePatch::default()
     };
-    assert_eq!(target(LEVEL_3, enable(false, None)), " (taken out)");
-    assert_eq!(target(LEVEL_3, enable(true, None)), " (put back)");
-    let until = target(LEVEL_3, enable(false, Some(86_400_000)));
+    assert_eq!(target(3, enable(false, None)), " (taken out)");
+    assert_eq!(target(3, enable(true, None)), " (put back)");
+    let until = target(3, enable(false, Some(86_400_000)));
     assert_eq!(until, " (taken out until 1970-01-02 00:00:00 UTC)");
     let other = OverridePatch {
         weight: Some(0.5),
         metadata: MetadataPatch::Set(Metadata::default()),
         ..OverridePatch::default()
     };
-    assert_eq!(target(LEVEL_3, other), " (weight 0.5, metadata)");
-    // Nodes of earlier versions make the same row.
-    assert_eq!(target(ACCESS_LEVEL, enable(false, None)), "");
+    assert_eq!(target(3, other), " (weight 0.5, metadata)");
+    // Nodes of earlier versions write the same row.
+    assert_eq!(target(2, enable(false, None)), "");
 }
 
-/// Only the state knows what these commands are about.
+/// Only the state knows the targets of these commands.
 #[test]
-fn rows_name_webhooks_and_the_followed_registry() {
+fn rows_name_webhooks_and_synced_registry() {
     let (mut node, mut log) = Node::with_session();
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(LEVEL_3));
+    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let set = |value: &str| {
         Command::Naming(NamingCommand::SwitchPut {
             name: "webhook:3".into(),
@@ -146,15 +146,15 @@ fn rows_name_webhooks_and_the_followed_registry() {
         })
     };
     let follow = |edit| Command::Follow(Box::new(edit));
-    let task = Task {
+    let task = SyncTask {
         url: "http://ann:secret@10.0.0.1:8848".into(),
-        ..Task::default()
+        ..SyncTask::default()
     };
     let commands = [
         set(r#"{"name":"Chat","url":"http://10.0.0.2/token"}"#),
         set(""),
         follow(FollowEdit::Begin(task)),
-        follow(FollowEdit::Turn(Phase::Paused)),
+        follow(FollowEdit::Turn(SyncPhase::Paused)),
     ];
     for (at_ms, command) in (1..).zip(&commands) {
         let _done = run_by(&mut node, &mut log, "ann", at_ms, command);

@@ -1,11 +1,11 @@
-//! Feature level 5: commands carry the revision of the access data, and retention follows the order of writing.
+//! Feature level 5: commands carry the access revision, and retention follows the write order.
 
 use raft::EntryKind;
 
 use super::support::{Log, Node, key, put};
 use super::{page, run};
 use crate::access::{Edit, PasswordHash};
-use crate::state::{Command, LEVEL_4, LEVEL_5, Outcome};
+use crate::state::{Command, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -24,15 +24,16 @@ fn create_user(name: &str) -> Command {
 
 fn checked_put(log: &mut Log, revision: u64) -> raft::Entry {
     log.session.counter += 1;
-    let payload = put("a", "text", 1).encode_checked(None, Some(revision), log.session, log.low_watermark);
+    let payload =
+        put("a", "text", 1).encode_with_access_revision(None, Some(revision), log.session, log.low_watermark);
     log.entry(EntryKind::Command, payload)
 }
 
 #[test]
-fn a_command_with_an_outdated_access_revision_changes_nothing() {
-    let (mut node, mut log) = at_level(LEVEL_5);
+fn stale_access_revision_is_rejected() {
+    let (mut node, mut log) = at_level(5);
     let before = node.reader().access_revision();
-    // In one batch, so that the change of the users is not yet visible to readers.
+    // Use one batch, so that the user change is not yet visible to readers.
     let entries = [log.command(create_user("ann")), checked_put(&mut log, before)];
     let done = node.state_mut().apply(&entries).expect("applies");
     assert_eq!(done.applied[1].outcome, Outcome::AccessOutdated);
@@ -49,15 +50,15 @@ fn a_command_with_an_outdated_access_revision_changes_nothing() {
 }
 
 #[test]
-fn the_access_revision_is_not_stored_below_level_5() {
-    let (mut node, mut log) = at_level(LEVEL_4);
+fn access_revision_is_not_stored_below_level_5() {
+    let (mut node, mut log) = at_level(4);
     let _created = run(&mut node, &mut log, create_user("ann"));
     assert_eq!(node.reader().access_revision(), 0);
 }
 
 #[test]
-fn retention_keeps_a_later_row_that_has_an_old_time() {
-    let (mut node, mut log) = at_level(LEVEL_5);
+fn retention_keeps_later_row_with_old_timestamp() {
+    let (mut node, mut log) = at_level(5);
     for (name, day) in [("expired", 10), ("recent", 400), ("wrong-clock", 5)] {
         let _published = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
     }

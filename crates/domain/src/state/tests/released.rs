@@ -1,8 +1,9 @@
-//! This version must make the same rows from a log as the released version did. A node that applies an old entry
-//! differently would silently have other data than the other nodes.
+//! Replaying a log must produce the same rows as in the released version. A node that applied an old entry differently
+//! would silently diverge from the other nodes.
 //!
-//! Folders of the releases lie in `tests/fixtures/released`, one of each with every kind of command.
-//! `tests/fixtures/released/compare OLD_BINARY` has that binary apply a log that is made anew, and compares.
+//! Data directories of the releases are in `tests/fixtures/released`; for each release, one contains every kind of
+//! command. `tests/fixtures/released/compare OLD_BINARY` has that binary apply a newly generated log and compares the
+//! results.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{BufRead as _, BufReader};
@@ -23,19 +24,19 @@ use crate::config::ConfigId;
 use crate::model::ConfigKey;
 use crate::proposal::{Phase, Proposal};
 use crate::state::command::Envelope;
-use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, LEVEL_3, LEVEL_4, Outcome};
+use crate::state::{Command, Outcome};
 
 /// Number of kinds of commands up to a feature level.
-fn kinds_of(level: u32) -> usize {
+fn command_kind_count(level: u32) -> usize {
     match level {
-        COMMAND_LEVEL => 19,
-        ACCESS_LEVEL => 22,
+        1 => 19,
+        2 => 22,
         _ => 26,
     }
 }
 
 #[test]
-fn a_released_log_gives_the_tables_that_the_release_has_stored() {
+fn replaying_released_log_reproduces_tables() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released");
     let files = std::fs::read_dir(fixtures).expect("the fixtures");
     let files = files.map(|file| file.expect("a file").path());
@@ -45,32 +46,36 @@ fn a_released_log_gives_the_tables_that_the_release_has_stored() {
         let mut tar = Process::new("tar");
         let unpacked = tar.arg("-xzf").arg(&archive).current_dir(folders.path()).status();
         assert!(unpacked.expect("tar runs").success());
-        // One folder was written by requests over HTTP. The other one contains every kind of command.
-        let by_requests = applied_again(&folders.path().join("one/db1"));
+        // One data directory was written through HTTP requests. The other contains every kind of command.
+        let by_requests = replay_and_compare(&folders.path().join("one/db1"));
         assert!(by_requests.kinds >= 5, "{archive:?}: {by_requests:?}");
-        let all = applied_again(&folders.path().join("commands"));
-        assert_eq!(all.kinds, kinds_of(all.level), "{archive:?}: kinds of commands");
+        let all = replay_and_compare(&folders.path().join("commands"));
+        assert_eq!(
+            all.kinds,
+            command_kind_count(all.level),
+            "{archive:?}: kinds of commands"
+        );
         levels.insert(all.level);
     }
     assert!(
-        levels.is_superset(&(COMMAND_LEVEL..=LEVEL_4).collect()),
+        levels.is_superset(&(1..=4).collect()),
         "there are only archives of the levels {levels:?}"
     );
 }
 
 #[test]
 #[ignore = "needs a released binary: tests/fixtures/released/compare OLD_BINARY"]
-fn a_released_binary_makes_the_same_tables_of_a_new_log() {
+fn released_binary_produces_same_tables_from_new_log() {
     let variable = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is set by the script"));
     let folder = PathBuf::from(variable("RELEASED_FOLDER"));
     let [seed, level] =
         ["RELEASED_SEED", "RELEASED_LEVEL"].map(|name| variable(name).parse().expect("a number"));
     let level = level as u32;
-    let entries = every_kind(seed, level);
+    let entries = log_with_every_command_kind(seed, level);
     Node::write_founder(&folder, &entries);
     let last = entries.last().expect("entries").index();
-    let mut released = Released::start(&variable("RELEASED_BINARY"), &folder);
-    released.wait_until_it_has_applied_its_log();
+    let mut released = ReleasedServer::start(&variable("RELEASED_BINARY"), &folder);
+    released.wait_until_log_applied();
     released.stop();
     // The test works on a copy, so that the fixture stays unchanged.
     let copy = TempDir::new().expect("a folder");
@@ -80,12 +85,12 @@ fn a_released_binary_makes_the_same_tables_of_a_new_log() {
         .arg(copy.path().join("copy"))
         .status();
     assert!(copied.expect("cp runs").success());
-    let Replayed { kinds, applied, .. } = applied_again(&copy.path().join("copy"));
-    assert_eq!(kinds, kinds_of(level), "kinds of commands");
+    let Replayed { kinds, applied, .. } = replay_and_compare(&copy.path().join("copy"));
+    assert_eq!(kinds, command_kind_count(level), "kinds of commands");
     assert!(applied > last, "only {applied} of {last} entries were applied");
 }
 
-/// What a log has contained.
+/// Summary of a replayed log.
 #[derive(Debug)]
 struct Replayed {
     /// Number of kinds of commands.
@@ -96,8 +101,8 @@ struct Replayed {
     level: u32,
 }
 
-/// Applies the log of a folder from its first entry and compares every row with the stored ones.
-fn applied_again(folder: &Path) -> Replayed {
+/// Replays the log of a data directory from its first entry and compares every row with the stored one.
+fn replay_and_compare(folder: &Path) -> Replayed {
     let opened = open(folder);
     let applied = opened.tables.applied().id.index;
     let entries = opened.reader.entries(Index(1)..applied.next(), usize::MAX);
@@ -143,9 +148,9 @@ fn kinds(entries: &[Entry]) -> usize {
         .len()
 }
 
-/// A log after the founding entry: random commands over few names, and those at the limits. It begins at feature level 1,
-/// at which later commands are refused.
-fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
+/// Generates the log after the bootstrap entry: random commands over a few names, and commands at the limits. It starts
+/// at feature level 1, where commands of later levels are rejected.
+fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
     const COMMANDS: usize = 3_000;
     const RAISED_AT: usize = 100;
     let (mut node, mut log) = Node::with_session();
@@ -161,9 +166,9 @@ fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
             Command::ConfigPut(publish) => Some(publish.key.clone()),
             _ => None,
         };
-        let entry = if level >= LEVEL_3 && number > RAISED_AT && number % 5 < 2 {
+        let entry = if level >= 3 && number > RAISED_AT && number % 5 < 2 {
             level_3::entry(&mut workload.random, &node, &mut log)
-        } else if level >= ACCESS_LEVEL && number % 2 == 1 {
+        } else if level >= 2 && number % 2 == 1 {
             level_2::entry(&mut workload.random, &mut log, command)
         } else {
             log.command(command)
@@ -173,7 +178,7 @@ fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
             ids.push((key, id));
         }
     }
-    if level >= LEVEL_3 {
+    if level >= 3 {
         let proposals = node.reader().proposals().expect("reads");
         let is_approved =
             |proposal: &Proposal| proposal.phase == Phase::Published && !proposal.approvals.is_empty();
@@ -182,7 +187,7 @@ fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
             "seed {seed} publishes no approved proposal"
         );
     }
-    for (command, _) in limits::at_and_beyond() {
+    for (command, _) in limits::boundary_cases() {
         let _outcome = apply(&mut node, log.command(command));
     }
     log.entries.split_off(1)
@@ -193,17 +198,17 @@ fn apply(node: &mut Node, entry: Entry) -> Outcome {
     done.applied[0].outcome
 }
 
-/// Log message of a node that has applied its whole log.
+/// The message that a node logs once it has applied its entire log.
 const READY: &str = "caught up with the leader";
 
 /// A server of the released version on free local ports.
-struct Released {
+struct ReleasedServer {
     process: Child,
     said: BufReader<ChildStderr>,
 }
 
-impl Released {
-    fn start(binary: &str, folder: &Path) -> Released {
+impl ReleasedServer {
+    fn start(binary: &str, folder: &Path) -> ReleasedServer {
         let mut command = Process::new(binary);
         let settings = [
             ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -214,10 +219,10 @@ impl Released {
         let command = command.env_clear().envs(settings).env("RNACOS_DATA_DIR", folder);
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
         let said = BufReader::new(process.stderr.take().expect("piped"));
-        Released { process, said }
+        ReleasedServer { process, said }
     }
 
-    fn wait_until_it_has_applied_its_log(&mut self) {
+    fn wait_until_log_applied(&mut self) {
         let mut lines = String::new();
         while !lines.contains(READY) {
             let read = self.said.read_line(&mut lines).expect("text");
@@ -233,9 +238,9 @@ impl Released {
     }
 }
 
-impl Drop for Released {
+impl Drop for ReleasedServer {
     fn drop(&mut self) {
-        // The process has already ended, unless a check failed before.
+        // The process has already exited, unless an earlier check failed.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

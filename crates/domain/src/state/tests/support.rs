@@ -1,4 +1,4 @@
-//! A node's state on a real folder, and a log to feed it with.
+//! Test fixtures: a node's state in a real data directory, and a log to apply to it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,14 +11,16 @@ use raft::{
     Boot, ChunkWrite, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogBase,
     Member, NodeId, Persist, SnapshotMeta, Term, Token,
 };
-use storage::{ClusterId, Completion, Folder, Opened, Options, Snapshots, Table, Volume, WriterHandle};
+use storage::{
+    ClusterId, Completion, DataDir, OpenedStorage, Options, Snapshots, Table, Volume, WriterHandle,
+};
 use tempfile::TempDir;
 
 use crate::config::{Authorship, Publish};
 use crate::model::{ConfigKey, NamespaceId, OperationId};
-use crate::state::{COMMAND_LEVEL, Command, ENVELOPE_VERSION, Outcome, Reader, State};
+use crate::state::{Command, ENVELOPE_VERSION, Outcome, Reader, State};
 
-/// Members with these ids; the incarnation of each is ten times its id.
+/// Returns a membership with these IDs. The incarnation of each member is ten times its ID.
 pub(super) fn members(ids: &[u64]) -> Configuration {
     let member = |id: &u64| {
         let address = format!("127.0.0.1:{id}");
@@ -73,7 +75,7 @@ pub(super) fn put_without_md5() -> wire::envelope::Command {
     })
 }
 
-/// The session of this start of a node.
+/// Returns the session for this boot of a node.
 pub(super) fn session(node: u64, boot: u64) -> OperationId {
     OperationId {
         node: NodeId(node),
@@ -83,7 +85,7 @@ pub(super) fn session(node: u64, boot: u64) -> OperationId {
     }
 }
 
-/// A log that grows, and the session that proposes into it.
+/// An append-only test log, and the session that proposes to it.
 pub(super) struct Log {
     pub(super) entries: Vec<Entry>,
     pub(super) session: OperationId,
@@ -133,12 +135,12 @@ impl Log {
         self.entry(EntryKind::Command, command.encode(operation, low_watermark))
     }
 
-    /// An envelope as no proposer of this version makes it: a put, then changed.
+    /// Appends an envelope that no proposer of this version would create: a put, modified by `change`.
     pub(super) fn raw(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
         self.session.counter += 1;
         let bytes = put("raw", "raw", 1).encode(self.session, self.low_watermark);
         let mut envelope = wire::Envelope::decode(bytes.slice(1..)).expect("an envelope");
-        assert_eq!(envelope.level, COMMAND_LEVEL);
+        assert_eq!(envelope.level, 1);
         change(&mut envelope);
         let mut payload = BytesMut::new();
         payload.put_u8(ENVELOPE_VERSION);
@@ -146,7 +148,7 @@ impl Log {
         self.entry(EntryKind::Command, payload.freeze())
     }
 
-    /// The newest command once more, as a retry would bring it.
+    /// Appends the last command again, as a retry would.
     pub(super) fn repeat_last_command(&mut self) -> Entry {
         let newest = self
             .entries
@@ -158,7 +160,7 @@ impl Log {
     }
 }
 
-/// A folder, the state on it, and how far its log is written.
+/// A test node: its data directory, its state, and the position up to which its log is written.
 pub(super) struct Node {
     open: Option<Open>,
     written: LogBase,
@@ -174,10 +176,10 @@ struct Open {
 }
 
 impl Node {
-    /// A founder that has applied its founding entry.
+    /// Returns a bootstrapped node that has applied its bootstrap entry.
     pub(super) fn founder() -> (Node, Log) {
         let dir = TempDir::new().expect("a folder");
-        form(dir.path(), 1, Some(&members(&[1])));
+        init_data_dir(dir.path(), 1, Some(&members(&[1])));
         let opened = open(dir.path());
         let mut entries = opened
             .reader
@@ -192,7 +194,7 @@ impl Node {
         (node, Log::new(founding))
     }
 
-    /// A founder with the session of node 1 opened.
+    /// Returns a bootstrapped node with the session of node 1 open.
     pub(super) fn with_session() -> (Node, Log) {
         let (mut node, mut log) = Node::founder();
         let entry = log.command(Command::OpenSession);
@@ -201,9 +203,9 @@ impl Node {
         (node, log)
     }
 
-    /// Makes the folder of a founder, with a log that is committed and not applied yet.
+    /// Creates the data directory of a bootstrapped node, with a log that is committed but not yet applied.
     pub(super) fn write_founder(dir: &Path, behind_founding: &[Entry]) {
-        form(dir, 1, Some(&members(&[1])));
+        init_data_dir(dir, 1, Some(&members(&[1])));
         let unused = Arc::new(TempDir::new().expect("a folder"));
         let mut node = Node::start(open(dir), unused);
         let last = behind_founding.last().expect("entries");
@@ -220,17 +222,17 @@ impl Node {
         node.open.take().expect("open").writer.close();
     }
 
-    /// A node with an empty log, as one that joins.
+    /// Returns a joining node, which has an empty log.
     pub(super) fn joining(id: u64) -> Node {
         let dir = TempDir::new().expect("a folder");
-        form(dir.path(), id, None);
+        init_data_dir(dir.path(), id, None);
         let opened = open(dir.path());
         Node::start(opened, Arc::new(dir))
     }
 
-    fn start(opened: Opened, dir: Arc<TempDir>) -> Node {
+    fn start(opened: OpenedStorage, dir: Arc<TempDir>) -> Node {
         let (completed, completions) = mpsc::channel();
-        // The receiver is gone only when the test is over.
+        // The receiver is dropped only when the test ends.
         let writer = opened
             .writer
             .start(move |completion| drop(completed.send(completion)))
@@ -276,7 +278,7 @@ impl Node {
         self.state().reader().clone()
     }
 
-    pub(super) fn folder(&self) -> &Path {
+    pub(super) fn data_dir(&self) -> &Path {
         self.dir.path()
     }
 
@@ -284,7 +286,7 @@ impl Node {
         &self.open().snapshots
     }
 
-    /// Every row of every table, as a snapshot would carry them.
+    /// Returns every row of every table, as a snapshot would contain them.
     pub(super) fn rows(&self) -> BTreeMap<(u8, Bytes), Bytes> {
         let tables = self.state().tables();
         let rows =
@@ -293,9 +295,9 @@ impl Node {
             .collect()
     }
 
-    /// Writes the log up to the applied point, as the log writer has before anything is applied; then
-    /// closes everything and opens it again: as planned, with everything stored, or (where the applied
-    /// index is odd) as after a crash, which takes rows that the log brings back.
+    /// Restarts the node. First writes the log up to the applied point, as the log writer does before any apply. The
+    /// shutdown is clean, with all rows stored, unless the applied index is odd: then it simulates a crash, and the
+    /// lost rows are recovered from the log.
     pub(super) fn restart(mut self, log: &Log) -> Node {
         let applied = self.state().applied().id.index;
         if applied.0.is_multiple_of(2) {
@@ -323,7 +325,7 @@ impl Node {
         let open = self.open.take().expect("open");
         open.writer.close();
         drop((open.state, open.snapshots));
-        let mut node = Node::start(open_again(dir.path()), dir);
+        let mut node = Node::start(reopen(dir.path()), dir);
         let stored = node.state().applied().id.index;
         let of_range = |entry: &&Entry| entry.index() > stored && entry.index() <= applied;
         let again: Vec<Entry> = log.entries.iter().filter(of_range).cloned().collect();
@@ -332,13 +334,13 @@ impl Node {
         node
     }
 
-    /// Takes a snapshot in piece by piece and starts the log after it.
+    /// Receives a snapshot in chunks and starts the log after it.
     pub(super) fn receive(&mut self, from: &Snapshots, meta: &SnapshotMeta) {
-        const PIECE: usize = 10_000;
+        const CHUNK_BYTES: usize = 10_000;
         let mut offset = 0;
         while offset < meta.size_bytes {
             let data = from
-                .read_chunk(meta, offset, PIECE)
+                .read_chunk(meta, offset, CHUNK_BYTES)
                 .expect("a piece")
                 .expect("the snapshot is there");
             let end = offset + data.len() as u64;
@@ -385,8 +387,8 @@ impl Node {
     }
 }
 
-fn form(dir: &Path, id: u64, founding: Option<&Configuration>) {
-    let mut folder = Folder::open(dir).expect("a folder");
+fn init_data_dir(dir: &Path, id: u64, founding: Option<&Configuration>) {
+    let mut folder = DataDir::open(dir).expect("a folder");
     let cluster_id = ClusterId(0x5eed);
     folder
         .begin(NodeId(id), Incarnation(id * 10), Some(cluster_id))
@@ -394,12 +396,12 @@ fn form(dir: &Path, id: u64, founding: Option<&Configuration>) {
     folder.finish(cluster_id, founding).expect("finishes");
 }
 
-pub(super) fn open(dir: &Path) -> Opened {
-    open_again(dir)
+pub(super) fn open(dir: &Path) -> OpenedStorage {
+    reopen(dir)
 }
 
-/// Plenty of room, whatever the machine's disk says.
-fn open_again(dir: &Path) -> Opened {
+/// Reopens the directory and reports plenty of free space, regardless of the actual disk.
+fn reopen(dir: &Path) -> OpenedStorage {
     let volume = Volume {
         free_bytes: 1 << 40,
         total_bytes: 1 << 41,
@@ -408,13 +410,13 @@ fn open_again(dir: &Path) -> Opened {
         space_probe: Some(Arc::new(move || Ok(volume))),
         ..Options::default()
     };
-    Folder::open(dir)
+    DataDir::open(dir)
         .expect("a folder")
         .start(options)
         .unwrap_or_else(|error| panic!("does not open: {error}"))
 }
 
-/// splitmix64: a seed means the same for ever.
+/// A splitmix64 generator, so that a seed always produces the same sequence.
 pub(super) struct Random(pub(super) u64);
 
 impl Random {
@@ -426,17 +428,17 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Below `end`.
+    /// Returns a random number below `end`.
     pub(super) fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
-    /// True once in `n` times.
+    /// Returns true with a probability of 1 in `n`.
     pub(super) fn once_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    /// One of these words.
+    /// Returns a random word from the list.
     pub(super) fn word(&mut self, from: &[&'static str]) -> &'static str {
         from[self.below(from.len() as u64) as usize]
     }

@@ -1,17 +1,17 @@
-//! Random commands, from a seed.
+//! Seeded generator of random commands.
 
 use raft::{Entry, EntryKind};
 
 use super::naming;
 use super::support::{Log, Node, Random, members, session};
-use crate::config::{Authorship, ConfigId, Expectation, Publish, Removal, Variant};
+use crate::config::{Authorship, ConfigId, Expectation, Publish, Removal, VersionSelector};
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
 use crate::state::Command;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Draws commands that use few names and contents, so that commands affect each other.
+/// Generates commands from a small set of names and contents, so that commands interact.
 pub(super) struct Workload {
     pub(super) random: Random,
     /// Advances by up to half a day per command, and sometimes goes back.
@@ -44,11 +44,11 @@ impl Workload {
         }
     }
 
-    fn variant(&mut self) -> Variant {
+    fn variant(&mut self) -> VersionSelector {
         match self.random.below(10) {
-            0 => Variant::beta(self.random.word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
-            1 => Variant::tag(self.random.word(&["t1", "t2"])),
-            _ => Variant::Formal,
+            0 => VersionSelector::beta(self.random.word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
+            1 => VersionSelector::tag(self.random.word(&["t1", "t2"])),
+            _ => VersionSelector::Formal,
         }
     }
 
@@ -73,7 +73,7 @@ impl Workload {
         }
     }
 
-    fn wanted(&mut self) -> NamespaceData {
+    fn namespace_data(&mut self) -> NamespaceData {
         NamespaceData {
             id: NamespaceId::new(self.random.word(&["dev", "test", "public"])),
             name: format!("name {}", self.random.below(3)),
@@ -82,7 +82,7 @@ impl Workload {
         }
     }
 
-    /// The next command. `ids` are existing configs that it may remove by id.
+    /// Generates the next command. `ids` are existing configs that it may remove by ID.
     pub(super) fn command(&mut self, ids: &[(ConfigKey, ConfigId)]) -> Command {
         match self.random.below(20) {
             0..=11 => Command::ConfigPut(Box::new(self.publish())),
@@ -103,9 +103,9 @@ impl Workload {
                     authorship: self.authorship(),
                 }
             }
-            15 => Command::NamespaceCreate(self.wanted()),
-            16 => Command::NamespaceUpdate(self.wanted()),
-            17 => Command::NamespaceDelete(self.wanted().id),
+            15 => Command::NamespaceCreate(self.namespace_data()),
+            16 => Command::NamespaceUpdate(self.namespace_data()),
+            17 => Command::NamespaceDelete(self.namespace_data().id),
             18 => Command::RaiseFeatureLevel(self.random.below(2) as u32),
             _ => Command::TrimHistory {
                 before_ms: self.now_ms - 3 * DAY_MS,
@@ -178,14 +178,14 @@ impl Workload {
     }
 }
 
-/// Newest boot and counter by node id.
+/// The newest boot number and counter by node ID.
 #[derive(Default)]
 pub(super) struct Sessions {
     boots: [u64; 4],
     counters: [u64; 4],
 }
 
-/// A log of this length made from a seed, not counting the founding entry.
+/// Generates `count` log entries from a seed, excluding the bootstrap entry.
 pub(super) fn entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
     let mut workload = Workload::new(seed);
     let mut sessions = Sessions::default();

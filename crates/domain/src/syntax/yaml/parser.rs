@@ -1,17 +1,17 @@
-//! Checks the order of the tokens of a YAML text, its anchors, and that no key occurs twice in a mapping.
+//! Checks the token order of a YAML document, its anchors, and that mapping keys are unique.
 
 use std::collections::HashSet;
 
-use super::Place;
+use super::SourcePosition;
 use super::scanner::{Scanner, Span, Style, Token};
-use crate::syntax::Fault;
+use crate::syntax::PositionedError;
 
-/// Deepest nesting. SnakeYAML refuses more than 50 levels.
+/// Maximum nesting depth. SnakeYAML rejects more than 50 levels.
 const DEPTH_MAX: usize = 1_000;
 
-type Result<T> = std::result::Result<T, Fault>;
+type Result<T> = std::result::Result<T, PositionedError>;
 
-/// What is expected next. Those to return to are on a stack.
+/// Parser state: the construct expected next. The states to return to are on a stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// A document that may begin without `---`.
@@ -20,33 +20,33 @@ enum State {
     DocumentContent,
     DocumentEnd,
     BlockEntry,
-    /// An entry of a list that is not indented more than its key.
+    /// An entry of a sequence that is not indented more than its key.
     IndentlessEntry,
     BlockKey,
     BlockValue,
-    /// An entry of a list in brackets. True for the first one, before which no comma stands.
+    /// An entry of a flow sequence. True for the first entry, which has no preceding comma.
     FlowEntry(bool),
-    /// A pair in a list in brackets: `[a: b]`.
+    /// A pair in a flow sequence: `[a: b]`.
     PairKey,
     PairValue,
     FlowKey(bool),
     FlowValue,
 }
 
-/// Where a value may stand, which decides how it can be written.
+/// The context of a value, which determines its allowed syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Position {
     Block,
-    /// Where a list need not be indented: keys and values of mappings.
+    /// A key or value of a mapping, where a sequence need not be indented.
     InMapping,
     Flow,
 }
 
-/// A key as it is compared with others. Two that are equal here are equal for applications.
+/// A key in the form used for duplicate detection. Keys that are equal in this form are equal for applications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum MappingKey<'a> {
     Text(&'a [char]),
-    /// A number, a truth value, a time or null.
+    /// A number, a boolean, a timestamp or null.
     Other(&'a [char]),
     /// Escapes are compared as they are written.
     Escaped(Style, &'a [char]),
@@ -68,7 +68,7 @@ struct Parser<'a> {
     merging: usize,
     /// Anchors of the document so far.
     anchors: HashSet<&'a [char]>,
-    /// Handles of tags that directives declare.
+    /// Tag handles declared by directives.
     handles: HashSet<&'a [char]>,
 }
 
@@ -136,7 +136,7 @@ impl<'a> Parser<'a> {
             (Token::StreamEnd, _) => Ok(()),
             (other, place) => {
                 let found = other.name();
-                Err(place.fault(format!("expected the end of the document, found {found}")))
+                Err(place.error(format!("expected the end of the document, found {found}")))
             }
         }
     }
@@ -147,12 +147,12 @@ impl<'a> Parser<'a> {
             let (token, place) = self.scanner.peek()?;
             match token {
                 Token::Version(1) if !has_version => has_version = true,
-                Token::Version(_) if has_version => return Err(place.fault("a second %YAML")),
-                Token::Version(_) => return Err(place.fault("the YAML version must be 1.1")),
+                Token::Version(_) if has_version => return Err(place.error("a second %YAML")),
+                Token::Version(_) => return Err(place.error("the YAML version must be 1.1")),
                 Token::TagHandle(handle) => {
                     let handle = self.scanner.text(handle);
                     if !self.handles.insert(handle) {
-                        return Err(place.fault("duplicate tag handle"));
+                        return Err(place.error("duplicate tag handle"));
                     }
                 }
                 Token::Directive => {}
@@ -193,7 +193,7 @@ impl<'a> Parser<'a> {
                 }
             }
             (Token::BlockEnd, _) => Ok(()),
-            (other, place) => Err(misplaced(other, place, "a list item starting with `-`")),
+            (other, place) => Err(unexpected_token(other, place, "a list item starting with `-`")),
         }
     }
 
@@ -223,7 +223,7 @@ impl<'a> Parser<'a> {
                 self.mappings.pop();
                 Ok(())
             }
-            (other, place) => Err(misplaced(other, place, "a key")),
+            (other, place) => Err(unexpected_token(other, place, "a key")),
         }
     }
 
@@ -237,14 +237,14 @@ impl<'a> Parser<'a> {
                     _ => self.node(Position::InMapping, false),
                 }
             }
-            // SnakeYAML takes a text without a `:` before it as the value.
+            // SnakeYAML treats a scalar without a preceding `:` as the value.
             Token::Scalar(..) => self.node(Position::InMapping, false),
             _ => Ok(()),
         }
     }
 
     fn flow_entry(&mut self, is_first: bool) -> Result<()> {
-        if !self.flow_goes_on(Token::FlowSequenceEnd, is_first)? {
+        if !self.flow_continues(Token::FlowSequenceEnd, is_first)? {
             return Ok(());
         }
         self.states.push(State::FlowEntry(false));
@@ -256,12 +256,12 @@ impl<'a> Parser<'a> {
         self.node(Position::Flow, false)
     }
 
-    /// Takes a comma, unless this is the first entry. False at the end of the brackets, which is taken as well.
-    fn flow_goes_on(&mut self, end: Token, is_first: bool) -> Result<bool> {
+    /// Consumes a comma, unless this is the first entry. Returns false at the closing bracket, which is also consumed.
+    fn flow_continues(&mut self, end: Token, is_first: bool) -> Result<bool> {
         let (mut next, place) = self.scanner.peek()?;
         if next != end && !is_first {
             if next != Token::FlowEntry {
-                return Err(misplaced(next, place, &format!("`,` or `{}`", end.name())));
+                return Err(unexpected_token(next, place, &format!("`,` or `{}`", end.name())));
             }
             self.scanner.take()?;
             next = self.next()?;
@@ -293,7 +293,7 @@ impl<'a> Parser<'a> {
 
     fn flow_key(&mut self, is_first: bool) -> Result<()> {
         self.end_merge();
-        if !self.flow_goes_on(Token::FlowMappingEnd, is_first)? {
+        if !self.flow_continues(Token::FlowMappingEnd, is_first)? {
             self.mappings.pop();
             return Ok(());
         }
@@ -322,12 +322,12 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A value with its anchor and tag. Of a list or a mapping only the beginning is taken.
+    /// Parses a node with its anchor and tag. For a sequence or mapping, only the start is consumed.
     fn node(&mut self, position: Position, is_key: bool) -> Result<()> {
         if let (Token::Alias(name), place) = self.scanner.peek()? {
             self.scanner.take()?;
             if !self.anchors.contains(self.scanner.text(name)) {
-                return Err(place.fault("undefined anchor: quote the value if it is a string"));
+                return Err(place.error("undefined anchor: quote the value if it is a string"));
             }
             return Ok(());
         }
@@ -341,7 +341,7 @@ impl<'a> Parser<'a> {
             (Token::Scalar(style, span), _) => {
                 self.scanner.take()?;
                 return match is_key && !has_tag {
-                    true => self.note_key(style, span, place),
+                    true => self.record_key(style, span, place),
                     false => Ok(()),
                 };
             }
@@ -351,10 +351,10 @@ impl<'a> Parser<'a> {
             (Token::BlockMappingStart, Position::Block | Position::InMapping) => State::BlockKey,
             // Nothing follows the anchor or the tag: the value is empty.
             _ if has_properties => return Ok(()),
-            _ => return Err(misplaced(token, place, "a value")),
+            _ => return Err(unexpected_token(token, place, "a value")),
         };
         if self.states.len() >= DEPTH_MAX {
-            return Err(place.fault(format!("the values are nested more than {DEPTH_MAX} levels deep")));
+            return Err(place.error(format!("the values are nested more than {DEPTH_MAX} levels deep")));
         }
         self.scanner.take()?;
         if matches!(begun, State::FlowKey(_) | State::BlockKey) {
@@ -364,7 +364,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// Takes an anchor and a tag, in any order. Returns whether there is any, and whether there is a tag.
+    /// Consumes an anchor and a tag, in any order. Returns whether there was either, and whether there was a tag.
     fn properties(&mut self) -> Result<(bool, bool)> {
         let (mut has_anchor, mut has_tag) = (false, false);
         loop {
@@ -376,7 +376,7 @@ impl<'a> Parser<'a> {
                 (Token::Tag(handle), place) if !has_tag => {
                     let handle = self.scanner.text(handle);
                     if !matches!(handle, [] | ['!'] | ['!', '!']) && !self.handles.contains(handle) {
-                        return Err(place.fault("the tag handle is not declared by a %TAG directive"));
+                        return Err(place.error("the tag handle is not declared by a %TAG directive"));
                     }
                     has_tag = true;
                 }
@@ -386,8 +386,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Remembers a key of the innermost mapping.
-    fn note_key(&mut self, style: Style, span: Span, place: Place) -> Result<()> {
+    /// Records a key of the innermost mapping.
+    fn record_key(&mut self, style: Style, span: Span, place: SourcePosition) -> Result<()> {
         let text = self.scanner.text(span);
         let is_merged = self.merging > 0;
         let Some(mapping) = self.mappings.last_mut() else {
@@ -399,7 +399,7 @@ impl<'a> Parser<'a> {
                 self.merging += 1;
                 return Ok(());
             }
-            Style::Plain if may_be_no_text(text) => MappingKey::Other(text),
+            Style::Plain if may_be_non_string(text) => MappingKey::Other(text),
             Style::Single if text.contains(&'\'') => MappingKey::Escaped(style, text),
             Style::Double if text.contains(&'\\') => MappingKey::Escaped(style, text),
             Style::Plain | Style::Single | Style::Double => MappingKey::Text(text),
@@ -409,7 +409,7 @@ impl<'a> Parser<'a> {
             return Ok(());
         }
         let name: String = text.iter().take(100).collect();
-        Err(place.fault(format!("duplicate key {name} in this mapping")))
+        Err(place.error(format!("duplicate key {name} in this mapping")))
     }
 
     fn end_merge(&mut self) {
@@ -425,8 +425,8 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Whether a text without quotation marks may stand for something else than itself. `1` and `"1"` are different keys.
-fn may_be_no_text(text: &[char]) -> bool {
+/// Whether a plain scalar may resolve to a type other than string. `1` and `"1"` are different keys.
+fn may_be_non_string(text: &[char]) -> bool {
     const WORDS: [&str; 7] = ["yes", "no", "true", "false", "on", "off", "null"];
     let is = |word: &&str| {
         let same = text
@@ -438,7 +438,7 @@ fn may_be_no_text(text: &[char]) -> bool {
     text.first().is_none_or(|first| !first.is_alphabetic()) || WORDS.iter().any(is)
 }
 
-fn misplaced(found: Token, place: Place, expected: &str) -> Fault {
+fn unexpected_token(found: Token, place: SourcePosition, expected: &str) -> PositionedError {
     let found = found.name();
-    place.fault(format!("expected {expected}, found {found}"))
+    place.error(format!("expected {expected}, found {found}"))
 }

@@ -1,21 +1,22 @@
-//! Splits a YAML text into tokens.
+//! Splits YAML input into tokens.
 //!
-//! A mapping key is only recognized by the `:` behind it. So the scanner remembers where a key may have begun, and puts the
-//! token [`Token::Key`] there when the `:` comes. Such a simple key has at most 1,024 characters, all on one line.
+//! A mapping key is only recognized by the `:` that follows it. So the scanner records where a key may have started,
+//! and inserts the token [`Token::Key`] there when it reaches the `:`. Such a simple key has at most 1,024 characters,
+//! all on one line.
 
 use std::collections::VecDeque;
 
-use super::Place;
-use crate::syntax::Fault;
+use super::SourcePosition;
+use crate::syntax::PositionedError;
 
-/// Longest simple key, in characters.
+/// Maximum length of a simple key, in characters.
 const SIMPLE_KEY_MAX: usize = 1_024;
-/// Stands for the end of the text, which contains no such character.
+/// Sentinel for the end of input, which never contains this character.
 const END: char = '\0';
 
-type Result<T> = std::result::Result<T, Fault>;
+type Result<T> = std::result::Result<T, PositionedError>;
 
-/// Characters from `begin` to before `end`.
+/// The character range `begin..end`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) begin: usize,
@@ -26,10 +27,10 @@ pub(super) struct Span {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Style {
     Plain,
-    /// In quotes; the span is what stands between them.
+    /// Single-quoted; the span excludes the quotes.
     Single,
     Double,
-    /// A block scalar, or one over several lines.
+    /// A block scalar, or a multi-line scalar.
     Long,
 }
 
@@ -57,13 +58,13 @@ pub(super) enum Token {
     Value,
     Alias(Span),
     Anchor(Span),
-    /// With its handle; empty for a whole tag.
+    /// A tag with its handle; the handle is empty for a verbatim tag.
     Tag(Span),
     Scalar(Style, Span),
 }
 
 impl Token {
-    /// The name in messages.
+    /// The name used in error messages.
     pub(super) fn name(self) -> &'static str {
         match self {
             Token::Version(_) | Token::TagHandle(_) | Token::Directive => "a directive",
@@ -89,35 +90,35 @@ impl Token {
     }
 }
 
-/// Where a simple key may have begun.
+/// The possible start of a simple key.
 #[derive(Clone, Copy, Debug)]
 struct SimpleKey {
     flow_level: usize,
-    /// Number of the token with which it begins.
+    /// Index of the key's first token.
     token: usize,
-    /// Whether the line makes no sense without a `:`.
+    /// Whether the line is invalid without a `:`.
     is_required: bool,
     at: usize,
-    place: Place,
+    place: SourcePosition,
 }
 
 pub(super) struct Scanner<'a> {
     chars: &'a [char],
     at: usize,
-    place: Place,
-    /// Tokens that are not taken yet.
-    tokens: VecDeque<(Token, Place)>,
+    place: SourcePosition,
+    /// Tokens that have not been consumed yet.
+    tokens: VecDeque<(Token, SourcePosition)>,
     taken: usize,
     is_done: bool,
     /// Number of open brackets.
     flow_level: usize,
-    /// Column of the present block; -1 outside of any.
+    /// Column of the current block; -1 outside of any block.
     indent: isize,
-    /// Columns of the blocks around it.
+    /// Columns of the enclosing blocks.
     indents: Vec<isize>,
     /// Whether a simple key may begin here.
     allows_key: bool,
-    /// At most one for each flow level, the outermost first.
+    /// Possible simple keys: at most one per flow level, outermost first.
     keys: VecDeque<SimpleKey>,
 }
 
@@ -172,7 +173,7 @@ impl<'a> Scanner<'a> {
         Scanner {
             chars,
             at: 0,
-            place: Place::default(),
+            place: SourcePosition::default(),
             tokens: VecDeque::new(),
             taken: 0,
             is_done: false,
@@ -189,16 +190,17 @@ impl<'a> Scanner<'a> {
         self.chars.get(span.begin..span.end).unwrap_or_default()
     }
 
-    /// The next token with its place. After the last one, it is the end of the text again and again.
-    pub(super) fn peek(&mut self) -> Result<(Token, Place)> {
+    /// Returns the next token and its position without consuming it. At the end of input, keeps returning the end
+    /// token.
+    pub(super) fn peek(&mut self) -> Result<(Token, SourcePosition)> {
         while self.needs_more()? {
             self.fetch()?;
         }
         Ok(*self.tokens.front().unwrap_or(&(Token::StreamEnd, self.place)))
     }
 
-    /// Takes the next token.
-    pub(super) fn take(&mut self) -> Result<(Token, Place)> {
+    /// Consumes the next token.
+    pub(super) fn take(&mut self) -> Result<(Token, SourcePosition)> {
         let next = self.peek()?;
         if self.tokens.pop_front().is_some() {
             self.taken += 1;
@@ -206,7 +208,7 @@ impl<'a> Scanner<'a> {
         Ok(next)
     }
 
-    /// The next token is only certain when no simple key can begin with it any more.
+    /// Whether more input must be scanned: the next token is only final once it cannot start a simple key.
     fn needs_more(&mut self) -> Result<bool> {
         if self.is_done {
             return Ok(false);
@@ -221,7 +223,7 @@ impl<'a> Scanner<'a> {
     fn fetch(&mut self) -> Result<()> {
         self.skip_to_token();
         self.drop_stale_keys()?;
-        self.unwind(self.column());
+        self.unwind_indent(self.column());
         let (found, next) = (self.char(0), self.char(1));
         let in_block = self.flow_level == 0;
         match found {
@@ -241,8 +243,8 @@ impl<'a> Scanner<'a> {
             '|' | '>' if in_block => self.block_scalar(),
             '\'' | '"' => self.quoted(found),
             _ if self.begins_plain(found, next) => self.plain(),
-            '\t' => Err(self.fault("a tab is not allowed here: indent with spaces")),
-            _ => Err(self.fault(format!("a value cannot start with `{found}`: quote it"))),
+            '\t' => Err(self.error("a tab is not allowed here: indent with spaces")),
+            _ => Err(self.error(format!("a value cannot start with `{found}`: quote it"))),
         }
     }
 
@@ -272,7 +274,7 @@ impl<'a> Scanner<'a> {
         (!is_blank(found) && !is_indicator) || (!is_blank(next) && may_begin)
     }
 
-    /// Skips blanks, comments and ends of lines.
+    /// Skips blanks, comments and line breaks.
     fn skip_to_token(&mut self) {
         loop {
             // A tab may separate tokens, but not indent a block.
@@ -290,8 +292,8 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Keys that are too long by now, or whose line has ended, are none. They come in the order of their beginnings, so the
-    /// first that is still possible ends the search.
+    /// Discards possible keys that have become too long or whose line has ended. They are ordered by start position, so
+    /// the search stops at the first one that is still possible.
     fn drop_stale_keys(&mut self) -> Result<()> {
         while let Some(key) = self.keys.front() {
             if key.place.line == self.place.line && self.at - key.at <= SIMPLE_KEY_MAX {
@@ -305,7 +307,7 @@ impl<'a> Scanner<'a> {
 
     fn check_not_required(key: SimpleKey) -> Result<()> {
         if key.is_required {
-            return Err(key.place.fault("missing `:` after this key"));
+            return Err(key.place.error("missing `:` after this key"));
         }
         Ok(())
     }
@@ -326,7 +328,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Forgets the possible key of this flow level.
+    /// Discards the possible key of this flow level.
     fn drop_key(&mut self) -> Result<()> {
         match self.take_key() {
             Some(key) => Scanner::check_not_required(key),
@@ -340,15 +342,15 @@ impl<'a> Scanner<'a> {
     }
 
     /// Ends the blocks that are indented more than `column`.
-    fn unwind(&mut self, column: isize) {
+    fn unwind_indent(&mut self, column: isize) {
         while self.flow_level == 0 && self.indent > column {
             self.indent = self.indents.pop().unwrap_or(-1);
             self.push(Token::BlockEnd);
         }
     }
 
-    /// Begins a block at this column, unless the present one has it.
-    fn wind(&mut self, column: isize) -> bool {
+    /// Starts a block at this column, unless the current block is already there.
+    fn push_indent(&mut self, column: isize) -> bool {
         let is_deeper = self.indent < column;
         if is_deeper {
             self.indents.push(self.indent);
@@ -358,7 +360,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn end(&mut self) -> Result<()> {
-        self.unwind(-1);
+        self.unwind_indent(-1);
         self.drop_key()?;
         self.keys.clear();
         self.push(Token::StreamEnd);
@@ -367,7 +369,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn document_mark(&mut self, found: char) -> Result<()> {
-        self.unwind(-1);
+        self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
         self.push(if found == '-' {
@@ -389,7 +391,7 @@ impl<'a> Scanner<'a> {
 
     fn flow_end(&mut self, token: Token) -> Result<()> {
         if self.flow_level == 0 {
-            return Err(self.fault(format!("unmatched `{}`", token.name())));
+            return Err(self.error(format!("unmatched `{}`", token.name())));
         }
         self.drop_key()?;
         self.flow_level -= 1;
@@ -408,9 +410,9 @@ impl<'a> Scanner<'a> {
     fn block_entry(&mut self) -> Result<()> {
         if self.flow_level == 0 {
             if !self.allows_key {
-                return Err(self.fault("a list item is not allowed here"));
+                return Err(self.error("a list item is not allowed here"));
             }
-            if self.wind(self.column()) {
+            if self.push_indent(self.column()) {
                 self.push(Token::BlockSequenceStart);
             }
         }
@@ -434,7 +436,7 @@ impl<'a> Scanner<'a> {
         if let Some(key) = self.take_key() {
             let number = key.token.saturating_sub(self.taken).min(self.tokens.len());
             self.tokens.insert(number, (Token::Key, key.place));
-            if self.flow_level == 0 && self.wind(signed(key.place.column)) {
+            if self.flow_level == 0 && self.push_indent(signed(key.place.column)) {
                 self.tokens.insert(number, (Token::BlockMappingStart, key.place));
             }
             self.allows_key = false;
@@ -450,24 +452,24 @@ impl<'a> Scanner<'a> {
 
     fn begin_mapping(&mut self, otherwise: &str) -> Result<()> {
         if !self.allows_key {
-            return Err(self.fault(otherwise));
+            return Err(self.error(otherwise));
         }
-        if self.wind(self.column()) {
+        if self.push_indent(self.column()) {
             self.push(Token::BlockMappingStart);
         }
         Ok(())
     }
 
-    /// `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
+    /// Scans a directive: `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
     fn directive(&mut self) -> Result<()> {
-        self.unwind(-1);
+        self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
         let place = self.place;
         self.forward(1);
         let name = self.skip_while(is_word);
         if name.begin == name.end || !is_blank(self.char(0)) {
-            return Err(self.fault("expected a directive name"));
+            return Err(self.error("expected a directive name"));
         }
         self.skip_while(is_white);
         let token = match self.text(name) {
@@ -489,7 +491,7 @@ impl<'a> Scanner<'a> {
         let minor = self.skip_while(char::is_numeric);
         let is_number = |span: Span| (1..=3).contains(&(span.end - span.begin));
         if dot != '.' || !is_number(major) || !is_number(minor) || !is_blank(self.char(0)) {
-            return Err(self.fault("expected a version such as 1.1"));
+            return Err(self.error("expected a version such as 1.1"));
         }
         let digits = self.text(major).iter();
         let major = digits.fold(0, |all, digit| all * 10 + digit.to_digit(10).unwrap_or_default());
@@ -499,24 +501,24 @@ impl<'a> Scanner<'a> {
     fn tag_handle_directive(&mut self) -> Result<Token> {
         let handle = self.tag_handle()?;
         if !is_white(self.char(0)) {
-            return Err(self.fault("expected a space after the tag handle"));
+            return Err(self.error("expected a space after the tag handle"));
         }
         self.skip_while(is_white);
         self.uri()?;
         if !is_blank(self.char(0)) {
-            return Err(self.fault("expected the end of the directive"));
+            return Err(self.error("expected the end of the directive"));
         }
         Ok(Token::TagHandle(handle))
     }
 
-    /// Blanks and a comment may follow on the line, nothing else.
+    /// Checks that only blanks and a comment follow on the line.
     fn rest_of_line(&mut self) -> Result<()> {
         self.skip_while(is_white);
         if self.char(0) == '#' {
             self.skip_line();
         }
         if self.char(0) != END && !self.line_break() {
-            return Err(self.fault("expected the end of the line"));
+            return Err(self.error("expected the end of the line"));
         }
         Ok(())
     }
@@ -533,7 +535,7 @@ impl<'a> Scanner<'a> {
         let next = self.char(0);
         let may_follow = is_blank(next) || matches!(next, '?' | ':' | ',' | ']' | '}' | '%' | '@' | '`');
         if name.begin == name.end || !may_follow {
-            return Err(self.fault(format!("`{indicator}` starts an anchor name: quote the value")));
+            return Err(self.error(format!("`{indicator}` starts an anchor name: quote the value")));
         }
         let token = if indicator == '*' {
             Token::Alias(name)
@@ -553,7 +555,7 @@ impl<'a> Scanner<'a> {
             self.forward(2);
             self.uri()?;
             if self.char(0) != '>' {
-                return Err(self.fault("expected `>` after the tag"));
+                return Err(self.error("expected `>` after the tag"));
             }
             self.forward(1);
         } else if is_blank(next) {
@@ -569,7 +571,7 @@ impl<'a> Scanner<'a> {
             self.uri()?;
         }
         if !is_blank(self.char(0)) {
-            return Err(self.fault("expected a space after the tag"));
+            return Err(self.error("expected a space after the tag"));
         }
         self.tokens.push_back((Token::Tag(handle), place));
         Ok(())
@@ -583,12 +585,12 @@ impl<'a> Scanner<'a> {
         if !is_white(self.char(0)) {
             self.skip_while(is_word);
             if self.char(0) != '!' {
-                return Err(self.fault("expected `!`"));
+                return Err(self.error("expected `!`"));
             }
             self.forward(1);
         }
         if !is_begun {
-            return Err(self.fault("a tag must start with `!`"));
+            return Err(self.error("a tag must start with `!`"));
         }
         Ok(Span { begin, end: self.at })
     }
@@ -596,10 +598,10 @@ impl<'a> Scanner<'a> {
     fn uri(&mut self) -> Result<()> {
         let uri = self.skip_while(is_uri);
         if uri.begin == uri.end {
-            return Err(self.fault("expected a tag name"));
+            return Err(self.error("expected a tag name"));
         }
         let mut escapes = self.text(uri).split(|found| *found == '%').skip(1);
-        // A sign may stand for the first digit.
+        // A sign is accepted in place of the first digit.
         let is_escape = |text: &[char]| match text {
             [first, second, ..] => {
                 (first.is_ascii_hexdigit() || matches!(first, '+' | '-')) && second.is_ascii_hexdigit()
@@ -609,10 +611,10 @@ impl<'a> Scanner<'a> {
         if escapes.all(is_escape) {
             return Ok(());
         }
-        Err(self.fault("a `%` must be followed by two hexadecimal digits"))
+        Err(self.error("a `%` must be followed by two hexadecimal digits"))
     }
 
-    /// A text after `|` or `>`, as long as its lines are indented.
+    /// Scans a block scalar: the indented lines after `|` or `>`.
     fn block_scalar(&mut self) -> Result<()> {
         self.allows_key = true;
         self.drop_key()?;
@@ -636,7 +638,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// `+` or `-`, and the indentation as a digit, in any order.
+    /// Scans the chomping indicator (`+` or `-`) and the indentation digit, in any order.
     fn block_indicators(&mut self) -> Result<Option<usize>> {
         let mut given = None;
         let mut has_sign = false;
@@ -644,17 +646,17 @@ impl<'a> Scanner<'a> {
             match found.to_digit(10) {
                 Some(digit @ 1..) if given.is_none() => given = usize::try_from(digit).ok(),
                 None if !has_sign => has_sign = true,
-                _ => return Err(self.fault("expected an indentation indicator from 1 to 9")),
+                _ => return Err(self.error("expected an indentation indicator from 1 to 9")),
             }
             self.forward(1);
         }
         if !is_blank(self.char(0)) {
-            return Err(self.fault("the content of a block scalar must start on the next line"));
+            return Err(self.error("the content of a block scalar must start on the next line"));
         }
         Ok(given)
     }
 
-    /// The largest indentation of the empty lines before the text and its first line.
+    /// The maximum indentation of the leading empty lines and the first content line.
     fn block_indentation(&mut self) -> usize {
         let mut most = 0;
         loop {
@@ -687,7 +689,7 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         while self.char(0) != quote || (quote == '\'' && self.char(1) == quote) {
             match self.char(0) {
-                END => return Err(place.fault("missing closing quote")),
+                END => return Err(place.error("missing closing quote")),
                 '\\' if quote == '"' => self.escape()?,
                 '\'' if quote == '\'' => self.forward(2),
                 _ if self.line_break() => self.check_no_document_mark()?,
@@ -707,7 +709,7 @@ impl<'a> Scanner<'a> {
 
     fn check_no_document_mark(&self) -> Result<()> {
         if self.is_document_mark() {
-            return Err(self.fault("unexpected end of document in a quoted string"));
+            return Err(self.error("unexpected end of document in a quoted string"));
         }
         Ok(())
     }
@@ -723,7 +725,7 @@ impl<'a> Scanner<'a> {
             END => return Ok(()),
             _ if self.line_break() => return self.check_no_document_mark(),
             other => {
-                return Err(self.fault(format!(
+                return Err(self.error(format!(
                     "unknown escape sequence `\\{other}`: use `\\\\` or single quotes"
                 )));
             }
@@ -736,13 +738,13 @@ impl<'a> Scanner<'a> {
         });
         let is_char = code.len() == digits && number.is_some_and(|number| number <= u32::from(char::MAX));
         if !is_char {
-            return Err(self.fault(format!("expected {digits} hexadecimal digits")));
+            return Err(self.error(format!("expected {digits} hexadecimal digits")));
         }
         self.forward(digits);
         Ok(())
     }
 
-    /// A text without quotation marks, which may go on in the next lines.
+    /// Scans a plain (unquoted) scalar, which may continue on the following lines.
     fn plain(&mut self) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
@@ -763,7 +765,7 @@ impl<'a> Scanner<'a> {
             }
         }
         if span.begin == span.end {
-            return Err(place.fault("expected a value"));
+            return Err(place.error("expected a value"));
         }
         let style = if is_long { Style::Long } else { Style::Plain };
         self.tokens.push_back((Token::Scalar(style, span), place));
@@ -785,7 +787,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Skips the blanks within a plain text. False if it cannot go on behind them.
+    /// Skips the blanks within a plain scalar. Returns false if the scalar cannot continue after them.
     fn plain_blanks(&mut self) -> bool {
         let blanks = self.skip_while(is_white);
         if !self.line_break() {
@@ -793,7 +795,7 @@ impl<'a> Scanner<'a> {
         }
         self.allows_key = true;
         loop {
-            // Three dashes end a plain text whatever follows them.
+            // Three dashes end a plain scalar, regardless of what follows.
             if self.chars.get(self.at..self.at + 3) == Some(&['-'; 3]) && self.place.column == 0
                 || self.is_document_mark()
             {
@@ -816,7 +818,7 @@ impl<'a> Scanner<'a> {
         self.place.column == 0 && is_mark && is_blank(self.char(3))
     }
 
-    /// The character so far ahead.
+    /// The character `ahead` positions after the current one.
     fn char(&self, ahead: usize) -> char {
         self.chars.get(self.at + ahead).copied().unwrap_or(END)
     }
@@ -836,7 +838,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Skips the end of a line, if it is here.
+    /// Skips a line break, if there is one at the current position.
     fn line_break(&mut self) -> bool {
         let found = self.char(0);
         if !is_break(found) {
@@ -876,8 +878,8 @@ impl<'a> Scanner<'a> {
         signed(self.place.column)
     }
 
-    fn fault(&self, why: impl Into<String>) -> Fault {
-        self.place.fault(why)
+    fn error(&self, why: impl Into<String>) -> PositionedError {
+        self.place.error(why)
     }
 }
 

@@ -1,0 +1,32 @@
+//! Users, roles and permissions.
+//!
+//! This module contains plain values without I/O or clock. `state` keeps a [`Directory`] in the replicated state, and
+//! `service::access` uses it to check each request. A user has roles, a role has permissions, and a permission allows
+//! reading or writing all resources that match a pattern such as `dev:*:config/*`. The role [`ADMINISTRATOR`] has all
+//! permissions.
+
+mod api_token;
+mod denied;
+mod directory;
+mod external;
+mod jwt;
+mod password;
+mod renewal;
+mod resource;
+mod secrets;
+mod token;
+mod visible;
+
+pub use api_token::{ApiToken, TokenHash, name_of as token_name_of, new_token};
+pub use denied::Denied;
+pub use directory::{
+    ADMINISTRATOR, Directory, DirectoryChange, DirectoryError, ENTRIES_MAX, Edit, NAME_BYTES_MAX, User,
+};
+pub use external::{Account, ExternalLogin, ExternalUser, LDAP, MAPPED_ROLES_MAX};
+pub use jwt::{Jwt, JwtHeader};
+pub use password::{PasswordError, PasswordHash};
+pub use renewal::{ConsoleSessionClaims, RevokedSessions};
+pub use resource::{Action, Actions, Kind, Resource};
+pub use secrets::{CONFIGURED_SECRETS_MAX, FormerSecret, SECRET_TEXT_MAX, SecretsChange, TokenSecrets};
+pub use token::{Claims, KeyError, TokenError, TokenKeys, encoded};
+pub use visible::VisibilityFilter;

@@ -1,0 +1,56 @@
+//! The AI registry: MCP servers, agents, prompts and skills.
+//!
+//! - [`mcp`] and [`agent`]: MCP servers and agents are ordinary configs, whose names and contents gateways depend on.
+//!   These modules build and parse such configs. `summary` has their shared code.
+//! - [`resource`]: the life cycle rules for versions of prompts and skills; [`version`] orders versions.
+//! - [`prompt`] and [`skill`]: their contents. A skill's zip file is untrusted input.
+//! - [`copy`]: transfer of a prompt or skill version to another registry.
+//!
+//! All functions are pure: they use no clock, random numbers or lookups.
+
+pub mod agent;
+pub mod change;
+pub mod copy;
+pub mod mcp;
+pub mod owner;
+pub mod prompt;
+pub mod resource;
+pub mod skill;
+mod summary;
+pub mod version;
+
+use serde_json::{Map, Value};
+
+/// A JSON object without a fixed schema. Unknown fields are preserved.
+pub type Object = Map<String, Value>;
+
+/// A string field of an object; `None` if it is missing, not a string, or blank.
+pub fn text<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
+    let text = object.get(name)?.as_str()?;
+    (!text.trim().is_empty()).then_some(text)
+}
+
+/// An array field of an object; empty if it is missing.
+pub fn list<'a>(object: &'a Object, name: &str) -> &'a [Value] {
+    object
+        .get(name)
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
+}
+
+/// Removes null fields. Nacos clients write all fields, and readers treat a missing field as null.
+pub fn without_nulls(mut object: Object) -> Object {
+    object.retain(|_, value| !value.is_null());
+    object
+}
+
+/// Extracts the name from `NAME::VERSION`, the service name of an MCP server or agent version. Both parts may contain
+/// colons, so two pairs can produce the same string. The service belongs to the pair with the longest name.
+pub fn name_in_service(service: &str) -> Option<&str> {
+    service.rsplit_once("::").map(|(name, _)| name)
+}
+
+/// Formats a timestamp for the AI registry: `2026-11-22T10:10:48Z`.
+pub fn utc(ms: i64) -> String {
+    format!("{}Z", crate::model::date_time(ms).replace(' ', "T"))
+}

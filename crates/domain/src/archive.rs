@@ -1,0 +1,314 @@
+//! Zip archives of configs in the format of Nacos and r-nacos: an entry `group/dataId` for the content of each config,
+//! and a manifest with their other attributes (`manifest`).
+//!
+//! Configs are read and written one at a time. Names in an archive are never used as file paths.
+//!
+//! Users unpack archives, edit the files and repack them. `paths` locates the configs in such archives.
+
+mod manifest;
+pub(crate) mod paths;
+mod yaml_1_1;
+
+use std::fmt;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::sync::Arc;
+
+use flate2::Crc;
+use flate2::read::DeflateDecoder;
+use zip::read::ZipFile;
+use zip::result::ZipError;
+use zip::write::{SimpleFileOptions, StreamWriter};
+use zip::{CompressionMethod, ZipArchive, ZipWriter};
+
+use manifest::Manifest;
+pub use manifest::{MANIFEST_FILE_NAME, ManifestFormat, read_manifest, write_manifest};
+
+use crate::model::{Attributes, ConfigType};
+
+/// Maximum size of the manifest, which is read into memory entirely.
+const MANIFEST_BYTES_MAX: u64 = 64 << 20;
+
+/// Entry that lists the configs which the format cannot represent.
+const SKIPPED_CONFIGS_ENTRY: &str = "not-exported.txt";
+
+/// Name and attributes of a config, without its content.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConfigDescriptor {
+    /// Group of the config.
+    pub group: String,
+    /// Data ID of the config.
+    pub data_id: String,
+    /// Attributes of the config: type, application, tags and others.
+    pub attributes: Attributes,
+}
+
+/// Writes an archive to a destination that need not be seekable.
+pub struct Writer<W: Write> {
+    zip: ZipWriter<StreamWriter<W>>,
+    form: ManifestFormat,
+    manifest: String,
+    /// Configs that cannot be written, one per line.
+    left_out: String,
+}
+
+impl<W: Write> Writer<W> {
+    /// Starts a new archive.
+    pub fn new(inner: W, form: ManifestFormat) -> Writer<W> {
+        Writer {
+            zip: ZipWriter::new_stream(inner),
+            form,
+            manifest: form.header().to_owned(),
+            left_out: String::new(),
+        }
+    }
+
+    /// Adds a config. The V1 manifest cannot store an encrypted data key, so a config with a key is skipped: it could
+    /// not be decrypted. The archive then has an entry that lists the skipped configs.
+    ///
+    /// # Errors
+    /// Writing to the destination fails.
+    pub fn add(&mut self, about: &ConfigDescriptor, content: &[u8]) -> io::Result<()> {
+        let path = paths::of(&about.group, &about.data_id);
+        let is_usual = path == paths::standard_path(&about.group, &about.data_id)
+            && ManifestFormat::of(&about.data_id).is_none();
+        let is_encrypted = !about.attributes.encrypted_data_key.is_empty();
+        if self.form == ManifestFormat::V1 && (is_encrypted || !is_usual) {
+            self.left_out
+                .push_str(&format!("{}/{}\r\n", about.group, about.data_id));
+            return Ok(());
+        }
+        self.form.add(about, &path, &mut self.manifest);
+        self.entry(&path, content)
+    }
+
+    /// Writes the manifest and finishes the archive.
+    ///
+    /// # Errors
+    /// Writing to the destination fails.
+    pub fn finish(mut self) -> io::Result<()> {
+        let left_out = std::mem::take(&mut self.left_out);
+        if !left_out.is_empty() {
+            let why = "These configs are not in this file. Its format (export=true) has no place for the key of encrypted \
+                       configs, nor for some names. Export them with exportV2=true.\r\n\r\n";
+            self.entry(SKIPPED_CONFIGS_ENTRY, format!("{why}{left_out}").as_bytes())?;
+        }
+        let manifest = std::mem::take(&mut self.manifest);
+        // Nacos adds the V1 manifest only if it is not empty.
+        if !manifest.is_empty() {
+            self.entry(self.form.name(), self.form.finish(manifest).as_bytes())?;
+        }
+        self.zip.finish()?.flush()
+    }
+
+    fn entry(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
+        let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
+        self.zip.start_file(name, options)?;
+        self.zip.write_all(content)
+    }
+}
+
+/// Reason why a file cannot be read as an archive of configs.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ArchiveError {
+    /// The file is corrupt or not a zip file.
+    #[error("invalid zip file: {0}")]
+    NoZip(String),
+    /// The archive contains no config.
+    #[error("the file contains no configs")]
+    Empty {
+        /// Names of the files that the archive contains instead.
+        unrecognized: Vec<String>,
+    },
+    /// The manifest is invalid.
+    #[error("{0}")]
+    Manifest(String),
+}
+
+/// A seekable source of an archive.
+pub trait Source: Read + Seek + Send {}
+
+impl<T: Read + Seek + Send> Source for T {}
+
+/// Where and how the content of an entry is stored. The index of the `zip` crate needs ten times as much memory, which
+/// matters with hundreds of thousands of configs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EntryLocation {
+    /// Position of the first byte in the file.
+    start: u64,
+    stored_bytes: u64,
+    crc32: u32,
+    /// `None` for an unsupported compression method, and for encrypted entries.
+    method: Option<Method>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Method {
+    Stored,
+    Deflated,
+}
+
+impl EntryLocation {
+    fn of(entry: &ZipFile<'_, Box<dyn Source>>) -> Option<EntryLocation> {
+        let method = match entry.compression() {
+            _ if entry.encrypted() => None,
+            CompressionMethod::Stored => Some(Method::Stored),
+            CompressionMethod::Deflated => Some(Method::Deflated),
+            _ => None,
+        };
+        Some(EntryLocation {
+            start: entry.data_start()?,
+            stored_bytes: entry.compressed_size(),
+            crc32: entry.crc32(),
+            method,
+        })
+    }
+}
+
+/// An open archive. The contents are read one at a time.
+pub struct Archive {
+    source: Box<dyn Source>,
+    /// The configs with the locations of their contents. Shared, because there may be hundreds of thousands.
+    configs: Arc<[(EntryLocation, ConfigDescriptor)]>,
+    unrecognized: Vec<String>,
+    /// Number of files in the archive among `unrecognized`. The names of missing files follow them.
+    unlisted_count: usize,
+}
+
+impl fmt::Debug for Archive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Archive")
+            .field("configs", &self.configs.len())
+            .finish_non_exhaustive()
+    }
+}
+
+impl Archive {
+    /// Opens an archive.
+    ///
+    /// # Errors
+    /// See [`ArchiveError`].
+    pub fn open(source: Box<dyn Source>) -> Result<Archive, ArchiveError> {
+        let unreadable = |error: ZipError| ArchiveError::NoZip(error.to_string());
+        let mut zip = ZipArchive::new(source).map_err(unreadable)?;
+        let mut names = Vec::with_capacity(zip.len());
+        for place in 0..zip.len() {
+            let entry = zip.by_index_raw(place).map_err(unreadable)?;
+            if !entry.is_dir() {
+                let name = entry.name().map_err(unreadable)?;
+                let name = paths::normal(&paths::decoded(entry.name_raw(), &name).unwrap_or((*name).into()));
+                let place = EntryLocation::of(&entry)
+                    .ok_or_else(|| ArchiveError::NoZip(format!("{name} has no content")))?;
+                names.push((place, name));
+            }
+        }
+        let mut source = zip.into_inner();
+        let root = paths::root(names.iter().map(|(_, name)| name.as_str()));
+        let of_root = |name: &str| name.strip_prefix(&*root).map(str::to_owned);
+        // If an archive has both manifests, the first one is used, as in Nacos.
+        let listed = names
+            .iter()
+            .find_map(|(place, name)| Some((*place, ManifestFormat::of(&of_root(name)?)?)));
+        let mut manifest = match listed {
+            Some((place, form)) => {
+                let text = read(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::NoZip)?;
+                form.read(&text, names.len() - 1)
+                    .map_err(ArchiveError::Manifest)?
+            }
+            None => Manifest::default(),
+        };
+        let (mut configs, mut unrecognized) = (Vec::new(), Vec::new());
+        for (place, name) in names {
+            let path = of_root(&name);
+            if path
+                .as_deref()
+                .is_some_and(|path| ManifestFormat::of(path).is_some() || path == ".ignore")
+            {
+                continue;
+            }
+            match path.and_then(|path| manifest.take(&path)) {
+                Some(about) => configs.push((place, about)),
+                None => unrecognized.push(name),
+            }
+        }
+        let unlisted_count = unrecognized.len();
+        unrecognized.extend(manifest.remaining_paths());
+        if configs.is_empty() {
+            return Err(ArchiveError::Empty { unrecognized });
+        }
+        Ok(Archive {
+            source,
+            configs: configs.into(),
+            unrecognized,
+            unlisted_count,
+        })
+    }
+
+    /// The configs in archive order, with the locations of their contents.
+    pub fn configs(&self) -> Arc<[(EntryLocation, ConfigDescriptor)]> {
+        Arc::clone(&self.configs)
+    }
+
+    /// Entries that are not configs or not in the manifest, and names in the manifest without an entry.
+    pub fn unrecognized(&self) -> &[String] {
+        &self.unrecognized
+    }
+
+    /// The two parts of [`Archive::unrecognized`]: the entries, and the names without an entry.
+    pub fn unlisted_and_missing(&self) -> (&[String], &[String]) {
+        self.unrecognized
+            .split_at_checked(self.unlisted_count)
+            .unwrap_or_default()
+    }
+
+    /// A config with its content. `position` is an index into [`Archive::configs`].
+    ///
+    /// # Errors
+    /// The content is corrupt, larger than `bytes_max`, or not UTF-8.
+    pub fn config(
+        &mut self,
+        position: usize,
+        bytes_max: usize,
+    ) -> Result<(ConfigDescriptor, String), String> {
+        let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
+        let content = read(&mut self.source, *place, bytes_max as u64)?;
+        let content = String::from_utf8(content).map_err(|_| "the content is not valid UTF-8")?;
+        Ok((about.clone(), content))
+    }
+}
+
+/// Reads at most `bytes_max` bytes of an entry, regardless of its declared size.
+fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> Result<Vec<u8>, String> {
+    let method = place
+        .method
+        .ok_or("the archive entry is encrypted or uses an unsupported compression method")?;
+    source
+        .seek(SeekFrom::Start(place.start))
+        .map_err(|error| error.to_string())?;
+    let stored = source.take(place.stored_bytes);
+    let mut content = Vec::new();
+    let read = match method {
+        Method::Stored => stored.take(bytes_max + 1).read_to_end(&mut content),
+        Method::Deflated => DeflateDecoder::new(stored)
+            .take(bytes_max + 1)
+            .read_to_end(&mut content),
+    };
+    read.map_err(|error| error.to_string())?;
+    if content.len() as u64 > bytes_max {
+        return Err(format!("the archive entry exceeds {bytes_max} bytes"));
+    }
+    let mut crc32 = Crc::new();
+    crc32.update(&content);
+    if crc32.sum() != place.crc32 {
+        return Err("checksum mismatch in the archive entry".to_owned());
+    }
+    content.shrink_to_fit();
+    Ok(content)
+}
+
+/// Infers the name of a config's type from its Data ID.
+pub fn kind_of(data_id: &str) -> &'static str {
+    ConfigType::from_file_name(data_id).as_str()
+}
+
+#[cfg(test)]
+mod tests;

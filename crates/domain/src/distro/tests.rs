@@ -1,0 +1,4 @@
+//! Tests of the replication protocol.
+
+mod scenarios;
+mod sim;

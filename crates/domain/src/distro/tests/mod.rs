@@ -1,4 +1,0 @@
-//! Tests of the replication protocol.
-
-mod sim;
-mod two;

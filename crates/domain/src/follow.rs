@@ -1,0 +1,64 @@
+//! Decision logic that keeps this cluster in sync with a remote registry during a live migration. The remote registry
+//! is a running Nacos or r-nacos.
+//!
+//! | Module | Responsibility |
+//! |---|---|
+//! | `three_way` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
+//! | `base` | matching a stored sync base to a registry; also used by import and export |
+//! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
+//! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
+//! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
+//! | `remote_copies` | creating and removing remote copies of local instances |
+//! | `local_copies` | creating and removing local copies of remote instances |
+//! | `persistent` | copying and removing persistent instances |
+//! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
+//! | `consistency` | verifying that consumers get the same instances on both sides |
+//! | `new_names` | finding new names in a long list with few reads |
+//! | `pauses` | the delay between two comparisons |
+//! | `task` | the sync task and its records in the replicated state |
+//!
+//! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *copy* is an
+//! ephemeral instance that the sync worker registers on one side for an application that is registered on the other. In
+//! *read-only* mode, the remote registry is another rnacos site and is never written to.
+//!
+//! This module reads no clock and does no I/O. The caller passes complete lists of both sides. Nothing is decided
+//! without a complete list, so an unresponsive server never causes a removal.
+
+mod address;
+mod base;
+mod consistency;
+mod dubbo_mapping;
+mod instance_merge;
+mod local_copies;
+mod new_names;
+mod pauses;
+mod persistent;
+mod plan;
+mod remote_copies;
+mod removals;
+mod service;
+mod task;
+mod three_way;
+
+pub use crate::naming::StoredInstance as Registered;
+pub use address::{
+    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
+    reason_without_credentials,
+};
+pub use base::{BaseEntry, RegistryId, matching_registries};
+pub use consistency::{DifferenceTracker, difference};
+pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merged};
+pub use new_names::NewNameSearch;
+pub use pauses::pause;
+pub use plan::{
+    Comparison, InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, SyncPlan, SyncRules,
+    WriteOperation, WriteTarget, instance_md5,
+};
+pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
+pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
+pub use service::ServiceSyncState;
+pub use task::{FollowRejection, Report, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, TEXT_BYTES_MAX};
+pub use three_way::{BaseMd5s, LOCAL_ONLY_REASON, Side, SyncStep, compare, is_conflict, mirror};
+
+#[cfg(test)]
+mod tests;

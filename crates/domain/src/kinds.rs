@@ -1,0 +1,495 @@
+//! The catalog of all kinds of data that the cluster stores, and how each subsystem handles each kind.
+//!
+//! Backups, copy operations, the audit log, webhooks and disk-full handling query this catalog instead of hard-coding
+//! kinds. Each property is an exhaustive `match`, so a new kind does not compile until all its properties are defined.
+
+mod action;
+mod copying;
+pub mod document;
+mod manual;
+mod subject;
+pub(crate) mod tables;
+
+use serde::{Deserialize, Serialize};
+use storage::Table;
+
+pub use action::Action;
+pub use copying::{Copier, CopyPolicy, Reference};
+pub use manual::{limits_markdown, markdown};
+pub use subject::AuditSubject;
+
+use crate::access;
+use crate::ai::{agent, mcp, resource};
+
+/// Declares the enum and the list of its values together, so that the list is always complete.
+macro_rules! kinds {
+    ($($(#[$comment:meta])* $kind:ident: $name:literal,)*) => {
+        /// A kind of stored object.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        pub enum StoredKind {
+            $($(#[$comment])* $kind,)*
+        }
+
+        impl StoredKind {
+            /// All kinds.
+            pub const ALL: &[StoredKind] = &[$(StoredKind::$kind,)*];
+
+            /// Returns the plural display name.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(StoredKind::$kind => $name,)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// The members of the cluster and its feature level.
+    Membership: "members and feature level",
+    /// Recent proposals of each node, used to deduplicate commands.
+    Session: "node sessions",
+    /// A namespace other than the default one.
+    Namespace: "namespaces",
+    /// The stable version of a config.
+    Config: "configs",
+    /// A gray version of a config, served only to some clients.
+    Variant: "gray versions",
+    /// The earlier versions of a config.
+    History: "config history",
+    /// An MCP server. Its versions are configs.
+    McpServer: "MCP servers",
+    /// An agent. Its versions are configs.
+    Agent: "agents",
+    /// A prompt with its versions.
+    Prompt: "prompts",
+    /// A skill with its versions.
+    Skill: "skills",
+    /// The settings of a service and its clusters.
+    Service: "service settings",
+    /// A persistent instance.
+    Instance: "persistent instances",
+    /// Operator overrides for an instance, such as its weight.
+    Override: "instance settings",
+    /// A proposal with its contents.
+    Proposal: "proposals",
+    /// A rule that requires approvals.
+    ApprovalRule: "approval rules",
+    /// How a namespace handles syntax errors.
+    SyntaxRule: "syntax rules",
+    /// The color of a namespace, and the keys that may differ from other environments.
+    NamespaceSetting: "namespace settings",
+    /// The quota of a namespace or group.
+    Quota: "quotas",
+    /// A switch of the service registry.
+    Switch: "switches",
+    /// A webhook and its position in the audit log.
+    Webhook: "webhooks",
+    /// A limit on the requests or connections of matching clients.
+    ClientLimit: "client limits",
+    /// A user with a password or an external account.
+    User: "users",
+    /// A role of a user.
+    Role: "roles",
+    /// A permission of a role.
+    Permission: "permissions",
+    /// An API token.
+    Token: "API tokens",
+    /// Whether authentication is required, and whether the initial administrator exists.
+    LoginSetting: "login settings",
+    /// The secrets that sign login tokens.
+    SigningSecret: "token signing secrets",
+    /// A row of the audit log.
+    Audit: "audit log entries",
+    /// A distributed lock.
+    Lock: "locks",
+    /// The sync task, its sync records, and the copies of remote instances.
+    Follow: "synced registries",
+}
+
+/// Where the rows of a kind are stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StorageLocation {
+    /// In these tables, unless another kind claims a row by its prefix.
+    Tables(&'static [Table]),
+    /// In these tables, under keys with this prefix.
+    Prefix(&'static [Table], &'static str),
+    /// As configs in these groups. Only the first group has exactly one config per object.
+    Groups(&'static [&'static str]),
+}
+
+/// Who may change objects of a kind when authentication is enabled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteAccess {
+    /// Any user with a permission of this type for the object.
+    Permitted(access::Kind),
+    /// Administrators.
+    Administrator,
+    /// Only the server.
+    Server,
+}
+
+/// The backups that contain a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupInclusion {
+    /// All backups.
+    All,
+    /// Only backups that include users, because the kind is personal data.
+    WithUsers,
+    /// No backups, because the kind is meaningful only in the cluster that wrote it.
+    None,
+}
+
+/// The part of a kind that a backup without secrets must omit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SecretPart {
+    /// Nothing. Secrets that users put into config content or metadata are not considered.
+    None,
+    /// The named part of each row.
+    Part(&'static str),
+    /// All rows.
+    Whole,
+}
+
+/// The topic under which webhooks are notified of changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topic {
+    /// `config`
+    Config,
+    /// `proposal`
+    Proposal,
+    /// `administration`
+    Administration,
+}
+
+/// Whether approval rules apply to a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ApprovalScope {
+    /// Approval rules apply.
+    Yes,
+    /// Only rules that explicitly name the group apply, because applications write this kind automatically.
+    IfNamed,
+    /// Approval rules do not apply.
+    No,
+}
+
+/// The limit on the number of objects of a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CountLimit {
+    /// Limited only by disk space.
+    Disk,
+    /// The number is fixed by the server, as the string describes. No request can increase it.
+    Fixed(&'static str),
+    /// Requests that exceed a maximum count are rejected.
+    Count {
+        /// The maximum count.
+        max: usize,
+        /// What is counted, such as `versions of one prompt`.
+        of: &'static str,
+        /// Advice for the user when the limit is reached.
+        way_out: &'static str,
+    },
+}
+
+use StoredKind::{
+    Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
+    McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
+    Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+};
+
+impl StoredKind {
+    /// Returns where the rows of this kind are stored.
+    pub fn storage_location(self) -> StorageLocation {
+        use StorageLocation::{Groups, Prefix, Tables};
+        use tables as t;
+        match self {
+            Membership => Tables(&[t::MEMBERSHIP, t::LEVEL]),
+            Session => Tables(&[t::SESSIONS, t::OUTCOMES]),
+            Namespace => Tables(&[t::NAMESPACES]),
+            Config => Tables(&[t::CONFIGS]),
+            Variant => Tables(&[t::GRAYS]),
+            History => Tables(&[t::HISTORY_HEADS, t::HISTORY, t::HISTORY_DAYS]),
+            McpServer => Groups(&[mcp::VERSIONS, mcp::SERVERS, mcp::TOOLS, mcp::RESOURCES]),
+            Agent => Groups(&[agent::AGENTS, agent::CARDS]),
+            Prompt => Prefix(&[t::RESOURCES, t::CONTENTS], "prompt"),
+            Skill => Prefix(&[t::RESOURCES, t::CONTENTS], "skill"),
+            Service => Tables(&[t::SERVICES, t::CLUSTERS]),
+            Instance => Tables(&[t::INSTANCES]),
+            Override => Tables(&[t::OVERRIDES]),
+            Proposal => Tables(&[t::PROPOSALS, t::PROPOSAL_CONTENTS]),
+            ApprovalRule => Tables(&[t::RULES]),
+            SyntaxRule => Prefix(&[t::SWITCHES], document::SYNTAX),
+            NamespaceSetting => Prefix(&[t::SWITCHES], document::NAMESPACE),
+            Quota => Prefix(&[t::SWITCHES], document::QUOTA),
+            Switch => Tables(&[t::SWITCHES]),
+            Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK),
+            ClientLimit => Prefix(&[t::SWITCHES], document::LIMIT),
+            User => Tables(&[t::USERS, t::CREDENTIAL_INDEXES]),
+            Role => Tables(&[t::ROLES]),
+            Permission => Tables(&[t::PERMISSIONS]),
+            Token => Tables(&[t::TOKENS]),
+            LoginSetting => Tables(&[t::SETTINGS]),
+            SigningSecret => Prefix(&[t::SETTINGS], "secret"),
+            Audit => Tables(&[t::AUDIT_HEAD, t::AUDIT]),
+            Lock => Tables(&[t::LOCKS]),
+            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::COPIES]),
+        }
+    }
+
+    /// Whether this kind is namespaced rather than cluster-scoped.
+    pub fn is_namespaced(self) -> bool {
+        match self {
+            Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
+            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota => true,
+            Membership | Session | Switch | Webhook | ClientLimit | User | Role | Permission | Token
+            | LoginSetting | SigningSecret | Audit | Lock | Follow => false,
+        }
+    }
+
+    /// Returns who may change this kind; for a proposal, who may publish it. Changing the color of a namespace requires
+    /// an administrator.
+    pub fn write_access(self) -> WriteAccess {
+        match self {
+            Config | Variant | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
+            McpServer | Agent | Prompt | Skill => WriteAccess::Permitted(access::Kind::Ai),
+            Service | Instance | Override => WriteAccess::Permitted(access::Kind::Naming),
+            Lock => WriteAccess::Permitted(access::Kind::Lock),
+            Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | ClientLimit
+            | User | Role | Permission | Token | LoginSetting | Follow => WriteAccess::Administrator,
+            Session | History | SigningSecret | Audit => WriteAccess::Server,
+        }
+    }
+
+    /// Returns the audit log actions that record changes to this kind.
+    pub fn actions(self) -> &'static [Action] {
+        use Action as A;
+        match self {
+            Namespace => &[A::NamespaceCreate, A::NamespaceUpdate, A::NamespaceDelete],
+            Config | Variant | McpServer | Agent => &[A::ConfigPublish, A::ConfigRemove],
+            Prompt => &[A::PromptChange, A::PromptDelete],
+            Skill => &[A::SkillChange, A::SkillDelete],
+            Service => &[
+                A::ServiceCreate,
+                A::ServiceUpdate,
+                A::ServiceDelete,
+                A::ClusterUpdate,
+            ],
+            Override => &[A::InstanceUpdate],
+            Proposal => &[
+                A::ProposalOpen,
+                A::ProposalChange,
+                A::ProposalSchedule,
+                A::ProposalApprove,
+                A::ProposalReject,
+                A::ProposalWithdraw,
+                A::ProposalPublish,
+                A::ProposalFail,
+            ],
+            ApprovalRule => &[A::ApprovalsSet],
+            SyntaxRule | NamespaceSetting | Quota | Switch => &[A::SwitchSet],
+            Webhook => &[A::WebhookSet, A::WebhookRemove],
+            ClientLimit => &[A::LimitAdd, A::LimitRemove],
+            User => &[
+                A::UserCreate,
+                A::UserPassword,
+                A::UserDelete,
+                A::UserLogin,
+                A::UserLink,
+                A::UserLock,
+                A::UserUnlock,
+            ],
+            Role => &[A::RoleBind, A::RoleUnbind, A::RoleDelete],
+            Permission => &[A::PermissionGrant, A::PermissionRevoke],
+            Token => &[A::TokenCreate, A::TokenRevoke],
+            LoginSetting => &[A::LoginsRequire],
+            Follow => &[
+                A::FollowBegin,
+                A::FollowPause,
+                A::FollowResume,
+                A::FollowConfirm,
+                A::FollowFinish,
+            ],
+            Audit => &[A::AuditLost],
+            // The server or applications write these during normal operation.
+            Membership | Session | History | Instance | SigningSecret | Lock => &[],
+        }
+    }
+
+    /// Returns the webhook topic for changes to this kind; `None` if they are not audited.
+    pub fn topic(self) -> Option<Topic> {
+        match self {
+            Config | Variant | McpServer | Agent => Some(Topic::Config),
+            Proposal => Some(Topic::Proposal),
+            Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
+            | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
+            | Token | LoginSetting | Audit | Follow => Some(Topic::Administration),
+            Membership | Session | History | Instance | SigningSecret | Lock => None,
+        }
+    }
+
+    /// Returns which backups contain this kind.
+    pub fn backup_inclusion(self) -> BackupInclusion {
+        match self {
+            Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
+            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
+            | Quota | Switch | Webhook | ClientLimit | Follow => BackupInclusion::All,
+            User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => {
+                BackupInclusion::WithUsers
+            }
+            Session | Lock => BackupInclusion::None,
+        }
+    }
+
+    /// Returns the part of this kind that a backup without secrets omits.
+    pub fn secret_part(self) -> SecretPart {
+        match self {
+            // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
+            Token | SigningSecret | Webhook => SecretPart::Whole,
+            User => SecretPart::Part("password hash"),
+            Follow => SecretPart::Part("password"),
+            // Version 0.3 wrote the credentials into change reasons.
+            History | Audit => SecretPart::Part("credentials of a synced registry"),
+            Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
+            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
+            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretPart::None,
+        }
+    }
+
+    /// Whether approval rules apply to this kind. For a namespace they apply to deleting it, and for a rule to relaxing
+    /// it.
+    pub fn approval_scope(self) -> ApprovalScope {
+        match self {
+            Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,
+            McpServer | Agent | Prompt | Skill => ApprovalScope::IfNamed,
+            Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
+            | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
+            | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => ApprovalScope::No,
+        }
+    }
+
+    /// Whether objects of this kind can be deleted while the disk is nearly full, to free space or to stop the client
+    /// that is filling it.
+    pub fn is_removable_on_full_disk(self) -> bool {
+        match self {
+            Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
+            | Instance | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token
+            | Audit | Lock | Follow => true,
+            // These are small and are only ever replaced.
+            Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
+            | LoginSetting | SigningSecret => false,
+        }
+    }
+
+    /// Returns the limit on the number of objects of this kind.
+    pub fn limit(self) -> CountLimit {
+        let count = |max, of, way_out| CountLimit::Count { max, of, way_out };
+        match self {
+            Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
+            Membership | Session => CountLimit::Fixed("one per node"),
+            Switch | LoginSetting | SigningSecret => {
+                CountLimit::Fixed("one per name that the server supports")
+            }
+            SyntaxRule => count(
+                crate::syntax::PATTERNS_MAX,
+                "patterns per namespace",
+                "combine patterns with `*`",
+            ),
+            NamespaceSetting => count(
+                crate::namespace::KEYS_MAX,
+                "keys allowed to differ per namespace",
+                "remove one from the list",
+            ),
+            Follow => CountLimit::Fixed("one"),
+            History => {
+                CountLimit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
+            }
+            Audit => CountLimit::Fixed("one million; the oldest is removed"),
+            Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
+            Variant => count(
+                crate::config::gray::GRAY_VERSIONS_MAX,
+                "gray versions per config",
+                "delete one",
+            ),
+            Prompt => count(
+                resource::VERSIONS_MAX,
+                "versions per prompt",
+                "`rnacos prompt rm NAME --keep N`",
+            ),
+            Skill => count(
+                resource::VERSIONS_MAX,
+                "versions per skill",
+                "`rnacos skill rm NAME --keep N`",
+            ),
+            Proposal => count(
+                crate::proposal::OPEN_MAX,
+                "open proposals",
+                "publish, reject or withdraw one",
+            ),
+            ApprovalRule => count(
+                crate::proposal::RULES_MAX,
+                "rules per namespace",
+                "combine rules with `*`",
+            ),
+            Quota => count(document::QUOTAS_MAX, "quotas", "reset one to the default values"),
+            Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
+            ClientLimit => count(
+                crate::overload::LIMITS_MAX as usize,
+                "client limits",
+                "`rnacos limit rm NUMBER`",
+            ),
+            User | Role | Permission | Token => count(access::ENTRIES_MAX, self.name(), "delete one"),
+            Lock => count(
+                crate::lock::LOCKS_MAX,
+                "locks",
+                "release one, or wait until a lease expires",
+            ),
+        }
+    }
+
+    /// Returns the kind of a row; `None` for a table unknown to this version. Rows of MCP servers and agents are
+    /// reported as configs; see [`StoredKind::of_group`].
+    pub fn of_row(table: Table, key: &[u8]) -> Option<StoredKind> {
+        let mut owner = None;
+        for &kind in StoredKind::ALL {
+            match kind.storage_location() {
+                StorageLocation::Prefix(tables, prefix)
+                    if tables.contains(&table) && key.starts_with(prefix.as_bytes()) =>
+                {
+                    return Some(kind);
+                }
+                StorageLocation::Tables(tables) if tables.contains(&table) => owner = Some(kind),
+                StorageLocation::Prefix(..) | StorageLocation::Tables(_) | StorageLocation::Groups(_) => {}
+            }
+        }
+        owner
+    }
+
+    /// Returns the kind of the row with this name in the switches table.
+    pub fn of_switch(name: &str) -> StoredKind {
+        StoredKind::of_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
+    }
+
+    /// Whether the configs of this group store MCP servers or agents.
+    pub fn is_ai_group(group: &str) -> bool {
+        StoredKind::of_group(group) != Config
+    }
+
+    /// The kind that the configs of this group belong to.
+    pub fn of_group(group: &str) -> StoredKind {
+        let has_group = |kind: &StoredKind| matches!(kind.storage_location(), StorageLocation::Groups(groups) if groups.contains(&group));
+        StoredKind::ALL.iter().copied().find(has_group).unwrap_or(Config)
+    }
+}
+
+impl From<resource::Kind> for StoredKind {
+    fn from(kind: resource::Kind) -> StoredKind {
+        match kind {
+            resource::Kind::Prompt => Prompt,
+            resource::Kind::Skill => Skill,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,349 @@
+//! Distributed locks: their holders, their queues, and the rules for changing them.
+//!
+//! This module contains plain values without I/O or clock. `state` keeps them in the replicated state. Leases also end
+//! through the log, at the request of the leader ([`Lock::end`]). Such a request names the log index of the grant or
+//! renewal that has expired. If the lock was renewed since, the index differs and the request has no effect.
+//!
+//! A request by the current holder is checked first, so a second `lock()` of the same owner never waits for itself.
+//! Waiting clients get the lock in order: a free lock is offered to the first one, and no other client can acquire it
+//! meanwhile.
+
+use std::fmt;
+use std::sync::Arc;
+
+// These limits are part of the log format, as are those in `state.rs`.
+
+/// Maximum number of locks that are held or waited for.
+pub const LOCKS_MAX: usize = 100_000;
+/// Maximum number of clients waiting for one lock.
+pub const WAITERS_MAX: usize = 1_000;
+/// Maximum length in bytes of the name of a lock or owner.
+pub const NAME_BYTES_MAX: usize = 1_024;
+
+/// Kind of a lock. It determines what happens when the holder acquires the lock again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    /// The lock of Nacos 3.0: acquiring it again is rejected, and any client that knows its name can release it.
+    Plain,
+    /// The holder can acquire the lock again, and must release it as many times.
+    Reentrant,
+    /// Acquiring the lock again is rejected.
+    NonReentrant,
+}
+
+impl Edit {
+    /// The lock that a client's edit affects; `None` for lease expiry, which affects several.
+    pub fn lock(&self) -> Option<&LockKey> {
+        match self {
+            Edit::Acquire { lock, .. }
+            | Edit::Renew { lock, .. }
+            | Edit::Release { lock, .. }
+            | Edit::Leave { lock, .. } => Some(lock),
+            Edit::End(_) => None,
+        }
+    }
+}
+
+impl Kind {
+    /// The name in the Nacos protocol.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Kind::Plain => "NACOS_LOCK",
+            Kind::Reentrant => "REENTRANT",
+            Kind::NonReentrant => "NON_REENTRANT",
+        }
+    }
+
+    /// Parses the name used in the Nacos protocol.
+    pub fn parse(text: &str) -> Option<Kind> {
+        [Kind::Plain, Kind::Reentrant, Kind::NonReentrant]
+            .into_iter()
+            .find(|kind| kind.as_str() == text)
+    }
+}
+
+/// Identifies a lock. Locks of different kinds are independent, even if they have the same name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LockKey {
+    /// Kind of the lock.
+    pub kind: Kind,
+    /// Name of the lock.
+    pub name: Arc<str>,
+}
+
+impl fmt::Display for LockKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.name, self.kind.as_str())
+    }
+}
+
+/// The holder of a lock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// Identifies the client. It stays the same when the client reconnects.
+    pub owner: Box<str>,
+    /// The connection of the holder's latest request.
+    pub connection: Box<str>,
+    /// How many times the holder has acquired the lock.
+    pub count: u32,
+    /// Time from the latest renewal to the end of the lease.
+    pub lease_ms: u64,
+    /// Fencing token: the log index of the entry that granted the lock. It is higher than that of all earlier holders.
+    pub token: u64,
+    /// Log index of the latest renewal.
+    pub renewed: u64,
+}
+
+/// A client waiting for a lock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Waiter {
+    /// See [`Holder::owner`].
+    pub owner: Box<str>,
+    /// The connection that is notified when the lock is free.
+    pub connection: Box<str>,
+    /// Maximum time to wait.
+    pub wait_ms: u64,
+    /// Log index of the entry that enqueued the client.
+    pub since: u64,
+}
+
+/// State of a lock.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Lock {
+    /// The current holder.
+    pub holder: Option<Holder>,
+    /// Waiting clients in order.
+    pub waiters: Vec<Waiter>,
+    /// Log index of the entry that offered the lock to the first waiting client; 0 if it is not offered.
+    pub offered: u64,
+}
+
+/// The client that makes a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LockRequester {
+    /// See [`Holder::owner`].
+    pub owner: Box<str>,
+    /// The connection of the request.
+    pub connection: Box<str>,
+}
+
+/// A requested change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Edit {
+    /// Acquires the lock or waits for it.
+    Acquire {
+        /// The lock.
+        lock: LockKey,
+        /// The client.
+        asker: LockRequester,
+        /// Duration of the lease, unless it is renewed.
+        lease_ms: u64,
+        /// Maximum time to wait; 0 to fail immediately.
+        wait_ms: u64,
+    },
+    /// Releases the lock once.
+    Release {
+        /// The lock.
+        lock: LockKey,
+        /// The client.
+        owner: Box<str>,
+    },
+    /// Renews the lease.
+    Renew {
+        /// The lock.
+        lock: LockKey,
+        /// The client.
+        asker: LockRequester,
+        /// Duration of the lease, counted from the renewal.
+        lease_ms: u64,
+    },
+    /// Stops waiting.
+    Leave {
+        /// The lock.
+        lock: LockKey,
+        /// The client.
+        owner: Box<str>,
+    },
+    /// Ends leases, waits and offers that have expired. Each is identified by the log index at which it began or was
+    /// last renewed.
+    End(Vec<(LockKey, u64)>),
+}
+
+/// Result of an edit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LockOutcome {
+    /// The client holds the lock.
+    Held {
+        /// How many times the client has acquired it.
+        count: u32,
+        /// See [`Holder::token`].
+        token: u64,
+    },
+    /// The client waits for the lock.
+    Waiting {
+        /// Number of clients ahead of it in the queue.
+        position: u32,
+    },
+    /// The lock was released once.
+    Released {
+        /// How many times the client still holds it; 0 if it no longer does.
+        count: u32,
+    },
+    /// The edit was applied.
+    Done,
+    /// The edit was rejected and nothing changed.
+    Refused(LockRejection),
+}
+
+/// Reason why an edit is rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+pub enum LockRejection {
+    /// Another client holds the lock or is the next to get it.
+    #[error("the lock is held by another owner")]
+    Taken,
+    /// The client does not hold the lock.
+    #[error("the lock is not held by this owner")]
+    NotHeld,
+    /// The limit of [`LOCKS_MAX`] locks, or of [`WAITERS_MAX`] clients waiting for this one, is reached.
+    #[error("too many locks, or too many clients are waiting for this lock")]
+    TooMany,
+}
+
+impl Lock {
+    /// Returns whether the lock has neither a holder nor waiting clients.
+    pub fn is_unused(&self) -> bool {
+        self.holder.is_none() && self.waiters.is_empty()
+    }
+
+    /// See [`Edit::Acquire`]. `index` is the log index of the entry.
+    pub fn acquire(
+        &mut self,
+        kind: Kind,
+        asker: LockRequester,
+        lease_ms: u64,
+        wait_ms: u64,
+        index: u64,
+    ) -> LockOutcome {
+        let place = self.waiters.iter().position(|waiter| waiter.owner == asker.owner);
+        if let Some(holder) = &mut self.holder {
+            if holder.owner == asker.owner {
+                if kind != Kind::Reentrant {
+                    // If the holder waited for the lock, it would wait for itself.
+                    return LockOutcome::Refused(LockRejection::Taken);
+                }
+                holder.count = holder.count.saturating_add(1);
+                (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
+                return LockOutcome::Held {
+                    count: holder.count,
+                    token: holder.token,
+                };
+            }
+        } else if place.map_or(self.waiters.is_empty(), |place| place == 0) {
+            if place.is_some() {
+                self.waiters.remove(0);
+            }
+            self.offered = 0;
+            self.holder = Some(Holder {
+                owner: asker.owner,
+                connection: asker.connection,
+                count: 1,
+                lease_ms,
+                token: index,
+                renewed: index,
+            });
+            return LockOutcome::Held {
+                count: 1,
+                token: index,
+            };
+        }
+        self.wait(place, asker, wait_ms, index)
+    }
+
+    fn wait(&mut self, place: Option<usize>, asker: LockRequester, wait_ms: u64, index: u64) -> LockOutcome {
+        if wait_ms == 0 {
+            self.leave(&asker.owner, index);
+            return LockOutcome::Refused(LockRejection::Taken);
+        }
+        let waiter = Waiter {
+            owner: asker.owner,
+            connection: asker.connection,
+            wait_ms,
+            since: index,
+        };
+        let place = match place {
+            Some(place) => {
+                self.waiters.splice(place..=place, [waiter]);
+                place
+            }
+            None if self.waiters.len() >= WAITERS_MAX => return LockOutcome::Refused(LockRejection::TooMany),
+            None => {
+                self.waiters.push(waiter);
+                self.waiters.len() - 1
+            }
+        };
+        LockOutcome::Waiting {
+            position: u32::try_from(place).unwrap_or(u32::MAX),
+        }
+    }
+
+    /// See [`Edit::Release`].
+    pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockOutcome {
+        let Some(holder) = self
+            .holder
+            .as_mut()
+            .filter(|holder| kind == Kind::Plain || *holder.owner == *owner)
+        else {
+            return LockOutcome::Refused(LockRejection::NotHeld);
+        };
+        holder.count -= 1;
+        let count = holder.count;
+        if count == 0 {
+            self.free(index);
+        }
+        LockOutcome::Released { count }
+    }
+
+    /// See [`Edit::Renew`].
+    pub fn renew(&mut self, asker: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
+        match &mut self.holder {
+            Some(holder) if holder.owner == asker.owner => {
+                (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
+                LockOutcome::Done
+            }
+            _ => LockOutcome::Refused(LockRejection::NotHeld),
+        }
+    }
+
+    /// See [`Edit::Leave`].
+    pub fn leave(&mut self, owner: &str, index: u64) {
+        if let Some(place) = self.waiters.iter().position(|waiter| *waiter.owner == *owner) {
+            self.remove_waiter(place, index);
+        }
+    }
+
+    /// See [`Edit::End`].
+    pub fn end(&mut self, since: u64, index: u64) {
+        if self.holder.as_ref().is_some_and(|holder| holder.renewed == since) {
+            self.free(index);
+        } else if self.offered == since && since != 0 {
+            self.remove_waiter(0, index);
+        } else if let Some(place) = self.waiters.iter().position(|waiter| waiter.since == since) {
+            self.remove_waiter(place, index);
+        }
+    }
+
+    fn free(&mut self, index: u64) {
+        self.holder = None;
+        self.offered = if self.waiters.is_empty() { 0 } else { index };
+    }
+
+    fn remove_waiter(&mut self, place: usize, index: u64) {
+        self.waiters.remove(place);
+        if place == 0 && self.holder.is_none() {
+            self.free(index);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,44 @@
+//! Types used by all parts of the server: names, IDs, small values, and their validation rules.
+//!
+//! This module does no I/O, reads no clock and does not know the caller. Names are validated where a request enters the
+//! server ([`validate`]) and are passed on as types. The types themselves accept any string, so that a lookup of an
+//! invalid name finds nothing instead of failing.
+
+pub mod address;
+mod ascii;
+mod attributes;
+mod causes;
+mod config_key;
+mod config_type;
+pub mod dns;
+mod endpoint;
+mod md5;
+mod named;
+mod namespace_id;
+mod operation_id;
+mod page;
+pub mod reserved_names;
+mod service_key;
+mod subnet;
+mod suggestion;
+mod time;
+mod url_credentials;
+pub mod validate;
+pub mod wildcard;
+
+pub use ascii::{HttpDate, Md5Hex};
+pub use attributes::Attributes;
+pub use causes::with_causes;
+pub use config_key::ConfigKey;
+pub use config_type::ConfigType;
+pub use endpoint::Endpoint;
+pub use md5::Md5;
+pub use named::Named;
+pub use namespace_id::NamespaceId;
+pub use operation_id::OperationId;
+pub use page::{Page, PageRequest};
+pub use service_key::ServiceKey;
+pub use subnet::{InvalidSubnet, Subnet};
+pub use suggestion::{UnknownNamespace, nearest};
+pub use time::{date_time, iso_ms, iso_time};
+pub use url_credentials::without_credentials;

@@ -1,0 +1,70 @@
+//! The service registry as pure logic: which instances exist, which node reported them, and what readers see.
+//!
+//! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
+//! - Each node changes only its own records, so two nodes never change the same one. The [`Origin`] of a record is the
+//!   node that wrote it, plus a boot number that increases with each start of that node's registry.
+//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A stamp is the
+//!   logical timestamp of the client's operation. Nodes exchange their clock values and advance to the highest one, so
+//!   stamps from different nodes are comparable.
+//! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
+//!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
+//!   sent all records of that bucket ([`BucketPage`]).
+//! - [`Registry`] contains the records of this node and replicas of those of all other nodes. Its inputs are client
+//!   requests, the time, changes from peers, and the replicated state (persistent instances and operator settings:
+//!   [`Overlay`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each reader.
+//!
+//! This module reads no clock, never blocks and does no I/O. The caller passes monotonic times in milliseconds, so a
+//! test can simulate many nodes in one loop.
+
+mod bucket;
+pub(crate) mod bugs;
+mod changes;
+mod checker;
+mod cross_cluster;
+mod dns;
+mod expiry;
+mod grpc_deregister;
+mod health;
+mod instance;
+mod memory;
+mod overlay;
+mod own;
+mod own_keys;
+mod publishers;
+mod reconnecting;
+mod record;
+mod registry;
+mod replica;
+mod replicated;
+mod service;
+mod service_table;
+mod stamp;
+mod synced;
+mod view;
+mod wheel;
+
+pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
+pub use changes::{BUCKETS, Digest, bucket_of};
+pub use checker::{Checker, HttpCheck, InvalidChecker};
+pub use dns::{DnsEntry, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_order_for};
+pub use health::HealthDetails;
+pub use instance::{
+    DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
+};
+pub use overlay::{
+    ClusterMetadata, InstanceOverride, MetadataPatch, Overlay, OverridePatch, ServiceMetadata,
+};
+pub use publishers::Publisher;
+pub use record::{Body, Origin, Owner, Record, RecordKey, Revision};
+pub use registry::{HeartbeatResult, Kind, Registration, Registry, RegistryEvent, WrongKind};
+pub use replica::{Batch, BatchRejected, Delta, DropProgress};
+pub use replicated::{Replicated, ServiceRejection};
+pub use service::{InstanceView, StoredInstance};
+pub use stamp::{Clocks, LogicalTimes, Stamp, StampClock};
+pub use synced::LocalInstances;
+#[cfg(test)]
+pub(crate) use synced::merged_with_copy;
+pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
+
+#[cfg(test)]
+mod tests;

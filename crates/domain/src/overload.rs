@@ -1,0 +1,217 @@
+//! Admission control: decides which requests are delayed while a node is overloaded, or while an operator limits a
+//! client.
+//!
+//! [`AdmissionController`] does no I/O: it takes a request and the time, and returns a [`AdmissionDecision`]. Requests are delayed first and
+//! rejected only as a last resort, because SDKs retry a rejected request immediately.
+//!
+//! - `shares`: throttles the busiest clients until the node keeps up again. It needs no configuration.
+//! - `limit`: the limits that operators set.
+//! - `rate_limiter`: the per-client rate limiter that both use.
+//! - `proxies`: distinguishes a proxy restart from the shutdown of the applications behind it.
+
+mod fair_share;
+mod limit;
+mod proxies;
+mod rate_limiter;
+
+use std::collections::HashMap;
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+pub use fair_share::LoadLevel;
+pub use limit::{LIMITS_MAX, Limit};
+pub use proxies::ProxyFailureDetector;
+
+use crate::model::Subnet;
+use fair_share::FairShareThrottle;
+use rate_limiter::GcraLimiter;
+
+/// Maximum time that a request is delayed. SDKs time out after 3 s.
+pub const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Cost of a write. A read costs 1.
+pub const WRITE_COST: u32 = 5;
+/// Each full block of this size in a response costs as much as a read.
+pub const COST_BYTES: usize = 64 << 10;
+
+/// Burst allowance of a limit: this much time's worth of requests may pass without delay.
+const LIMIT_BURST: Duration = Duration::from_secs(10);
+/// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
+/// delayed until an entry is free.
+const CLIENTS_MAX: usize = 32_768;
+
+/// The unit to which a quota applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Client {
+    /// IP address of the client.
+    pub address: IpAddr,
+    /// Distinguishes the gRPC connections of a trusted proxy, which do not carry the client's address. Otherwise
+    /// `None`.
+    pub connection: Option<u64>,
+}
+
+/// A request that is not exempt from admission control.
+#[derive(Clone, Copy, Debug)]
+pub struct Request<'a> {
+    /// The sender of the request.
+    pub client: Client,
+    /// User name; empty without a login.
+    pub user: &'a str,
+    /// Whether the user is authenticated as an administrator.
+    pub is_administrator: bool,
+    /// Whether the request is a write.
+    pub is_write: bool,
+}
+
+/// Reason why a request does not start immediately.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ThrottleReason {
+    /// The node is under pressure, and the client has used up its quota.
+    Pressure,
+    /// The request exceeds the limit with this number.
+    Limit(u32),
+}
+
+impl fmt::Display for ThrottleReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ThrottleReason::Pressure => f.write_str("pressure"),
+            ThrottleReason::Limit(number) => write!(f, "limit {number}"),
+        }
+    }
+}
+
+/// The admission decision for a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdmissionDecision {
+    /// The request starts immediately.
+    Go,
+    /// The request starts immediately, but exceeds the observe-only limit with this number.
+    Observed(u32),
+    /// The request starts after this delay, which is at most [`WAIT_MAX`].
+    Wait(Duration, ThrottleReason),
+    /// The delay would be too long. The request is rejected, and its client is not charged.
+    Refuse(ThrottleReason),
+}
+
+/// The quotas and limits of one node. All times are monotonic, relative to an arbitrary fixed instant.
+#[derive(Debug, Default)]
+pub struct AdmissionController {
+    shares: FairShareThrottle,
+    /// The limits with their numbers and parsed addresses.
+    limits: Vec<(u32, Option<Subnet>, Limit)>,
+    /// For each limit and client: the rate limiters for all requests and for writes.
+    paces: HashMap<(u32, Client), [GcraLimiter; 2]>,
+}
+
+impl AdmissionController {
+    /// True while the node is under pressure.
+    pub fn has_pressure(&self) -> bool {
+        self.shares.has_pressure()
+    }
+
+    /// False if every request would start immediately, so that callers can skip the check.
+    pub fn is_needed(&self) -> bool {
+        self.has_pressure() || !self.limits.is_empty()
+    }
+
+    /// Replaces the limits. Client usage is preserved for the limits that remain.
+    pub fn set_limits(&mut self, limits: Vec<(u32, Limit)>) {
+        let parsed = limits.into_iter().filter_map(|(number, limit)| {
+            let network = limit.network().ok()?;
+            Some((number, network, limit))
+        });
+        let before = std::mem::replace(&mut self.limits, parsed.collect());
+        let same = self.limits.iter().filter(|limit| before.contains(limit));
+        let same: Vec<u32> = same.map(|(number, ..)| *number).collect();
+        self.paces.retain(|(number, _), _| same.contains(number));
+    }
+
+    /// Records a load measurement, and evicts idle clients. Must be called every 50 to 100 ms.
+    pub fn tick(&mut self, now: Duration, strain: LoadLevel) {
+        self.shares.tick(now, strain);
+        self.paces
+            .retain(|_, paces| !paces.iter().all(|pace| pace.is_idle(now)));
+    }
+
+    /// Decides on a request that arrives now, and charges its client unless the request is rejected.
+    pub fn decide(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
+        let by_share = self.shares.wait(request, now);
+        let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
+        self.for_each_rate_limiter(request, |number, limit, pace, rate| {
+            let wait = pace.wait(now, 1, rate, LIMIT_BURST);
+            if limit.observes && !wait.is_zero() {
+                observed = Some(number);
+            } else if wait > longest.0 {
+                longest = (wait, ThrottleReason::Limit(number));
+            }
+        });
+        let (wait, reason) = longest;
+        if wait > WAIT_MAX {
+            return AdmissionDecision::Refuse(reason);
+        }
+        self.shares.charge(request.client, cost(request), now);
+        self.for_each_rate_limiter(request, |_, limit, pace, rate| {
+            // Requests above an observe-only limit are not throttled, so their debt would grow without bound.
+            if !limit.observes || pace.wait(now, 1, rate, LIMIT_BURST).is_zero() {
+                pace.charge(now, 1, rate);
+            }
+        });
+        match wait.is_zero() {
+            true => observed.map_or(AdmissionDecision::Go, AdmissionDecision::Observed),
+            false => AdmissionDecision::Wait(wait, reason),
+        }
+    }
+
+    /// Charges a client a cost that is only known from the response.
+    pub fn charge(&mut self, client: Client, cost: u32, now: Duration) {
+        self.shares.charge(client, cost, now);
+    }
+
+    /// Decides on the `count`th connection of an address. Connections are never delayed.
+    pub fn decide_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
+        let mut verdict = AdmissionDecision::Go;
+        for (number, network, limit) in &self.limits {
+            let is_beyond = limit.connections.is_some_and(|max| count > max as usize);
+            if is_beyond && network.is_some_and(|network| network.contains(address)) {
+                if !limit.observes {
+                    return AdmissionDecision::Refuse(ThrottleReason::Limit(*number));
+                }
+                verdict = AdmissionDecision::Observed(*number);
+            }
+        }
+        verdict
+    }
+
+    /// Calls `look` for each rate of each limit that applies to the request.
+    fn for_each_rate_limiter(
+        &mut self,
+        request: &Request<'_>,
+        mut look: impl FnMut(u32, &Limit, &mut GcraLimiter, f64),
+    ) {
+        if request.is_administrator {
+            return;
+        }
+        for (number, network, limit) in &self.limits {
+            let is_meant = network.is_none_or(|network| network.contains(request.client.address))
+                && limit.applies_to(request.user);
+            let key = (*number, request.client);
+            if !is_meant || (self.paces.len() >= CLIENTS_MAX && !self.paces.contains_key(&key)) {
+                continue;
+            }
+            let rates = [limit.requests, limit.writes.filter(|_| request.is_write)];
+            for (pace, rate) in self.paces.entry(key).or_default().iter_mut().zip(rates) {
+                if let Some(rate) = rate {
+                    look(*number, limit, pace, f64::from(rate));
+                }
+            }
+        }
+    }
+}
+
+fn cost(request: &Request<'_>) -> u32 {
+    if request.is_write { WRITE_COST } else { 1 }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,484 @@
+//! Proposals: config changes that other users approve before they are published.
+//!
+//! A proposal is stored next to the configs that it would change. Each change of its content or scheduled time creates
+//! a new revision, and approvals are valid for one revision only. `state` makes all these decisions while it applies
+//! the log, so concurrent actions through different nodes have a single outcome.
+//!
+//! A [`Rule`] selects configs that can only be changed through approved proposals. It applies to all users and all
+//! APIs.
+
+mod approval;
+mod attributes;
+mod ledger;
+mod proposed;
+pub mod resource;
+pub mod review;
+mod rules;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
+pub use attributes::{AttributeChange, ProposedAttributes};
+pub use ledger::{
+    FINISHED_PROPOSALS_MAX, OPEN_MAX, OPEN_OF_AUTHOR_MAX, ProposalIndex, RETAINED_BYTES_MAX,
+    RETAINED_BYTES_PER_AUTHOR_MAX,
+};
+pub use proposed::{ProposedChange, PublishedVersion};
+pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
+
+/// Maximum number of comments on a proposal.
+pub const COMMENTS_MAX: usize = 100;
+
+/// Time after which an outdated proposal is closed, and the content of a finished one is dropped, in milliseconds. It
+/// equals the retention period of the history.
+pub const PROPOSAL_RETENTION_MS: i64 = 30 * 86_400_000;
+
+/// Fields of feature level 4 are omitted while they are unset, so that level 3 rows serialize to the same bytes.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// Status of a proposal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    /// The proposal can be revised, approved and published.
+    #[default]
+    Open,
+    /// The proposal was published.
+    Published,
+    /// A user with permission to publish the proposal has rejected it.
+    Rejected,
+    /// The author has withdrawn the proposal, or the server has closed it because it stayed outdated.
+    Withdrawn,
+}
+
+/// A comment on a proposal.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Comment {
+    /// Author of the comment.
+    pub user: String,
+    /// Time of the comment, as Unix time in milliseconds.
+    pub at_ms: i64,
+    /// The text.
+    pub text: String,
+}
+
+/// The scheduled publishing time of a proposal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ScheduledTime {
+    /// Unix time in milliseconds.
+    pub at_ms: i64,
+    /// Whether the permissions of the scheduling user are checked at that time. False while the cluster requires no
+    /// logins.
+    pub is_guarded: bool,
+}
+
+/// The publishing schedule of a proposal.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Schedule {
+    /// The scheduled time.
+    #[serde(flatten)]
+    pub time: ScheduledTime,
+    /// The user who scheduled the proposal, and who must have permission to publish it at that time.
+    pub user: String,
+    /// Account ID of that user. Requires feature level 4.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub account: Option<u64>,
+}
+
+/// A proposal without its content.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Proposal {
+    /// Log index of the entry that opened the proposal.
+    pub id: u64,
+    /// Log index of the entry that last changed the content or the scheduled time.
+    pub revision: u64,
+    /// The user who opened the proposal.
+    pub author: String,
+    /// Reason for the change.
+    pub reason: String,
+    /// When the proposal was opened, as Unix time in milliseconds.
+    pub opened_ms: i64,
+    /// The configs that the proposal changes, or one prompt or skill.
+    pub configs: Vec<ProposedChange>,
+    /// The rules that the proposal sets, if it changes no configs.
+    pub rules: Option<ProposedRules>,
+    /// For a proposal that sets rules: the rules at the time it was opened. It cannot be published if they have changed
+    /// since.
+    pub old_rules: Vec<Rule>,
+    /// All users who have edited the proposal.
+    pub editors: BTreeSet<String>,
+    /// The users who have approved this revision.
+    pub approvals: BTreeSet<String>,
+    /// Comments, oldest first.
+    pub comments: Vec<Comment>,
+    /// The publishing schedule, if any.
+    pub schedule: Option<Schedule>,
+    /// Status of the proposal.
+    pub phase: Phase,
+    /// The user who published, rejected or withdrew the proposal.
+    pub ended_by: String,
+    /// When the proposal finished, as Unix time in milliseconds.
+    pub ended_ms: i64,
+    /// Why the scheduled publish failed, or why the server closed the proposal.
+    pub error: String,
+    /// Account IDs of the editors. This and the following fields require feature level 4.
+    #[serde(skip_serializing_if = "is_default")]
+    pub accounts: BTreeMap<String, u64>,
+    /// When this revision was created, as Unix time in milliseconds.
+    #[serde(skip_serializing_if = "is_default")]
+    pub revised_ms: i64,
+    /// Size of the content retained after the proposal finished, in bytes; 0 if there is none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kept_bytes: u64,
+}
+
+/// The rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ProposedRules {
+    /// The namespace; `public` for the default one.
+    pub namespace_id: String,
+    /// All rules of the namespace.
+    pub rules: Vec<Rule>,
+}
+
+/// An operation on a proposal. The content is passed separately.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", tag = "edit")]
+pub enum Edit {
+    /// Opens a proposal.
+    Open {
+        /// Reason for the change.
+        reason: String,
+        /// The rules to set, if there is no content.
+        rules: Option<ProposedRules>,
+        /// The scheduled publishing time, if any.
+        time: Option<ScheduledTime>,
+        /// The MCP server or agent whose configs the proposal changes. Requires feature level 4.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        subject: Option<String>,
+    },
+    /// Replaces the content and the scheduled time.
+    Revise {
+        /// The proposal.
+        id: u64,
+        /// The revision that the new content is based on.
+        revision: u64,
+        /// Reason for the change.
+        reason: String,
+        /// The scheduled publishing time. Any previous schedule is cancelled, because the user who set it has not seen
+        /// this content.
+        time: Option<ScheduledTime>,
+    },
+    /// Schedules the proposal, or cancels its schedule if `time` is `None`.
+    Schedule {
+        /// The proposal.
+        id: u64,
+        /// The expected revision of the proposal.
+        revision: u64,
+        /// The scheduled publishing time.
+        time: Option<ScheduledTime>,
+    },
+    /// Approves a revision.
+    Approve {
+        /// The proposal.
+        id: u64,
+        /// The expected revision of the proposal.
+        revision: u64,
+    },
+    /// Rejects a proposal.
+    Reject {
+        /// The proposal.
+        id: u64,
+        /// Reason for the rejection.
+        text: String,
+    },
+    /// Withdraws a proposal.
+    Withdraw {
+        /// The proposal.
+        id: u64,
+    },
+    /// Adds a comment.
+    Comment {
+        /// The proposal.
+        id: u64,
+        /// The text.
+        text: String,
+    },
+    /// Publishes all changes of a proposal atomically.
+    Publish {
+        /// The proposal.
+        id: u64,
+        /// The expected revision of the proposal.
+        revision: u64,
+        /// Whether the server is publishing at the scheduled time. The user who scheduled the proposal must then have
+        /// permission.
+        is_due: bool,
+        /// Whether the proposal contains only removals, so that it is accepted on a nearly full disk. This is not
+        /// written to the log.
+        #[serde(skip)]
+        only_removes: bool,
+    },
+    /// Records why a scheduled publish failed, and cancels the schedule.
+    Fail {
+        /// The proposal.
+        id: u64,
+        /// The expected revision of the proposal.
+        revision: u64,
+        /// The reason.
+        why: String,
+    },
+    /// Closes a proposal that has stayed outdated. Requires feature level 4.
+    Close {
+        /// The proposal.
+        id: u64,
+        /// The expected revision of the proposal.
+        revision: u64,
+    },
+    /// Drops the content of a finished proposal. Requires feature level 4.
+    DropTexts {
+        /// The proposal.
+        id: u64,
+    },
+    /// Sets the rules of a namespace, unless that requires approvals.
+    SetRules(ProposedRules),
+}
+
+impl Edit {
+    /// ID of the affected proposal, and the expected revision if the edit has one.
+    pub fn of(&self) -> (Option<u64>, Option<u64>) {
+        match *self {
+            Edit::Open { .. } | Edit::SetRules(_) => (None, None),
+            Edit::Reject { id, .. }
+            | Edit::Withdraw { id }
+            | Edit::Comment { id, .. }
+            | Edit::DropTexts { id } => (Some(id), None),
+            Edit::Revise { id, revision, .. }
+            | Edit::Schedule { id, revision, .. }
+            | Edit::Approve { id, revision }
+            | Edit::Close { id, revision }
+            | Edit::Publish { id, revision, .. }
+            | Edit::Fail { id, revision, .. } => (Some(id), Some(revision)),
+        }
+    }
+}
+
+/// The caller who performs an operation on a proposal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Actor<'a> {
+    /// Name of the user; empty without a login.
+    pub name: &'a str,
+    /// Account ID; `None` below feature level 4.
+    pub account: Option<u64>,
+    /// Address of the client; empty for the server itself.
+    pub address: &'a str,
+    /// Whether the caller is a logged-in user, rather than a token, an application or the server.
+    pub is_person: bool,
+    /// Log index at which the account's current password was set.
+    pub since: u64,
+    /// Time of the request, as Unix time in milliseconds.
+    pub now_ms: i64,
+}
+
+/// Reason why an operation on a proposal is rejected. Nothing was changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+pub enum ProposalError {
+    /// There is no proposal with this ID.
+    #[error("proposal not found")]
+    Missing,
+    /// The proposal was already published, rejected or withdrawn.
+    #[error("the proposal is already closed")]
+    Ended,
+    /// The proposal was revised in the meantime.
+    #[error("the proposal has changed since you loaded it: review it again")]
+    Superseded,
+    /// Tokens, applications and the server itself cannot approve.
+    #[error("only a logged-in user can approve a proposal")]
+    NoPerson,
+    /// An editor of the proposal cannot approve it.
+    #[error("you cannot approve a proposal that you created or edited: another user must approve it")]
+    Own,
+    /// The account was created, or got its password, after the proposal was opened.
+    #[error("your account or password is newer than the proposal: another user must approve it")]
+    TooNew,
+    /// The proposal does not have enough approvals.
+    #[error("the proposal needs more approvals")]
+    NotApproved,
+    /// Only users with permission to publish the configs can approve.
+    #[error(
+        "you do not have write permission for all configs in this proposal: another user must approve it"
+    )]
+    NoRight,
+    /// The user who scheduled the proposal no longer has permission to publish it.
+    #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
+    NotAllowed,
+    /// A limit is reached.
+    #[error("too many open proposals, or too many comments on this proposal")]
+    TooMany,
+    /// The author has [`OPEN_OF_AUTHOR_MAX`] open proposals.
+    #[error(
+        "you have reached the limit of {OPEN_OF_AUTHOR_MAX} open proposals: publish or withdraw some; `rnacos config \
+         proposals` lists them"
+    )]
+    TooManyOwn,
+    /// There are [`OPEN_MAX`] open proposals.
+    #[error(
+        "the limit of {OPEN_MAX} open proposals has been reached: publish, reject or withdraw some; `rnacos config \
+         proposals` lists them"
+    )]
+    TooManyOpen,
+}
+
+type Result<T> = std::result::Result<T, ProposalError>;
+
+impl fmt::Display for Proposal {
+    /// Formats the first config as in the rows of its own changes, followed by the proposal ID.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.configs.first(), &self.rules) {
+            (Some(config), _) => {
+                config.with_permission_resource(|target| write!(f, "{target} proposal {}", self.id))?
+            }
+            (None, Some(rules)) => write!(f, "{} proposal {}", rules.namespace_id, self.id)?,
+            (None, None) => write!(f, "proposal {}", self.id)?,
+        }
+        match self.configs.len() {
+            0 | 1 => Ok(()),
+            count => write!(f, " and {} more", count - 1),
+        }
+    }
+}
+
+impl Proposal {
+    /// Opens a proposal in the log entry with this index.
+    pub fn open(id: u64, reason: String, configs: Vec<ProposedChange>, who: Actor<'_>) -> Proposal {
+        let mut proposal = Proposal {
+            id,
+            revision: id,
+            author: who.name.to_owned(),
+            reason,
+            opened_ms: who.now_ms,
+            configs,
+            ..Proposal::default()
+        };
+        proposal.add_editor(who);
+        proposal
+    }
+
+    /// The scheduled publishing time, as Unix time in milliseconds.
+    pub fn due_ms(&self) -> Option<i64> {
+        self.schedule.as_ref().map(|schedule| schedule.time.at_ms)
+    }
+
+    /// Whether the proposal changes a prompt or a skill.
+    pub fn has_resource(&self) -> bool {
+        self.configs.iter().any(|one| one.resource_revision.is_some())
+    }
+
+    /// Records the actor as an editor.
+    pub fn add_editor(&mut self, who: Actor<'_>) {
+        self.editors.insert(who.name.to_owned());
+        if let Some(account) = who.account {
+            self.accounts.entry(who.name.to_owned()).or_insert(account);
+        }
+    }
+
+    /// Checks that the proposal is still open and, if a revision is given, that it is the current one.
+    ///
+    /// # Errors
+    /// The proposal is finished, or has another revision.
+    pub fn check(&self, revision: Option<u64>) -> Result<()> {
+        if self.phase != Phase::Open {
+            return Err(ProposalError::Ended);
+        }
+        match revision {
+            Some(revision) if revision != self.revision => Err(ProposalError::Superseded),
+            _ => Ok(()),
+        }
+    }
+
+    /// Starts a new revision without approvals, and sets the scheduled time.
+    pub fn revise(&mut self, index: u64, time: Option<ScheduledTime>, who: Actor<'_>) {
+        self.revision = index;
+        self.approvals.clear();
+        self.error.clear();
+        self.schedule = time.map(|time| Schedule {
+            time,
+            user: who.name.to_owned(),
+            account: who.account,
+        });
+        if who.account.is_some() {
+            self.revised_ms = who.now_ms;
+        }
+    }
+
+    /// Approves the current revision. `may_write` is whether the actor has permission to publish it.
+    ///
+    /// # Errors
+    /// This actor cannot approve the proposal.
+    pub fn approve(&mut self, who: Actor<'_>, may_write: bool) -> Result<()> {
+        if !who.is_person {
+            return Err(ProposalError::NoPerson);
+        }
+        if !may_write {
+            return Err(ProposalError::NoRight);
+        }
+        if self.editors.contains(who.name) {
+            return Err(ProposalError::Own);
+        }
+        if who.since > self.id {
+            return Err(ProposalError::TooNew);
+        }
+        self.approvals.insert(who.name.to_owned());
+        Ok(())
+    }
+
+    /// Adds a comment.
+    ///
+    /// # Errors
+    /// The proposal has too many comments.
+    pub fn comment(&mut self, text: String, who: Actor<'_>) -> Result<()> {
+        if self.comments.len() >= COMMENTS_MAX {
+            return Err(ProposalError::TooMany);
+        }
+        self.push_comment(text, who);
+        Ok(())
+    }
+
+    /// Rejects the proposal. The reason is added as a comment, regardless of the comment limit.
+    pub fn reject(&mut self, text: String, who: Actor<'_>) {
+        self.push_comment(text, who);
+        self.end(Phase::Rejected, who);
+    }
+
+    fn push_comment(&mut self, text: String, who: Actor<'_>) {
+        self.comments.push(Comment {
+            user: who.name.to_owned(),
+            at_ms: who.now_ms,
+            text,
+        });
+    }
+
+    /// Closes the proposal because it has stayed outdated.
+    pub fn close(&mut self, who: Actor<'_>) {
+        self.end(Phase::Withdrawn, who);
+        "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
+    }
+
+    /// Finishes the proposal with this status.
+    pub fn end(&mut self, phase: Phase, who: Actor<'_>) {
+        self.phase = phase;
+        self.schedule = None;
+        self.error.clear();
+        self.ended_by = who.name.to_owned();
+        self.ended_ms = who.now_ms;
+    }
+}

@@ -1,0 +1,414 @@
+//! The replicated state machine: applies committed log entries and exposes the result to readers.
+//!
+//! ```text
+//!  committed entries ──▶ State::apply ──▶ one batch into the tables: rows, and the position of the last applied entry
+//!                              │                     │ then
+//!                              │                     ▼
+//!                              │              Reader (memory, shared)  ◀── gets, searches, history
+//!                              ▼
+//!                    outcomes, one per entry, and events in log order
+//! ```
+//!
+//! **Deterministic.** The result of applying an entry depends only on the state, the entry and its index. Otherwise
+//! replicas would diverge. The tables get the same bytes, and each operation the same outcome, regardless of how the
+//! log is split into batches (see `tests/determinism.rs` in this module).
+//!
+//! **Atomic.** An invalid command gets [`Outcome::Refused`] on every node. An entry that this version cannot decode, or
+//! a disk failure, is an [`ApplyError`]. The affected batch is neither stored nor visible to readers; earlier batches
+//! stay visible. The state accepts no more entries, and the node must stop. After a restart (with a newer version, if
+//! needed), it resumes from the tables and the log.
+//!
+//! **Exactly once.** An operation that is proposed several times under one ID is applied once (`dedup.rs`). Its ID is
+//! kept until the proposer has the outcome and will not retry. The IDs are stored in the same tables, so the guarantee
+//! survives restarts and snapshots.
+//!
+//! **Deferred persistence.** The tables buffer rows in memory and flush them in bulk. A crash loses the unflushed rows,
+//! and the node recovers them by replaying their log entries. Therefore the log may be compacted only up to
+//! [`storage::Tables::durable`]. That point advances with each flush. Under a light write load, [`State::sync`]
+//! advances it.
+//!
+//! **Cost**: see `docs/benchmarks.md`. The fields of 100,000 configs of 1 KiB take about 145 MiB of memory.
+//!
+//! This module does *not* know who proposes commands, who waits for outcomes, or who receives events.
+
+mod apply;
+mod audit;
+pub mod backup;
+mod command;
+mod dedup;
+mod digest;
+mod digest_history;
+mod event;
+mod feature;
+mod heads;
+mod outcome;
+mod reader;
+mod rows;
+
+use std::fmt;
+use std::sync::Arc;
+
+use raft::{Configuration, Index, LogBase, SnapshotMeta};
+use storage::{Snapshots, StorageError, Table, Tables};
+
+pub use apply::{Applied, AppliedRange, ApplyError, first_id};
+pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
+pub use command::{
+    Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
+    IMPORTED_HISTORY_MAX, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
+    ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
+};
+pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
+pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
+pub use digest_history::{CHECKPOINT_INTERVAL, DigestPoint};
+pub use event::Event;
+pub use feature::Feature;
+pub use outcome::{InvalidCommand, Outcome};
+pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
+pub use rows::{LAYOUT, RowError};
+
+use crate::model::NamespaceId;
+use crate::proposal::{ProposalIndex, Rules};
+use audit::Audit;
+use dedup::Sessions;
+use heads::OrphanedHistories;
+use reader::View;
+
+/// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
+pub const FEATURE_LEVEL_MAX: u32 = 5;
+
+/// Feature level of a new cluster.
+pub const FEATURE_LEVEL_MIN: u32 = 1;
+
+// The results of commands depend on the limits from here to OVERRIDE_TEXT_MAX, and on those in `command.rs` and
+// `dedup.rs`. They are part of the log format: a node with another value would end up with different tables. So they
+// can only change together with a new feature level (`tests/limits.rs`).
+
+/// Maximum length of a config's table key in bytes. Valid names are far shorter.
+pub const KEY_BYTES_MAX: usize = 4_096;
+
+/// Maximum number of history rows that one command removes (about 10 ms), so that the entries after it are not delayed.
+pub const TRIM_ROWS_MAX: u32 = 1_000;
+
+/// Maximum number of excess rows that one publish removes after the history limit of a config was lowered.
+const HISTORY_SURPLUS_MAX: u64 = 64;
+
+/// Maximum size in bytes of the metadata override of an instance, across all patches. A patch that would exceed it is
+/// rejected. One request adds at most 1 KiB.
+pub const OVERRIDE_METADATA_BYTES_MAX: usize = 64 << 10;
+
+/// The state machine. A single owner applies entries; readers share the [`Reader`].
+pub struct State {
+    tables: Tables,
+    reader: Arc<Reader>,
+    sessions: Sessions,
+    /// The membership at the applied point, and the index of its entry. `None` before the first one.
+    membership: Option<(Index, Configuration)>,
+    /// Current feature level of the cluster. Commands that require a higher one are rejected.
+    level: u32,
+    /// Highest feature level supported by this server. It stops when the cluster moves to a higher one.
+    supported: u32,
+    /// The last applied entry. The next one must continue the chain of checksums from here.
+    applied: LogBase,
+    /// Config keys with a history but no stable version. For all other keys, a write needs no lookup of the history
+    /// head.
+    orphans: OrphanedHistories,
+    /// Digest of the state at the applied point, compared between nodes.
+    digest: Digest,
+    audit: Audit,
+    /// The approval rules: which configs can change only through approved proposals.
+    rules: Rules,
+    /// All proposals, by number.
+    proposals: ProposalIndex,
+    /// Number of locks that are held or waited for.
+    locks: usize,
+    trim_from: apply::TrimCursor,
+    /// Set by the first fatal error; nothing is applied after that.
+    failed: bool,
+}
+
+impl fmt::Debug for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("State")
+            .field("applied", &self.applied)
+            .field("failed", &self.failed)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Reason why the state could not be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The tables could not be read.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// A row cannot be decoded.
+    #[error(transparent)]
+    Row(#[from] RowError),
+    /// The cluster uses features that this version does not support.
+    #[error(
+        "the cluster is at feature level {found}, but this server version supports levels up to {supported}: start \
+         this node with the same version as the other nodes, or a newer one; its data was not modified"
+    )]
+    FeatureLevel {
+        /// Feature level of the stored state.
+        found: u32,
+        /// Highest level supported by this node.
+        supported: u32,
+    },
+}
+
+impl State {
+    /// Loads the state from the tables.
+    ///
+    /// # Errors
+    /// See [`OpenError`]; nothing was changed.
+    pub fn open(tables: Tables) -> Result<(State, Arc<Reader>), OpenError> {
+        State::open_with_max_level(tables, FEATURE_LEVEL_MAX)
+    }
+
+    /// Like [`State::open`], for a server that supports feature levels up to `supported`. Servers use
+    /// [`FEATURE_LEVEL_MAX`]; tests pass other values to simulate clusters of mixed versions.
+    ///
+    /// # Errors
+    /// See [`OpenError`]; nothing was changed.
+    pub fn open_with_max_level(tables: Tables, supported: u32) -> Result<(State, Arc<Reader>), OpenError> {
+        let loaded = LoadedState::read(&tables, supported)?;
+        let applied = tables.applied();
+        let point = DigestPoint::new(applied, loaded.digest);
+        let reader = Arc::new(Reader::new(tables.clone(), loaded.view, point, loaded.level));
+        reader.set_rules_and_proposals(&loaded.rules, &loaded.proposals);
+        let state = State {
+            tables,
+            reader: reader.clone(),
+            sessions: loaded.sessions,
+            membership: loaded.membership,
+            level: loaded.level,
+            supported,
+            applied,
+            orphans: loaded.orphans,
+            digest: loaded.digest,
+            audit: loaded.audit,
+            rules: loaded.rules,
+            proposals: loaded.proposals,
+            locks: loaded.locks,
+            trim_from: apply::TrimCursor::default(),
+            failed: false,
+        };
+        Ok((state, reader))
+    }
+
+    /// The last applied entry.
+    pub fn applied(&self) -> LogBase {
+        self.applied
+    }
+
+    /// The membership at the applied point; empty before the first one. A snapshot of the tables must contain it.
+    pub fn configuration(&self) -> Configuration {
+        self.membership
+            .as_ref()
+            .map(|(_, configuration)| configuration.clone())
+            .unwrap_or_default()
+    }
+
+    /// Returns the shared reader of the state.
+    pub fn reader(&self) -> &Arc<Reader> {
+        &self.reader
+    }
+
+    /// The tables, for views and syncs that run in parallel with applying.
+    pub fn tables(&self) -> &Tables {
+        &self.tables
+    }
+
+    /// Makes everything applied so far durable and returns that point. The log may be compacted up to it.
+    ///
+    /// # Errors
+    /// A write or sync failed. Both are fatal: the state must not be used afterwards.
+    pub fn sync(&self) -> Result<LogBase, StorageError> {
+        self.tables.sync()
+    }
+
+    /// Replaces the entire state with a snapshot. Meanwhile, reads from the tables fail with [`ReadError::Reloading`],
+    /// and reads from memory return the previous state.
+    ///
+    /// # Errors
+    /// If there is not enough free space, nothing is changed. After any other error, the state accepts no more entries,
+    /// and a restart finishes or repeats the installation.
+    pub fn install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyError> {
+        let installed = self.try_install(snapshots, meta);
+        match &installed {
+            Err(ApplyError::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
+            other => self.failed |= other.is_err(),
+        }
+        installed
+    }
+
+    fn try_install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyError> {
+        let file = snapshots.file(meta).ok_or(ApplyError::SnapshotGone {
+            last: meta.last.index,
+        })?;
+        self.reader.set_reloading(true);
+        self.tables.install(&file)?;
+        self.reload()?;
+        assert!(
+            self.applied.id == meta.last,
+            "installed {:?}, expected {:?}",
+            self.applied.id,
+            meta.last
+        );
+        Ok(vec![Event::Reloaded {
+            index: self.applied.id.index,
+        }])
+    }
+
+    /// Reloads the state after the rows of the tables were replaced.
+    ///
+    /// # Errors
+    /// See [`OpenError`]; readers keep the previous state.
+    pub fn reload(&mut self) -> Result<(), OpenError> {
+        self.reader.set_reloading(true);
+        let loaded = LoadedState::read(&self.tables, self.supported)?;
+        self.sessions = loaded.sessions;
+        self.membership = loaded.membership;
+        self.level = loaded.level;
+        self.applied = self.tables.applied();
+        self.orphans = loaded.orphans;
+        self.digest = loaded.digest;
+        self.audit = loaded.audit;
+        self.rules = loaded.rules;
+        self.proposals = loaded.proposals;
+        self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
+        self.locks = loaded.locks;
+        self.trim_from = apply::TrimCursor::default();
+        let point = DigestPoint::new(self.applied, self.digest);
+        self.reader.replace(loaded.view, point, self.level);
+        Ok(())
+    }
+}
+
+/// True if the cluster has only one voter, so that no other node can repair its tables.
+fn is_sole_voter(membership: Option<&(Index, Configuration)>) -> bool {
+    membership.is_some_and(|(_, members)| members.voters.len() == 1)
+}
+
+/// The part of the tables that is kept in memory.
+struct LoadedState {
+    view: View,
+    orphans: OrphanedHistories,
+    sessions: Sessions,
+    membership: Option<(Index, Configuration)>,
+    level: u32,
+    digest: Digest,
+    audit: Audit,
+    rules: Rules,
+    proposals: ProposalIndex,
+    locks: usize,
+}
+
+impl LoadedState {
+    fn read(tables: &Tables, supported: u32) -> Result<LoadedState, OpenError> {
+        let level = tables
+            .get(rows::LEVEL, rows::SINGLETON_KEY)?
+            .map(rows::read_level)
+            .transpose()?;
+        let level = level.unwrap_or(FEATURE_LEVEL_MIN);
+        // Checked first, because rows written at a higher level may not be readable.
+        if level > supported {
+            return Err(OpenError::FeatureLevel {
+                found: level,
+                supported,
+            });
+        }
+        let membership = tables
+            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)?
+            .map(rows::read_membership)
+            .transpose()?;
+        let sessions = LoadedState::read_sessions(tables)?;
+        let audit = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
+        let audit = audit.map(rows::audit::read_head).transpose()?.unwrap_or_default();
+        let (view, orphans, mut digest) = View::read(tables, is_sole_voter(membership.as_ref()))?;
+        digest += Digest::of_membership(membership.as_ref());
+        digest += Digest::of_level(level);
+        digest += LoadedState::digest_of_naming(tables)?;
+        digest += LoadedState::digest_of(rows::resource::RESOURCES, tables)?;
+        let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());
+        for table in rows::proposal::TABLES {
+            for row in tables.scan(table, &[]) {
+                let (key, row) = row?;
+                digest += Digest::of_row(table, &key, &row);
+                if table == rows::proposal::PROPOSALS {
+                    proposals.note(&rows::proposal::read_proposal(row)?);
+                } else if table == rows::proposal::RULES {
+                    let namespace = NamespaceId::new(&String::from_utf8_lossy(&key));
+                    rules.set(namespace, rows::proposal::read_rules(&row)?);
+                }
+            }
+        }
+        let mut locks = 0;
+        for row in tables.scan(rows::lock::LOCKS, &[]) {
+            let (key, row) = row?;
+            digest += Digest::of_row(rows::lock::LOCKS, &key, &row);
+            locks += 1;
+        }
+        Ok(LoadedState {
+            view,
+            orphans,
+            sessions,
+            membership,
+            level,
+            digest,
+            audit: Audit::new(audit),
+            rules,
+            proposals,
+            locks,
+        })
+    }
+
+    fn digest_of(table: Table, tables: &Tables) -> Result<Digest, OpenError> {
+        let mut digest = Digest::default();
+        for row in tables.scan(table, &[]) {
+            let (key, row) = row?;
+            digest += Digest::of_row(table, &key, &row);
+        }
+        Ok(digest)
+    }
+
+    fn digest_of_naming(tables: &Tables) -> Result<Digest, OpenError> {
+        let mut digest = Digest::default();
+        for table in rows::naming::TABLES.into_iter().chain(rows::follow::TABLES) {
+            for row in tables.scan(table, &[]) {
+                let (key, row) = row?;
+                digest += Digest::of_row(table, &key, &row);
+            }
+        }
+        Ok(digest)
+    }
+
+    fn read_sessions(tables: &Tables) -> Result<Sessions, OpenError> {
+        let mut sessions = Sessions::default();
+        for row in tables.scan(rows::SESSIONS, &[]) {
+            let (key, row) = row?;
+            let (node, session) = rows::read_session(&key, row)?;
+            sessions.restore(node, session);
+        }
+        for row in tables.scan(rows::OUTCOMES, &[]) {
+            let (key, row) = row?;
+            let (node, outcomes) = rows::read_block(&key, row)?;
+            for (counter, outcome) in outcomes {
+                if !sessions.restore_outcome(node, counter, outcome) {
+                    let why = format!("a command result of node {node} has no session");
+                    return Err(RowError {
+                        table: "outcomes",
+                        why,
+                    }
+                    .into());
+                }
+            }
+        }
+        Ok(sessions)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,46 @@
+//! Runs the service registry of this node.
+//!
+//! [`domain::naming`] (the registry) and [`domain::distro`] (its replication) are pure logic without clock or I/O. This
+//! module supplies the time, a lock and the connections to peers.
+//!
+//! ```text
+//!   http, grpc ──▶ service::naming ──writes, queries──▶ Discovery ◀──── links to peers (replication, forwarded writes)
+//!                                                          │ one mutex: registry, replication, cache of answers
+//!                                                          ├─ every 100 ms: timers and messages to peers that are due
+//!                                                          └─ events ──▶ push
+//! ```
+//!
+//! **The lock is shared by all clients, so no code may block while holding it.** A single operation takes microseconds.
+//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`reading`)
+//! and then cached for all readers (`response_cache`).
+//!
+//! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
+//! ([`InstanceOperation`]) is forwarded to the node that is responsible for the service (`forward`). If that node does
+//! not respond within two seconds, this node executes the write locally. If both have executed it, their records are
+//! equivalent. The responsible node rejects a write that arrives after that timeout or after a newer write (`network`),
+//! so a delayed registration cannot undo a deregistration.
+//!
+//! This module does not handle request parameters (`service`, `http`, `grpc`), subscriptions (`push`), or the choice
+//! among several records of an instance (`naming`).
+
+pub mod forward;
+mod last_known;
+mod network;
+mod node;
+mod oversized;
+mod reading;
+mod response_cache;
+mod rows;
+mod watermark;
+pub mod wire;
+
+pub use forward::{InstanceOperation, OperationKind, OperationResult};
+pub use network::DiscoveryLinkService;
+pub use node::{
+    DisconnectClients, Discovery, DiscoveryParts, DiscoveryStats, OnEvents, ReadNamingRows, Readiness,
+};
+pub use oversized::OVERSIZED_LIST_BYTES;
+pub use response_cache::{CACHE_MS, ResponseFormat, instance_id};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,31 @@
+//! Health checks of persistent instances (nacos-protocol.md, "Services over HTTP").
+//!
+//! ```text
+//!   applier ──what the replicated state says──▶ ProbeSchedule (a value: what is due, what was found)
+//!                                                │ due              ▲ found
+//!                                                ▼                  │
+//!                              Guard (is the address allowed?) ─▶ ask (TCP, HTTP)
+//!                                                │
+//!                                                └─ changes of health, in batches ─▶ the log
+//! ```
+//!
+//! An instance is checked by the node that is responsible for its service. Any user who may register instances chooses
+//! the addresses, and could thereby make this node send requests into the internal network. Checks are therefore
+//! disabled unless an operator enables them. They never contact this machine or link-local addresses ([`AddressGuard`]),
+//! follow no redirects and read only one line of a response. A node runs at most 64 checks concurrently.
+//!
+//! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
+//! readers see.
+
+mod guard;
+mod prober;
+mod runner;
+mod schedule;
+
+pub use guard::AddressGuard;
+pub use prober::Prober;
+pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, Probes, ProbesParts, ReportHealthChanges};
+pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,58 @@
+//! Notifies waiting clients of changes of configs and services.
+//!
+//! ```text
+//!  applier thread            pusher task                          waiting client
+//!  ConfigPush::on_change ──▶ due configs ──▶ ConfigWatcher::mark ──▶ ConfigWatcher::due
+//!    (O(1) per change)        (once per watcher)      (coalesced per config)
+//! ```
+//!
+//! **Writers never wait for readers.** The applier only records *which* config has changed. Later changes of that
+//! config are coalesced until the pusher task has taken the record. The pusher sets a mark in each watcher (a waiting
+//! poll or a connection) that watches the config, and wakes it. A watcher has a set of marks, not a queue: however slow
+//! it is, it reads the current state when it runs. Nothing overflows or is dropped, and no client delays another.
+//!
+//! **A client never receives an old state after a newer one.** A mark means "check again" and has no content. Events
+//! are sent only after readers can see the change, so the woken watcher reads that change or a later one.
+//!
+//! **No change is lost** if a client first registers and then compares. The comparison sees every earlier change, and
+//! every later change finds the client registered.
+//!
+//! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
+//! unacknowledged, [`RunningPushes`] those in progress, and [`Reminders`] those that were acknowledged but whose config
+//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`NewClient`]
+//! is a client that has not registered its listeners yet.
+//!
+//! This module does not know which response a change requires for which client (`service::config::listen`), wire
+//! formats, or sockets.
+
+mod config;
+mod config_watcher;
+mod fuzzy;
+mod listeners;
+mod marks;
+mod naming;
+mod new_clients;
+mod outbox;
+mod pacing;
+mod patterns;
+mod reminders;
+mod running_pushes;
+mod udp;
+mod watch;
+
+pub use config::{ConfigPush, TooManyWatches};
+pub use config_watcher::ConfigWatcher;
+pub use fuzzy::{FuzzyMarks, FuzzyPush, FuzzyWatcher};
+pub use listeners::{Listeners, Slot, WATCH_BYTES, WatchedName, WatcherId};
+pub use marks::{DirtyMarks, ItemSelection, MarkedItems};
+pub use naming::{
+    NamingClientInfo, NamingPush, NamingWatch, NamingWatcher, TooManySubscriptions, WatcherTask,
+};
+pub use new_clients::NewClient;
+pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
+pub use pacing::{Pacing, window};
+pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
+pub use reminders::Reminders;
+pub use running_pushes::RunningPushes;
+pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
+pub use watch::Watch;

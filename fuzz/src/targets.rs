@@ -1,0 +1,111 @@
+//! The fuzz targets. Each module has its guarantees, the check, and seed inputs.
+
+pub mod ai_registry;
+pub mod backup_file;
+pub mod cluster_frame;
+pub mod command;
+pub mod data_folder;
+pub mod dns_message;
+pub mod grpc_payload;
+pub mod log_codec;
+pub mod mark;
+pub mod names;
+pub mod naming_frame;
+pub mod raft_steps;
+pub mod scanner;
+pub mod settings;
+pub mod skill_file;
+pub mod snapshot_stream;
+pub mod transfer_file;
+pub mod wal_recovery;
+
+/// Uses an in-memory file system if possible, since the tests check the contents and not the disk.
+fn temp_dir() -> tempfile::TempDir {
+    tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .expect("a folder for scratch files")
+}
+
+/// A fuzz target.
+#[derive(Clone, Copy, Debug)]
+pub struct Target {
+    /// Name of the target, its module, its binary and its corpus directory.
+    pub name: &'static str,
+    /// Checks the guarantees for any bytes, and panics if one is violated.
+    pub check: fn(&[u8]),
+    /// Named seed inputs that reach the interesting parts of the code.
+    pub seeds: fn() -> Vec<(String, Vec<u8>)>,
+    /// Number of mutations in a replay. They take a second or two in a debug build.
+    pub rounds: u64,
+}
+
+macro_rules! targets {
+    ($($name:ident $rounds:literal,)*) => {
+        /// All targets.
+        pub const TARGETS: &[Target] = &[$(Target {
+            name: stringify!($name),
+            check: $name::check,
+            seeds: $name::seeds,
+            rounds: $rounds,
+        }),*];
+
+        #[cfg(test)]
+        mod replay {
+            $(#[test]
+            fn $name() {
+                let name = stringify!($name);
+                let target = super::TARGETS.iter().find(|target| target.name == name);
+                crate::replay::run(target.expect("a target"));
+            })*
+        }
+    };
+}
+
+targets! {
+    ai_registry 20_000,
+    backup_file 2_000,
+    cluster_frame 4_000,
+    command 6_000,
+    data_folder 500,
+    dns_message 2_000,
+    grpc_payload 2_000,
+    log_codec 6_000,
+    mark 6_000,
+    names 6_000,
+    naming_frame 20_000,
+    raft_steps 4_000,
+    scanner 4_000,
+    settings 500,
+    skill_file 1_000,
+    snapshot_stream 4_000,
+    transfer_file 2_000,
+    wal_recovery 150,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The corpus must stay small enough to review.
+    #[test]
+    fn corpus_is_small_and_contains_every_seed() {
+        let mut bytes = 0;
+        let mut files = 0;
+        for target in TARGETS {
+            let kept = crate::replay::corpus(target.name).expect("a corpus");
+            files += kept.len();
+            bytes += kept.iter().map(|(_, data)| data.len()).sum::<usize>();
+            for (name, data) in (target.seeds)() {
+                let found = kept.iter().find(|(kept, _)| *kept == name);
+                let is_same = found.is_some_and(|(_, kept)| *kept == data);
+                assert!(
+                    is_same,
+                    "{}/{name} is old: cargo run --bin seeds writes it anew",
+                    target.name
+                );
+            }
+        }
+        assert!(files <= 500, "{files} files");
+        assert!(bytes <= 1 << 20, "{bytes} bytes");
+    }
+}

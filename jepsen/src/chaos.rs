@@ -1,0 +1,405 @@
+//! Chaos runs: clients and listeners use registers while a seed decides when servers are killed, paused,
+//! disconnected, or lose power or disk space. A checker then verifies the history.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::BufWriter;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use loadtest::content::SeededRng;
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, Outcome};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::ledger::{Ledger, Writers};
+use crate::node::{Node, POLL, Spec};
+use crate::state_consistency;
+use crate::verdict::{Report, log_progress};
+use clients::{Clients, Registers, content, data_id};
+use disks::Disks;
+use evaluation::Counts;
+use faults::Group;
+use history::{Action, History, Operation, OperationResult};
+use listeners::Listeners;
+use nemesis::{FaultTargets, Nemesis};
+use network::{Kind, Network};
+
+pub mod checker;
+pub mod clients;
+pub mod disks;
+pub mod evaluation;
+pub mod faults;
+pub mod history;
+pub mod listeners;
+pub mod nemesis;
+pub mod network;
+pub mod partition_proxy;
+pub mod timeline;
+
+/// Number of clients that use the registers.
+const CLIENTS: usize = 12;
+
+/// Number of clients that write to the ledger, and writes per second of each.
+const LEDGER: (usize, f64) = (3, 20.0);
+
+/// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
+/// seconds before the last retry arrives, with other writes in between, and the write must still be applied only once.
+/// It is slightly shorter than the longest client timeout.
+pub const LONG_WRITE_TIMEOUT: Duration = Duration::from_millis(7500);
+
+/// Parameters of a run.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// Seed of all random choices: faults, times, registers and operations.
+    pub seed: u64,
+    /// Duration of the fault phase. It is extended if the machine is too slow for the required number of operations.
+    pub duration: Duration,
+    /// Number of nodes.
+    pub nodes: usize,
+    /// Groups of faults that must happen; `None` for all that are possible on this machine.
+    pub faults: Option<Vec<Group>>,
+    /// How partitions are simulated.
+    pub network: Kind,
+    /// How long servers retry a write. `None` means the server default for an even seed, and [`LONG_WRITE_TIMEOUT`] for
+    /// an odd one.
+    pub write_timeout: Option<Duration>,
+    /// Additional environment variables for the servers.
+    pub environment: Vec<(String, String)>,
+    /// Timeouts.
+    pub limits: ChaosTimeouts,
+}
+
+/// Timeouts for steps that the servers must complete eventually. They are not guarantees to users; other scenarios
+/// measure those on otherwise idle machines.
+#[derive(Debug, Clone, Copy)]
+pub struct ChaosTimeouts {
+    /// From the start of a node until it accepts writes.
+    pub start: Duration,
+    /// From the end of the last fault until the nodes agree on a leader and a state. The same time applies again
+    /// until each register is written and read.
+    pub heal: Duration,
+    /// From the last write until all listeners have received it. This must be shorter than a poll; otherwise a listener
+    /// that missed the notification would find the change with its next poll.
+    pub listeners: Duration,
+    /// From SIGTERM until the process exits.
+    pub terminates: Duration,
+    /// Maximum extension of a run with too little activity.
+    pub prolonged: Duration,
+}
+
+impl Default for ChaosTimeouts {
+    fn default() -> Self {
+        Self {
+            start: START_TIMEOUT,
+            heal: HEAL_TIMEOUT,
+            listeners: Duration::from_secs(25),
+            terminates: Duration::from_secs(20),
+            prolonged: Duration::from_secs(60),
+        }
+    }
+}
+
+impl ChaosTimeouts {
+    /// Scales the default timeouts for a slow machine, except for the listener timeout, which has an upper bound.
+    #[must_use]
+    pub fn scaled_by(patience: u32) -> Self {
+        let usual = Self::default();
+        Self {
+            start: usual.start * patience,
+            heal: usual.heal * patience,
+            listeners: usual.listeners,
+            terminates: usual.terminates * patience,
+            prolonged: usual.prolonged * patience,
+        }
+    }
+}
+
+/// Performs a run, checks it, and writes `history.json`, `timeline.html` and `report.json` to `output`.
+pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("chaos");
+    report.figure("seed", plan.seed);
+    fs::create_dir_all(directory)?;
+    fs::create_dir_all(output)?;
+    // The declaration order ensures that processes exit before their disks are unmounted.
+    let (mut disks, faults, mut network, mut cluster) = set_up(server, directory, plan, &mut report).await?;
+
+    let history = Arc::new(History::begin());
+    let registers = Arc::new(Registers::new(plan.seed));
+    let ledger = Arc::new(Ledger::default());
+    let first_term = term(&mut cluster).await;
+    let addresses = cluster.addresses();
+    let mut nemesis = Nemesis::new(plan.seed, &faults, plan.nodes);
+    let clients = Clients::start(CLIENTS, &addresses, plan.seed, &registers, &history);
+    let writers = Writers::start(&ledger, &addresses, LEDGER.0, LEDGER.1);
+    let listeners = Listeners::start(CLIENTS + 1, &addresses, plan.seed, &registers, &history);
+    let end = Instant::now() + plan.duration;
+    let latest = end + plan.limits.prolonged;
+    let mut ground = FaultTargets {
+        cluster: &mut cluster,
+        network: &mut network,
+        disks: &mut disks,
+        history: &history,
+        terminates: plan.limits.terminates,
+    };
+    let raged = nemesis.inject_faults(&mut ground, end, latest).await;
+    let healed = Instant::now();
+    if let Err(error) = raged {
+        report.add_violation(format!("{error:#}"));
+    }
+    while Instant::now() < latest && !Counts::new(&history, &ledger, &listeners).are_sufficient(plan.duration)
+    {
+        sleep(POLL).await;
+    }
+    clients.stop().await;
+    writers.stop().await;
+    ledger.wait_for_pending_writes().await;
+    let counts = Counts::new(&history, &ledger, &listeners);
+    match heal(&mut cluster, plan.limits).await {
+        Ok(()) => {
+            report.figure(
+                "converged after the last fault within",
+                format!("{} ms", healed.elapsed().as_millis()),
+            );
+            let last = write_final_values(&cluster, &registers, &history, plan.limits, &mut report).await;
+            listeners
+                .wait_for_convergence(&last, plan.limits.listeners, &mut report)
+                .await;
+            ledger.check(&addresses, &mut report).await;
+            state_consistency::check_consistency(&addresses, plan.limits.heal, &mut report).await;
+        }
+        Err(error) => report.add_violation(format!("after healing: {error:#}")),
+    }
+    let leader_changes = term(&mut cluster).await.saturating_sub(first_term);
+    report.figure("new Raft terms", leader_changes);
+    drop(cluster);
+    evaluation::check_fault_coverage(&nemesis, &history, leader_changes, &mut report);
+    evaluation::check_history(&history, &mut report);
+    counts.check_activity(plan.duration, &mut report);
+    write_artifacts(output, plan, &history, &report)?;
+    Ok(report)
+}
+
+/// Creates the disks, the network and the cluster. Also returns the faults that are possible with these disks.
+async fn set_up(
+    server: &Path,
+    directory: &Path,
+    plan: &Plan,
+    report: &mut Report,
+) -> anyhow::Result<(Disks, Vec<Group>, Network, Cluster)> {
+    // The path must be absolute, since each server has its own working directory.
+    let server: PathBuf = std::path::absolute(server)?;
+    let mut specs = Cluster::specs(&server, plan.nodes, directory)?;
+    let drawn = (plan.seed % 2 == 1).then_some(LONG_WRITE_TIMEOUT);
+    for spec in &mut specs {
+        if let Some(timeout) = plan.write_timeout.or(drawn) {
+            let name = "RNACOS_WRITE_TIMEOUT_MS".to_owned();
+            spec.extra.push((name, timeout.as_millis().to_string()));
+        }
+        spec.extra.extend(plan.environment.iter().cloned());
+    }
+    let (disks, faults) = disks(plan, &mut specs, directory, report);
+    let network = Network::create(plan.network, &mut specs, directory).await?;
+    report.figure("partition method", network.kind());
+    let cluster = form(specs, &network, plan.limits).await?;
+    Ok((disks, faults, network, cluster))
+}
+
+/// Creates disks whose power can be cut, if the faults need them and the machine allows it. Also returns the faults
+/// that are possible.
+fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report) -> (Disks, Vec<Group>) {
+    let wanted = plan.faults.clone().unwrap_or(Group::ALL.to_vec());
+    if !wanted.iter().any(|group| group.needs_disks()) {
+        return (Disks::default(), wanted);
+    }
+    match Disks::mount(specs, directory) {
+        Ok(disks) => {
+            report.figure("disks", "an ext4 image per node");
+            (disks, wanted)
+        }
+        Err(error) => {
+            let why = format!("{error:#}");
+            if plan.faults.is_some() {
+                report.mark_inconclusive(format!(
+                    "failed to mount a disk image (requires root and loop devices): {why}"
+                ));
+            }
+            report.figure(
+                "disks",
+                format!("none: power cut and disk full faults are unavailable: {why}"),
+            );
+            let possible = wanted.into_iter().filter(|group| !group.needs_disks());
+            (Disks::default(), possible.collect())
+        }
+    }
+}
+
+/// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
+/// connects to its peers immediately.
+pub(crate) async fn form(
+    specs: Vec<Spec>,
+    network: &Network,
+    limits: ChaosTimeouts,
+) -> anyhow::Result<Cluster> {
+    let mut cluster = Cluster {
+        nodes: specs.into_iter().map(Node::new).collect(),
+    };
+    for place in 0..cluster.nodes.len() {
+        cluster.nodes[place].start()?;
+        network.set_pids(&cluster.nodes.iter().map(Node::pid).collect::<Vec<_>>());
+        cluster.nodes[place].wait_until_writable(limits.start).await?;
+    }
+    cluster.wait_until_converged(limits.heal).await?;
+    Ok(cluster)
+}
+
+async fn term(cluster: &mut Cluster) -> u64 {
+    cluster
+        .statuses()
+        .await
+        .into_iter()
+        .flatten()
+        .map(|status| status.term)
+        .max()
+        .unwrap_or(0)
+}
+
+async fn heal(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::Result<()> {
+    cluster.repair(limits.start).await?;
+    cluster.wait_for_leader(limits.heal).await?;
+    cluster.wait_until_converged(limits.heal).await
+}
+
+/// Last value of a register. It differs for each register, and is far above all values written during a run.
+fn last_value(key: u32) -> u32 {
+    u32::MAX - 1 - key
+}
+
+/// After healing, reads and writes each register until both succeed. All attempts are recorded, so the checker verifies
+/// them too. All nodes must then return the same values for local reads. Returns the final values.
+async fn write_final_values(
+    cluster: &Cluster,
+    registers: &Registers,
+    history: &History,
+    limits: ChaosTimeouts,
+    report: &mut Report,
+) -> BTreeMap<u32, u32> {
+    let patience = Duration::from_secs(10);
+    let mut of_node: Vec<_> = cluster.nodes.iter().map(|node| node.client(patience)).collect();
+    let count = of_node.len();
+    let mut last = BTreeMap::new();
+    for key in 0..registers.used() {
+        let node = key as usize % count;
+        let deadline = Instant::now() + limits.heal;
+        for action in [Action::Read, Action::Write(last_value(key))] {
+            if let Err(why) =
+                retry_until_success(&mut of_node[node], node, key, action, history, deadline).await
+            {
+                report.add_violation(format!(
+                    "after healing, register {key}: {action:?} on node {} failed: {why}",
+                    node + 1
+                ));
+            }
+        }
+        last.insert(key, last_value(key));
+    }
+    for (place, client) in of_node.iter_mut().enumerate() {
+        let deadline = Instant::now() + limits.heal;
+        for key in 0..registers.used() {
+            let expected = Outcome::Done(Some(content(last_value(key))));
+            let mut found = client.get(&data_id(key), false).await;
+            while found != expected && Instant::now() < deadline {
+                sleep(POLL).await;
+                found = client.get(&data_id(key), false).await;
+            }
+            if found != expected {
+                report.add_violation(format!(
+                    "after healing, node {} has {found:?} in register {key} instead of its last value",
+                    place + 1
+                ));
+            }
+        }
+    }
+    last
+}
+
+/// Retries an operation until it succeeds. Each attempt is recorded as a separate operation.
+async fn retry_until_success(
+    client: &mut Client,
+    node: usize,
+    key: u32,
+    action: Action,
+    history: &History,
+    deadline: Instant,
+) -> Result<(), String> {
+    loop {
+        let invoked = history.now();
+        let (answer, why) = match action {
+            Action::Read => match client.get(&data_id(key), true).await {
+                Outcome::Done(found) => {
+                    let value = found.map_or(history::ABSENT, |found| {
+                        clients::value(&found).unwrap_or(u32::MAX)
+                    });
+                    (OperationResult::Value(value), String::new())
+                }
+                Outcome::Refused(why) | Outcome::Unknown(why) => (OperationResult::Unknown, why),
+            },
+            _ => match client.publish(&data_id(key), &content(last_value(key))).await {
+                Outcome::Done(()) => (OperationResult::Applied, String::new()),
+                Outcome::Refused(why) => (OperationResult::Refused, why),
+                Outcome::Unknown(why) => (OperationResult::Unknown, why),
+            },
+        };
+        history.record_operation(Operation {
+            client: CLIENTS,
+            node,
+            key,
+            action,
+            invoked,
+            returned: history.now(),
+            answer,
+        });
+        if matches!(answer, OperationResult::Value(_) | OperationResult::Applied) {
+            return Ok(());
+        }
+        if Instant::now() > deadline {
+            return Err(why);
+        }
+        sleep(POLL).await;
+    }
+}
+
+fn write_artifacts(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyhow::Result<()> {
+    let (operations, faults) = (history.operations(), history.faults());
+    let create = |name: &str| {
+        File::create(output.join(name))
+            .map(BufWriter::new)
+            .with_context(|| format!("failed to write {name}"))
+    };
+    serde_json::to_writer(
+        create("history.json")?,
+        &serde_json::json!({ "operations": operations, "faults": faults }),
+    )?;
+    serde_json::to_writer_pretty(create("report.json")?, report)?;
+    let title = format!(
+        "chaos, seed {}, {} nodes, {}",
+        plan.seed,
+        plan.nodes,
+        report.verdict()
+    );
+    timeline::write(&mut create("timeline.html")?, &title, &operations, &faults)?;
+    log_progress(format!("history and timeline are in {}", output.display()));
+    Ok(())
+}
+
+/// Creates a new seed from the clock.
+#[must_use]
+pub fn fresh_seed() -> u64 {
+    let now = std::time::SystemTime::now()
+        .duration_since(std::time::UNIX_EPOCH)
+        .unwrap_or_default();
+    // The seed is short, since people type it to repeat a run.
+    SeededRng::new(u64::try_from(now.as_nanos()).unwrap_or(0)).next_u64() % 1_000_000_000
+}

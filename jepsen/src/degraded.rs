@@ -1,0 +1,109 @@
+//! Tests a degraded cluster: HTTP clients, released SDKs and the CLI use every node under each [`Condition`].
+//!
+//! Three invariants are checked. An operation returns the same result as on a healthy cluster, an error, or a stale
+//! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
+//! the condition ends, every node and client recovers, without operator action unless two members are corrupt.
+
+mod commands;
+mod condition;
+mod dns;
+mod http;
+mod ledger;
+mod probes;
+mod repair;
+mod revocation;
+mod schedules;
+mod sdks;
+mod session;
+mod testbed;
+mod trial;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::ValueEnum as _;
+use loadtest::content::SeededRng;
+use loadtest::process::Scratch;
+use tokio::time::Instant;
+
+pub use self::condition::Condition;
+use self::testbed::Template;
+use crate::chaos::fresh_seed;
+use crate::chaos::network::Kind;
+use crate::sdk::SDKS;
+use crate::verdict::{Report, log_progress};
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Plan {
+    /// Seed for the node roles, the revocation type and the order of the conditions [default: random].
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// Run only these conditions.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub only: Vec<Condition>,
+    /// Run only this many conditions, chosen by the seed.
+    #[arg(long)]
+    pub count: Option<usize>,
+    /// The SDKs to use.
+    #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS, value_parser = SDKS)]
+    pub with: Vec<String>,
+    /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
+    #[arg(long, default_value = "target/sdk")]
+    pub sdks: PathBuf,
+    /// Path to libfaketimeMT.so.1, from the Debian package faketime.
+    #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
+    pub library: PathBuf,
+    /// Enable this seeded bug in a server built with the `seeded-bugs` feature. The run must then fail.
+    #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted"])]
+    pub bug: Option<String>,
+    /// How to simulate network partitions.
+    #[arg(skip = Kind::Auto)]
+    pub network: Kind,
+}
+
+/// Runs one trial for each condition, each on a new cluster.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("degraded");
+    let seed = plan.seed.unwrap_or_else(fresh_seed);
+    report.figure("seed", seed);
+    if plan.network != Kind::Namespaces || !rustix::process::geteuid().is_root() || !plan.library.exists() {
+        report.mark_inconclusive(
+            "this scenario needs root, network namespaces and the Debian package faketime",
+        );
+        return Ok(report);
+    }
+    let template = Template::create(server, &scratch.path().join("template")).await?;
+    for condition in conditions(plan, seed) {
+        let (began, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
+        let dice = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
+        let result = Box::pin(trial::run(&template, &directory, plan, condition, dice))
+            .await
+            .with_context(|| format!("{condition} with seed {seed}"))?;
+        let summary = format!(
+            "{} checks, {} violated, recovered after {:.0?}, {:.0?} in total",
+            result.checks,
+            result.violations.len(),
+            result.recovery,
+            began.elapsed()
+        );
+        log_progress(format!("{condition}: {summary}"));
+        report.figure(&condition.to_string(), summary);
+        for violation in result.violations {
+            log_progress(format!("  {violation}"));
+            report.add_violation(format!("{condition}: {violation}"));
+        }
+    }
+    Ok(report)
+}
+
+fn conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
+    let mut conditions = match plan.only.is_empty() {
+        true => Condition::value_variants().to_vec(),
+        false => plan.only.clone(),
+    };
+    let mut dice = SeededRng::new(seed);
+    conditions.sort_by_cached_key(|_| dice.next_u64());
+    conditions.truncate(plan.count.unwrap_or(usize::MAX));
+    conditions
+}

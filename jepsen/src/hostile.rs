@@ -1,0 +1,274 @@
+//! Hostile input over gRPC: many attacks on one server at the same time, while well-behaved clients use it.
+//!
+//! The scenario passes if three conditions are met. Every request of the well-behaved clients gets a correct response
+//! in time. The server uses the same amount of memory after the second round as after the first. The log names each
+//! attacker, but is rate-limited.
+
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use loadtest::content::SeededRng;
+use loadtest::process::Scratch;
+use loadtest::{ports, procfs};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::cluster::START_TIMEOUT;
+use crate::node::{Node, Spec};
+use crate::verdict::{Report, log_progress};
+
+use attacks::{ATTACKS, Attack, AttackContext};
+use well_behaved::ClientRecorder;
+
+mod attacks;
+mod light_clients;
+mod naming;
+pub mod overload;
+mod sdk_probes;
+mod well_behaved;
+mod wire;
+
+/// Parameters and requirements of the scenario.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// Seed of all random choices.
+    pub seed: u64,
+    /// Duration of each of the two rounds.
+    pub attacked: Duration,
+    /// Attacks to be run; all if empty.
+    pub only: Vec<String>,
+    /// Number of connections that send nothing.
+    pub silent: usize,
+    /// Maximum p99 latency of the well-behaved clients during the attacks.
+    pub p99_max: Duration,
+}
+
+/// Time without attacks before the first round.
+const BASELINE_DURATION: Duration = Duration::from_secs(8);
+/// Pause after a round. The server closes abandoned connections within 30 s, and then releases their memory.
+const SETTLE: Duration = Duration::from_secs(36);
+/// Maximum memory of the server at any time.
+const RSS_MAX_MIB: u64 = 768;
+/// Maximum additional memory after the second round, compared with that after the first.
+const GROWTH_MAX_MIB: u64 = 24;
+/// Maximum number of log lines about one attacker per minute.
+const LINES_MAX: usize = 4;
+/// Data ID of a large config, for clients that send many queries and never read the responses.
+const LARGE_KEY: &str = "large";
+const LARGE_BYTES: usize = 512 << 10;
+/// Interval between two measurements of the server's memory.
+const MEMORY_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+/// Maximum time from SIGTERM until the server exits: slightly more than its timeout for in-flight requests.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Names of all attacks.
+#[must_use]
+pub fn names() -> Vec<&'static str> {
+    ATTACKS.iter().map(|attack| attack.name).collect()
+}
+
+/// Runs two rounds of attacks against one server.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("hostile");
+    report.figure("seed", plan.seed);
+    let spec = Spec::standalone(server.into(), 1, ports::pairs(1)?[0], scratch.path().join("node"))?;
+    let mut node = Node::new(spec);
+    node.start()?;
+    node.wait_until_writable(START_TIMEOUT).await?;
+    let http = node.spec.address();
+    loadtest::grpc::wait_until_open(&[http]).await?;
+    let large = "x".repeat(LARGE_BYTES);
+    let published = node.client(START_TIMEOUT).publish(LARGE_KEY, &large).await;
+    anyhow::ensure!(
+        published.is_done(),
+        "failed to publish a config of {LARGE_BYTES} bytes: {published:?}"
+    );
+
+    let diaries =
+        ["gRPC", "listeners", "HTTP", "registry"].map(|name| (name, Arc::new(ClientRecorder::default())));
+    let mut clients = JoinSet::new();
+    for number in 0..3 {
+        let key = |kind: &str| format!("{kind}-{number}");
+        clients.spawn(well_behaved::over_grpc(http, key("grpc"), diaries[0].1.clone()));
+        clients.spawn(well_behaved::listening(
+            http,
+            key("listened"),
+            diaries[1].1.clone(),
+        ));
+        clients.spawn(well_behaved::over_http(http, key("http"), diaries[2].1.clone()));
+        clients.spawn(naming::run_naming_client(
+            http,
+            key("registered"),
+            diaries[3].1.clone(),
+        ));
+    }
+    sleep(BASELINE_DURATION).await;
+    let mut memory = Memory::default();
+    memory.measure(&node)?;
+    report.figure("RSS before", format!("{} MiB", memory.now_mib));
+    let mut left = Vec::new();
+    let mut counts: Vec<(Attack, Arc<AtomicU64>)> = selected_attacks(plan);
+    for round in 1..=2 {
+        set_under_attack(&diaries, true);
+        attack(&node, plan, round, &mut counts, &mut memory).await?;
+        set_under_attack(&diaries, false);
+        memory.watch(&node, Instant::now() + SETTLE).await?;
+        left.push(memory.now_mib);
+        log_progress(format!(
+            "round {round}: {} MiB now, {} MiB peak",
+            memory.now_mib, memory.most_mib
+        ));
+    }
+    diaries
+        .iter()
+        .for_each(|(_, diary)| diary.ends.store(true, Ordering::Relaxed));
+    while clients.join_next().await.is_some() {}
+
+    report.figure("peak RSS", format!("{} MiB", memory.most_mib));
+    report.figure("RSS after each round", format!("{left:?} MiB"));
+    check_memory(&mut report, &left, memory.most_mib);
+    for (name, diary) in &diaries {
+        check_clients(&mut report, name, diary, plan.p99_max);
+    }
+    check_log(&mut report, &node.output(), &counts);
+    let ended = node.terminate(SHUTDOWN_TIMEOUT).await?;
+    if ended.is_none() {
+        report.add_violation("the server did not exit after SIGTERM");
+    }
+    Ok(report)
+}
+
+fn set_under_attack(diaries: &[(&str, Arc<ClientRecorder>)], is: bool) {
+    let diaries = diaries.iter();
+    diaries.for_each(|(_, diary)| diary.under_attack.store(is, Ordering::Relaxed));
+}
+
+fn selected_attacks(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
+    let attacks = ATTACKS.iter().copied();
+    let chosen =
+        attacks.filter(|attack| plan.only.is_empty() || plan.only.iter().any(|name| name == attack.name));
+    chosen.map(|attack| (attack, Arc::default())).collect()
+}
+
+/// Loopback address of an attack.
+fn source(attack: &str) -> Ipv4Addr {
+    let place = ATTACKS.iter().position(|known| known.name == attack);
+    Ipv4Addr::new(
+        127,
+        0,
+        66,
+        u8::try_from(place.unwrap_or(0) + 1).unwrap_or(u8::MAX),
+    )
+}
+
+async fn attack(
+    node: &Node,
+    plan: &Plan,
+    round: u64,
+    counts: &mut [(Attack, Arc<AtomicU64>)],
+    memory: &mut Memory,
+) -> anyhow::Result<()> {
+    let until = Instant::now() + plan.attacked;
+    let mut dice = SeededRng::new(plan.seed + round);
+    let mut strangers = JoinSet::new();
+    for (attack, done) in counts.iter() {
+        let stage = AttackContext {
+            from: source(attack.name),
+            to: loadtest::grpc::grpc_address(node.spec.address()),
+            until,
+            silent: plan.silent,
+            busy_key: "listened-0".to_owned(),
+            done: Arc::clone(done),
+        };
+        strangers.spawn(stage.run_attack(attack.name, dice.next_u64()));
+    }
+    memory.watch(node, until).await?;
+    // A client that is waiting for a write may need two seconds more.
+    while strangers.join_next().await.is_some() {}
+    Ok(())
+}
+
+/// Resident memory of the server.
+#[derive(Debug, Default)]
+struct Memory {
+    now_mib: u64,
+    most_mib: u64,
+}
+
+impl Memory {
+    fn measure(&mut self, node: &Node) -> anyhow::Result<()> {
+        let pids: Vec<u32> = node.pid().into_iter().collect();
+        self.now_mib = procfs::usage(&pids)?.rss_bytes >> 20;
+        self.most_mib = self.most_mib.max(self.now_mib);
+        Ok(())
+    }
+
+    async fn watch(&mut self, node: &Node, until: Instant) -> anyhow::Result<()> {
+        while Instant::now() < until {
+            self.measure(node)?;
+            sleep_until((Instant::now() + MEMORY_SAMPLE_INTERVAL).min(until)).await;
+        }
+        self.measure(node)
+    }
+}
+
+fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
+    if most_mib > RSS_MAX_MIB {
+        report.add_violation(format!(
+            "the server used {most_mib} MiB, more than the limit of {RSS_MAX_MIB} MiB"
+        ));
+    }
+    if let [first, second] = left
+        && *second > first + GROWTH_MAX_MIB
+    {
+        report.add_violation(format!(
+            "memory usage is growing: {first} MiB after the first round, {second} MiB after the second"
+        ));
+    }
+}
+
+fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
+    let found = diary.results();
+    report.figure(&format!("{name}, quiet"), &found.quiet);
+    report.figure(&format!("{name}, under attack"), &found.attacked);
+    report.figure(&format!("{name}, errors"), found.errors.len());
+    for error in &found.errors {
+        report.add_violation(error.clone());
+    }
+    let p99 = found.attacked.percentile(99);
+    if p99 > p99_max {
+        report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
+    }
+    report.require(found.attacked.count() >= 100, || {
+        format!("{name}: only {} requests under attack", found.attacked.count())
+    });
+}
+
+fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) {
+    report.figure("log lines", log.lines().count());
+    if log.contains("panicked") {
+        report.add_violation("the server panicked: see its log");
+    }
+    for (attack, done) in counts {
+        let done = done.load(Ordering::Relaxed);
+        // Includes the character after the address. Otherwise the address ending in 1 would be found in one ending in
+        // 10.
+        let who = format!("{}:", source(attack.name));
+        let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
+        let first = lines.first().copied().unwrap_or("not mentioned in the log");
+        report.figure(
+            attack.name,
+            format!("{done} times, {} lines: {first}", lines.len()),
+        );
+        report.require(done > 0, || format!("attack {} was not executed", attack.name));
+        if attack.logged && lines.is_empty() {
+            report.add_violation(format!("{}: the log does not identify the source", attack.name));
+        }
+        if lines.len() > LINES_MAX {
+            report.add_violation(format!("{}: {} lines in the log", attack.name, lines.len()));
+        }
+    }
+}

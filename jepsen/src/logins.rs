@@ -1,0 +1,206 @@
+//! Upgrades a cluster of an older version while applications use it without credentials. Then creates an administrator,
+//! finds the unauthenticated applications, gives them credentials, and enforces authentication. No application may be
+//! rejected at any point.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use loadtest::http::encode;
+use loadtest::process::Scratch;
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, Outcome, Reply};
+use crate::cluster::{Cluster, HEAL_TIMEOUT};
+use crate::node::POLL;
+use crate::upgrade::replace;
+use crate::verdict::{Report, log_progress};
+use applications::{AccessToken, Applications};
+
+mod applications;
+
+const NODES: usize = 3;
+/// Additional settings of the new version: the first administrator.
+const PASSWORD: &str = "correct horse battery";
+const ADMINISTRATOR: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
+/// User of the applications.
+const APPLICATION: &str = "application";
+/// Maximum time until the server lists an idle unauthenticated connection.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which the applications run after each step.
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(5);
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// Binary of the older version.
+    pub from: PathBuf,
+    /// Multiplier for request timeouts on slow machines.
+    pub patience: u32,
+}
+
+/// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("logins");
+    let mut cluster = Cluster::on_loopback(&plan.from, NODES, scratch.path()).await?;
+    let applications = Applications::start(&cluster.addresses(), plan.patience);
+    applications.wait_until_listed(HEAL_TIMEOUT).await?;
+    for node in &mut cluster.nodes {
+        replace(node, server, Some(ADMINISTRATOR)).await?;
+        log_progress(format!("node {}: upgraded", node.spec.id));
+    }
+    let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
+    let mut administrator = Administrator::log_in(client).await?;
+    sleep(LISTING_TIMEOUT * plan.patience).await;
+    let (noted, known) = (
+        administrator.unauthenticated_clients(0).await?,
+        applications.expected_unauthenticated(),
+    );
+    report.figure("unauthenticated applications", noted.len());
+    report.require(noted == known, || {
+        format!("observed unauthenticated applications {noted:?}, expected {known:?}")
+    });
+
+    administrator.create_user().await?;
+    let token = administrator.token_of(APPLICATION).await?;
+    applications.log_in(AccessToken(token)).await;
+    let since = wall_ms();
+    sleep(OBSERVATION_PERIOD).await;
+    let left = administrator.unauthenticated_clients(since).await?;
+    report.require(left.is_empty(), || {
+        format!("applications still observed as unauthenticated: {left:?}")
+    });
+
+    administrator.enforce_authentication().await?;
+    log_progress("enabled client authentication");
+    sleep(OBSERVATION_PERIOD).await;
+    let stranger = Client::new(cluster.addresses()[1], HEAL_TIMEOUT)
+        .publish("stranger", "1")
+        .await;
+    report.require(matches!(stranger, Outcome::Refused(_)), || {
+        format!("an unauthenticated write returned {stranger:?}")
+    });
+    for node in &mut cluster.nodes {
+        restart(node).await?;
+        log_progress(format!("node {}: restarted", node.spec.id));
+    }
+    sleep(OBSERVATION_PERIOD).await;
+    applications.stop(&mut report).await;
+    Ok(report)
+}
+
+/// Stops a node with SIGTERM and restarts it. The readiness check is unauthenticated, so any response is sufficient.
+async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        node.terminate(HEAL_TIMEOUT).await?.is_some(),
+        "node {} did not shut down gracefully",
+        node.spec.id
+    );
+    node.start()?;
+    let mut client = Client::new(node.spec.address(), HEAL_TIMEOUT);
+    let deadline = Instant::now() + HEAL_TIMEOUT;
+    loop {
+        let answer = client.call("GET", "/nacos/v1/console/health/readiness").await;
+        if matches!(answer, Outcome::Done(Reply { status: 200, .. })) {
+            return Ok(());
+        }
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "node {} is not ready: {answer:?}",
+            node.spec.id
+        );
+        sleep(POLL).await;
+    }
+}
+
+/// Returns the Unix time in milliseconds, as used in server responses.
+fn wall_ms() -> i64 {
+    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
+    since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+/// The first administrator, logged in to one node.
+struct Administrator {
+    client: Client,
+    token: String,
+}
+
+impl Administrator {
+    /// Logs in as soon as the cluster has its first administrator.
+    async fn log_in(client: Client) -> anyhow::Result<Administrator> {
+        let mut administrator = Administrator {
+            client,
+            token: String::new(),
+        };
+        let deadline = Instant::now() + HEAL_TIMEOUT;
+        loop {
+            match administrator.token_of("nacos").await {
+                Ok(token) => {
+                    administrator.token = token;
+                    return Ok(administrator);
+                }
+                Err(error) if Instant::now() > deadline => return Err(error),
+                Err(_) => sleep(POLL).await,
+            }
+        }
+    }
+
+    /// Returns the token of a user. All users in this scenario have the same password.
+    async fn token_of(&mut self, user: &str) -> anyhow::Result<String> {
+        let form = encode(&[("username", user), ("password", PASSWORD)]);
+        let Outcome::Done(reply) = self.client.post("/nacos/v1/auth/login", &form).await else {
+            anyhow::bail!("no response to the login request");
+        };
+        let answer: Value = serde_json::from_str(&reply.body).unwrap_or_default();
+        let is_real = answer["tokenTtl"].as_u64().is_some_and(|seconds| seconds > 600);
+        let token = answer["accessToken"].as_str().filter(|_| is_real);
+        token
+            .map(str::to_owned)
+            .ok_or_else(|| anyhow::anyhow!("no token for {user}: {} {}", reply.status, reply.body))
+    }
+
+    async fn request(&mut self, method: &str, path: &str, pairs: &[(&str, &str)]) -> anyhow::Result<Value> {
+        let mut pairs = pairs.to_vec();
+        pairs.push(("accessToken", &self.token));
+        let target = format!("{path}?{}", encode(&pairs));
+        match self.client.call(method, &target).await {
+            Outcome::Done(Reply { status: 200, body }) => Ok(serde_json::from_str(&body)?),
+            other => anyhow::bail!("{method} {path}: {other:?}"),
+        }
+    }
+
+    /// Returns the applications that would have been rejected since `since_ms` if authentication had been enforced.
+    async fn unauthenticated_clients(&mut self, since_ms: i64) -> anyhow::Result<BTreeSet<String>> {
+        let path = "/nacos/v3/console/rnacos/access/observed";
+        let answer = self.request("GET", path, &[]).await?;
+        let rows = answer["data"]["requests"].as_array().cloned().unwrap_or_default();
+        let late = rows
+            .iter()
+            .filter(|row| row["lastMs"].as_i64().is_some_and(|last| last >= since_ms));
+        Ok(late.map(applications::name_of).collect())
+    }
+
+    async fn create_user(&mut self) -> anyhow::Result<()> {
+        let user = [("username", APPLICATION), ("password", PASSWORD)];
+        self.request("POST", "/nacos/v1/auth/users", &user).await?;
+        let role = [("username", APPLICATION), ("role", APPLICATION)];
+        self.request("POST", "/nacos/v1/auth/roles", &role).await?;
+        let permission = [
+            ("role", APPLICATION),
+            ("resource", "public:*:*"),
+            ("action", "rw"),
+        ];
+        self.request("POST", "/nacos/v1/auth/permissions", &permission)
+            .await?;
+        Ok(())
+    }
+
+    /// `force` is needed because the server has seen unauthenticated applications within the last few hours.
+    async fn enforce_authentication(&mut self) -> anyhow::Result<()> {
+        let path = "/nacos/v3/console/rnacos/access/required";
+        self.request("PUT", path, &[("required", "true"), ("force", "true")])
+            .await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,467 @@
+//! Tests the service registry under faults: clients register, send heartbeats, switch nodes, deregister and die, while
+//! servers are killed, paused and partitioned. A checker compares the instance lists with the instances that should
+//! exist.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+
+use crate::api::Client;
+use crate::chaos::disks::Disks;
+use crate::chaos::faults::Group;
+use crate::chaos::history::History;
+use crate::chaos::nemesis::{FaultTargets, Nemesis};
+use crate::chaos::network::{Kind, Network};
+use crate::chaos::{ChaosTimeouts, form};
+use crate::cluster::Cluster;
+use crate::node::POLL;
+use crate::verdict::{Durations, Report, log_progress};
+use checker::{EXPIRY_SLACK, Findings, GRACE, QUIET_PERIOD};
+use clients::{REQUEST_TIMEOUT, SERVICES, SharedState};
+use observers::SubscriberLists;
+use record::{EndReason, FaultPeriods, ListSource, ListedInstance, Log, Micros, Record, RequestKind, SECOND};
+
+pub mod announcement;
+pub mod checker;
+pub mod clients;
+mod grpc_client;
+pub mod observers;
+pub mod record;
+
+/// Number of clients, each with one instance.
+pub const CLIENTS: usize = 30;
+
+/// Time after healing within which all nodes must return the same lists.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time within which all clients bring their instance into its final state. It allows for a broken connection and
+/// several attempts.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Minimum number of acknowledged registrations, heartbeats and removals per second of the planned duration. With
+/// fewer, the run is inconclusive.
+const OPERATIONS_PER_SECOND_MIN: usize = 5;
+
+/// Minimum number of requests served by isolated nodes, if partitions were requested. With fewer, the run is
+/// inconclusive.
+const ISOLATED_REQUESTS_MIN: usize = 5;
+
+/// Parameters of a run.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// Seed for the faults, their timing and the clients' choices.
+    pub seed: u64,
+    /// Duration of the fault phase.
+    pub duration: Duration,
+    /// Number of nodes.
+    pub nodes: usize,
+    /// Groups of faults that must happen.
+    pub faults: Vec<Group>,
+    /// How partitions are simulated.
+    pub network: Kind,
+    /// Maximum time until a started server responds.
+    pub limits: ChaosTimeouts,
+    /// Multiplier for the time within which nodes must return the same lists.
+    pub patience: u32,
+    /// Time for which the lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough for every late effect.
+    pub rest: Duration,
+    /// Additional environment variables for the servers.
+    pub environment: Vec<(String, String)>,
+}
+
+/// Time after which nodes have dropped the records of lost nodes, so that none of those records may reappear.
+pub const STABILITY_PERIOD: Duration = Duration::from_micros(GRACE + QUIET_PERIOD);
+
+/// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
+pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("naming");
+    report.figure("seed", plan.seed);
+    fs::create_dir_all(directory)?;
+    fs::create_dir_all(output)?;
+    let mut specs = Cluster::specs(&std::path::absolute(server)?, plan.nodes, directory)?;
+    for spec in &mut specs {
+        spec.extra.extend(plan.environment.iter().cloned());
+    }
+    let mut network = Network::create(plan.network, &mut specs, directory).await?;
+    report.figure("partition method", network.kind());
+    let mut cluster = form(specs, &network, plan.limits).await?;
+
+    let history = History::begin();
+    let world = Arc::new(SharedState {
+        log: Arc::new(Log::begin(history.started_at())),
+        addresses: cluster.addresses(),
+        settle: AtomicBool::new(false),
+        settled: AtomicUsize::new(0),
+    });
+    let mut readers = readers(&world);
+    report.figure(
+        "a new cluster serves instance lists after",
+        millis(wait_until_all_respond(&world, &mut readers, plan.limits.start).await?),
+    );
+    // Responses before this point are not part of the run.
+    world.log.clear_requests();
+    let told = SubscriberLists::default();
+    let observers = Tasks(observers::start(&world, &told));
+    let clients = Tasks(clients::start(CLIENTS, plan.seed, &world));
+    let mut nemesis = Nemesis::new(plan.seed, &plan.faults, plan.nodes);
+    let mut disks = Disks::default();
+    let end = Instant::now() + plan.duration;
+    let mut ground = FaultTargets {
+        cluster: &mut cluster,
+        network: &mut network,
+        disks: &mut disks,
+        history: &history,
+        terminates: plan.limits.terminates,
+    };
+    if let Err(error) = nemesis
+        .inject_faults(&mut ground, end, end + plan.limits.prolonged)
+        .await
+    {
+        report.add_violation(format!("{error:#}"));
+    }
+    for (place, node) in cluster.nodes.iter_mut().enumerate() {
+        if !node.is_running() {
+            report.add_violation(format!(
+                "node {} exited unexpectedly: {}",
+                place + 1,
+                node.output()
+            ));
+        }
+    }
+    cluster.repair(plan.limits.start).await?;
+    converge(&world, &told, plan, &mut report).await;
+    drop((clients, observers));
+    let record = world.log.take(history.faults());
+    evaluate_run(&record, &nemesis, &history, plan, &mut report);
+    serde_json::to_writer(fs::File::create(output.join("record.json"))?, &record)?;
+    serde_json::to_writer_pretty(fs::File::create(output.join("report.json"))?, &report)?;
+    log_progress(format!("the history is saved in {}", output.display()));
+    Ok(report)
+}
+
+/// Tasks that are aborted when this is dropped.
+struct Tasks(Vec<JoinHandle<()>>);
+
+impl Drop for Tasks {
+    fn drop(&mut self) {
+        self.0.iter().for_each(JoinHandle::abort);
+    }
+}
+
+/// Lists of all services from one node.
+type Lists = BTreeMap<u32, Vec<ListedInstance>>;
+
+/// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
+/// must have the same lists.
+async fn converge(world: &Arc<SharedState>, told: &SubscriberLists, plan: &Plan, report: &mut Report) {
+    world.settle.store(true, Ordering::Relaxed);
+    let mut readers = readers(world);
+    match wait_until_all_respond(world, &mut readers, plan.limits.start).await {
+        Ok(taken) => report.figure("healed, all nodes respond after", millis(taken)),
+        Err(error) => {
+            report.add_violation(format!("after healing: {error:#}"));
+            return;
+        }
+    }
+    let patience = CONVERGENCE_TIMEOUT * plan.patience;
+    match wait_for_equal_lists(world, &mut readers, patience).await {
+        Ok(taken) => report.figure("all nodes converged after", millis(taken)),
+        Err(differ) => report.add_violation(format!(
+            "nodes have not converged {} s after healing: {differ}",
+            patience.as_secs()
+        )),
+    }
+    let deadline = Instant::now() + SETTLE_TIMEOUT * plan.patience;
+    while world.settled.load(Ordering::Relaxed) < CLIENTS && Instant::now() < deadline {
+        sleep(POLL).await;
+    }
+    let settled = world.settled.load(Ordering::Relaxed);
+    report.require(settled == CLIENTS, || {
+        format!("{} clients did not reach their desired state", CLIENTS - settled)
+    });
+    // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
+    // timers.
+    let expiry = Duration::from_micros(30 * SECOND + GRACE + EXPIRY_SLACK + QUIET_PERIOD);
+    let begun = Instant::now();
+    let mut wrong = first_mismatch(world, told, &mut readers).await;
+    while wrong.is_some() && begun.elapsed() < expiry * plan.patience {
+        sleep(Duration::from_millis(100)).await;
+        wrong = first_mismatch(world, told, &mut readers).await;
+    }
+    match wrong {
+        None => {
+            report.figure(
+                "lists and subscribers match the model after",
+                millis(begun.elapsed()),
+            );
+            sleep(plan.rest).await;
+            if let Some(wrong) = first_mismatch(world, told, &mut readers).await {
+                report.add_violation(format!("in the final check: {wrong}"));
+            }
+        }
+        Some(wrong) => report.add_violation(format!("at the end: {wrong}")),
+    }
+    report.figure(
+        "instances alive at the end",
+        expected_instances(world).values().map(Vec::len).sum::<usize>(),
+    );
+    check_final_stamps(world, report);
+}
+
+/// One client for each node.
+fn readers(world: &SharedState) -> Vec<Client> {
+    world
+        .addresses
+        .iter()
+        .map(|address| Client::new(*address, REQUEST_TIMEOUT))
+        .collect()
+}
+
+/// Waits until every node returns lists. A started node returns 503 until it has loaded the registry.
+async fn wait_until_all_respond(
+    world: &SharedState,
+    readers: &mut [Client],
+    patience: Duration,
+) -> anyhow::Result<Duration> {
+    let begun = Instant::now();
+    while let Err(why) = all_lists(world, readers).await {
+        anyhow::ensure!(
+            begun.elapsed() < patience,
+            "not all nodes serve instance lists: {why}"
+        );
+        sleep(POLL).await;
+    }
+    Ok(begun.elapsed())
+}
+
+fn millis(duration: Duration) -> String {
+    format!("{} ms", duration.as_millis())
+}
+
+/// Lists of every node.
+async fn all_lists(world: &SharedState, readers: &mut [Client]) -> Result<Vec<Lists>, String> {
+    let mut all = Vec::new();
+    for (node, reader) in readers.iter_mut().enumerate() {
+        let mut lists = Lists::new();
+        for number in 0..SERVICES {
+            let listed = observers::list_once(world, reader, node, number).await;
+            lists.insert(number, listed.map_err(|why| format!("node {}: {why}", node + 1))?);
+        }
+        all.push(lists);
+    }
+    Ok(all)
+}
+
+async fn wait_for_equal_lists(
+    world: &SharedState,
+    readers: &mut [Client],
+    patience: Duration,
+) -> Result<Duration, String> {
+    let begun = Instant::now();
+    loop {
+        let found = all_lists(world, readers).await;
+        let differ = match found {
+            Ok(all) if all.iter().all(|lists| *lists == all[0]) => return Ok(begun.elapsed()),
+            Ok(all) => format!("{all:?}"),
+            Err(why) => why,
+        };
+        if begun.elapsed() > patience {
+            return Err(differ);
+        }
+        sleep(POLL).await;
+    }
+}
+
+/// The instances that must exist according to the clients: the newest registration of each instance, unless it has
+/// ended.
+fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
+    let mut model: BTreeMap<u32, Vec<(u32, u32)>> =
+        (0..SERVICES).map(|number| (number, Vec::new())).collect();
+    let lives = world.log.read(|record| record.lives.clone());
+    for life in lives
+        .values()
+        .filter(|life| life.acknowledged.is_some() && life.end.is_none())
+    {
+        model
+            .entry(life.service)
+            .or_default()
+            .push((life.instance, life.keeper));
+    }
+    model.values_mut().for_each(|instances| instances.sort_unstable());
+    model
+}
+
+/// The first difference between the expected instances and the lists of nodes or subscribers.
+async fn first_mismatch(
+    world: &SharedState,
+    told: &SubscriberLists,
+    readers: &mut [Client],
+) -> Option<String> {
+    let all = match all_lists(world, readers).await {
+        Ok(all) => all,
+        Err(why) => return Some(why),
+    };
+    let (model, now) = (expected_instances(world), world.log.now());
+    let doubts = world.log.read(|record| record.doubts.clone());
+    // A registration with an unknown outcome may have been applied last. In that case either registration may be
+    // listed.
+    let same = |shown: &[ListedInstance], wanted: &[(u32, u32)]| {
+        shown.len() == wanted.len()
+            && shown
+                .iter()
+                .zip(wanted)
+                .all(|((instance, keeper, healthy), (alive, wanted))| {
+                    let since = now.saturating_sub(90 * SECOND);
+                    let open = clients::is_in_doubt(&doubts, *instance, since);
+                    instance == alive && *healthy && (keeper == wanted || open)
+                })
+    };
+    let nothing = Vec::new();
+    for (node, lists) in all.iter().enumerate() {
+        for (number, wanted) in &model {
+            let listed = lists.get(number).unwrap_or(&nothing);
+            if !same(listed, wanted) {
+                return Some(format!(
+                    "node {} lists {listed:?} for service {number}, expected {wanted:?}",
+                    node + 1
+                ));
+            }
+            let told = told.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Some(told) = told.get(&(node, *number)).filter(|told| !same(told, wanted)) {
+                return Some(format!(
+                    "the last push to the subscriber on node {} was {told:?} for service {number}, expected \
+                     {wanted:?}",
+                    node + 1
+                ));
+            }
+        }
+    }
+    None
+}
+
+/// Checks the stamps of the final lists: a client that saw different content earlier, on any node, must not mistake the
+/// final list for an older one.
+fn check_final_stamps(world: &SharedState, report: &mut Report) {
+    let wrong = world.log.read(|record| {
+        let mut last: BTreeMap<(usize, u32), (i64, &[ListedInstance])> = BTreeMap::new();
+        for seen in record.seen.iter().filter(|seen| seen.via == ListSource::List) {
+            last.insert((seen.node, seen.service), (seen.stamp, &seen.hosts));
+        }
+        let mut wrong = Vec::new();
+        for ((node, service), (stamp, hosts)) in last {
+            let newer = record
+                .seen
+                .iter()
+                .find(|seen| seen.service == service && seen.stamp >= stamp && seen.hosts != hosts);
+            if let Some(newer) = newer {
+                wrong.push(format!(
+                    "stamp: at the end, node {} returns service {service} with stamp {stamp}, but node {} earlier \
+                     returned different content with stamp {}: an SDK that reconnects from that node would discard \
+                     the list",
+                    node + 1,
+                    newer.node + 1,
+                    newer.stamp
+                ));
+            }
+        }
+        wrong
+    });
+    wrong.into_iter().for_each(|wrong| report.add_violation(wrong));
+}
+
+/// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
+fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
+    let Findings {
+        violations,
+        judged_present,
+        judged_absent,
+        alone,
+    } = checker::check(record, plan.nodes);
+    violations
+        .into_iter()
+        .for_each(|violation| report.add_violation(violation));
+    report.figure("faults", format!("{:?}", nemesis.done()));
+    for group in nemesis.missing(history) {
+        report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
+    }
+    let ended = |how: EndReason| {
+        let ends = record.lives.values().filter_map(|life| life.end);
+        ends.filter(|end| end.how == how).count()
+    };
+    let registered = record.lives.values().filter(|life| life.acknowledged.is_some());
+    let (registered, beats) = (
+        registered.count(),
+        record.lives.values().map(|life| life.kept.len()).sum::<usize>(),
+    );
+    report.figure(
+        "registrations",
+        format!(
+            "{registered}; {} deregistered, {} died, {} moved, {} broke, {} forgotten",
+            ended(EndReason::Deregistered),
+            ended(EndReason::Died),
+            ended(EndReason::Moved),
+            ended(EndReason::Broken),
+            ended(EndReason::Forgotten)
+        ),
+    );
+    let pushes = record
+        .seen
+        .iter()
+        .filter(|seen| seen.via != ListSource::List)
+        .count();
+    report.figure("HTTP heartbeats", beats);
+    report.figure("lists seen", record.seen.len() - pushes);
+    report.figure("pushes seen", pushes);
+    report.figure(
+        "lists checked for lost instances, for ghost instances",
+        format!("{judged_present}, {judged_absent}"),
+    );
+    report.figure("requests served by isolated nodes", format!("{alone:?}"));
+    for what in [
+        RequestKind::Register,
+        RequestKind::Beat,
+        RequestKind::Deregister,
+        RequestKind::List,
+    ] {
+        report.figure(
+            &format!("{what:?}, served by running nodes"),
+            latencies(record, what),
+        );
+    }
+    let seconds = usize::try_from(plan.duration.as_secs()).unwrap_or(usize::MAX);
+    report.require(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
+        format!("only {registered} registrations and {beats} heartbeats were acknowledged")
+    });
+    report.require(judged_present > 0 && judged_absent > 0, || {
+        "too few lists were checked for lost and ghost instances".to_owned()
+    });
+    let answered_alone: usize = alone.values().sum();
+    let cuts = plan.faults.contains(&Group::Partition) && seconds >= 60;
+    report.require(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
+        format!("isolated nodes served only {answered_alone} requests")
+    });
+    report.require(pushes > 0, || "no pushes were received".to_owned());
+}
+
+/// Latencies of successful requests to running nodes.
+fn latencies(record: &Record, what: RequestKind) -> Durations {
+    let troubles = FaultPeriods::new(&record.faults, &record.seen);
+    let mut durations = Durations::default();
+    let of_it = record
+        .asked
+        .iter()
+        .filter(|asked| asked.what == what && asked.wrong.is_none());
+    for asked in of_it {
+        if !troubles.was_unavailable(asked.node, asked.asked, asked.answered) {
+            let took: Micros = asked.answered - asked.asked;
+            durations.add(Duration::from_micros(took));
+        }
+    }
+    durations
+}

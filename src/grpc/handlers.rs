@@ -1,0 +1,127 @@
+//! Handlers for each request type. They only parse the request, call a service and encode the response.
+
+mod ai;
+mod config;
+mod fuzzy;
+mod internal;
+mod lock;
+mod naming;
+
+use std::sync::Arc;
+
+use proto::nacos::Message as _;
+use proto::nacos::config::{ConfigBatchListenRequest, ConfigFuzzyWatchRequest};
+use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, SubscribeServiceRequest};
+
+pub(super) use naming::service as service_key;
+
+use super::connection::Client;
+use super::dispatch::Row;
+use super::gateway::Gateway;
+use super::guard::Check;
+use super::permissions::ClientPermissions;
+use crate::service::access::review::PermissionReview;
+use domain::model::ServiceKey;
+
+/// All rows of the table.
+pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
+    let named = internal::ROWS.iter().chain(fuzzy::ROWS);
+    let named = named.chain(lock::ROWS).chain(ai::ROWS);
+    named.chain(config::rows()).chain(naming::rows())
+}
+
+pub(super) use lock::notify as notify_locks;
+
+/// Called when a client has registered.
+pub(super) fn registered(client: &Arc<Client>, gateway: &Gateway) {
+    config::expect_listeners(client, gateway);
+    naming::connected(client, gateway);
+}
+
+/// Called when a client was asked to move to another node.
+pub(super) fn on_move_requested(client: &Client) {
+    if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
+        connected.client.expect_move();
+    }
+}
+
+/// Pushes a service to a client that subscribes to it, even if it has not changed.
+pub(super) fn push_service(client: &Client, service: &ServiceKey) {
+    if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
+        connected.client.push(service);
+    }
+}
+
+/// Called before the stream of a client ends.
+pub(super) fn on_stream_ending(client: &Client) {
+    config::prompt_reconnect(client);
+}
+
+/// Withholds configs, services and names that the client may not read, and resumes pushes for those that it may.
+pub(super) fn review(client: &Client, gateway: &Gateway, rights: &ClientPermissions<'_>) -> PermissionReview {
+    config::review_listeners(client, gateway, rights)
+        + naming::review(client, rights)
+        + fuzzy::review(client, rights)
+}
+
+/// Returns the types of the requests that created the client's current listeners, subscriptions, watches and instances,
+/// and that would be denied under its current permissions. Cancels nothing.
+pub(super) fn forbidden(client: &Client, check: &mut Check<'_>) -> Vec<&'static str> {
+    let (watches_configs, watches_services) = fuzzy::has_forbidden(client, check);
+    let found = [
+        (
+            config::has_forbidden(client, check),
+            ConfigBatchListenRequest::TYPE,
+        ),
+        (
+            naming::subscribes_to_forbidden(client, check),
+            SubscribeServiceRequest::TYPE,
+        ),
+        (
+            naming::has_registered_forbidden(client, check),
+            InstanceRequest::TYPE,
+        ),
+        (watches_configs, ConfigFuzzyWatchRequest::TYPE),
+        (watches_services, NamingFuzzyWatchRequest::TYPE),
+    ];
+    let found = found.into_iter().filter(|(is_forbidden, _)| *is_forbidden);
+    found.map(|(_, request)| request).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::grpc::dispatch::is_config_request;
+
+    /// Every new row must be added here, so that its author decides whether it needs data from the log.
+    #[test]
+    fn every_request_type_declares_whether_it_needs_the_log() {
+        let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::rows()
+            .map(|row| row.name)
+            .partition(|name| is_config_request(name));
+        waits.sort_unstable();
+        assert_eq!(
+            waits,
+            [
+                "ConfigBatchListenRequest",
+                "ConfigFuzzyWatchRequest",
+                "ConfigPublishRequest",
+                "ConfigQueryRequest",
+                "ConfigRemoveRequest",
+            ]
+        );
+        let naming = [
+            "Instance",
+            "Service",
+            "NamingFuzzyWatch",
+            "HealthCheck",
+            "Subscribe",
+            "Lock",
+            "Mcp",
+            "Agent",
+            "Prompt",
+        ];
+        for name in does_not {
+            assert!(naming.iter().any(|part| name.contains(part)), "{name}");
+        }
+    }
+}

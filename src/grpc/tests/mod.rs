@@ -1,8 +1,0 @@
-//! Tests of the gRPC port with in-memory clients and virtual time. Without sockets, time only advances when all tasks
-//! wait, so a test that waits 300 seconds finishes at once.
-
-mod connecting;
-mod encrypted;
-mod pushing;
-mod support;
-mod wrong;

@@ -1,0 +1,43 @@
+//! The HTTP server: adapters for the API of Nacos, based on hyper.
+//!
+//! `server` reads a `Request` from a connection, `router` finds its route in [`table`], and `guard` checks the
+//! permissions of the client. The handler of the route then parses the parameters, calls the service layer and renders
+//! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
+//! directory with its handlers and routes.
+
+mod content;
+mod cookie;
+mod cross_site;
+mod dialect;
+mod expensive;
+mod file;
+mod form;
+mod guard;
+mod handler_output;
+mod multipart;
+mod names;
+mod pages;
+mod release_options;
+mod reply;
+mod request;
+mod router;
+pub mod routes;
+mod server;
+pub mod table;
+
+mod access;
+mod ai;
+mod cluster;
+mod config;
+mod consistency;
+mod console;
+mod namespace;
+mod naming;
+
+pub use server::{HttpAcceptor, Port, Startup, serve};
+
+/// Counters for all routes.
+pub fn counters() -> engine::metrics::Http {
+    let routes = table::ROUTES.iter();
+    engine::metrics::Http::new(routes.map(|route| (route.verb.as_str(), route.path)))
+}

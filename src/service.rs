@@ -1,0 +1,41 @@
+//! Use cases of the server, independent of protocols.
+//!
+//! Adapters (`http`, `grpc`) parse requests and render responses; everything in between is here, by topic. Each topic
+//! is a part of [`Services`] with its own fields. Requests and responses are plain values. [`Caller`] identifies the
+//! client.
+//!
+//! Dependencies between topics are acyclic, as listed by `ALLOWED_DEPENDENCIES` in the project tests. A topic, and each of its
+//! background tasks, receives only the parts that it needs. Only the topics that combine all others use [`Services`].
+
+pub mod access;
+pub mod activity;
+pub mod ai;
+pub mod backup;
+pub mod base;
+pub mod clients;
+pub mod cluster;
+pub mod config;
+pub mod dependencies;
+pub mod dns;
+pub mod follow;
+pub mod fuzzy;
+pub mod imports;
+pub mod locks;
+pub mod metrics;
+mod metrics_page;
+pub mod namespace;
+pub mod naming;
+mod peer_handlers;
+pub mod peer_queries;
+pub mod proposals;
+pub mod release;
+pub mod search;
+mod services;
+pub mod status;
+pub mod syntax;
+pub mod undo;
+pub mod webhooks;
+
+pub use self::base::caller::Caller;
+pub use self::base::shared::Shared;
+pub use self::services::{Migration, Naming, Operation, Services};

@@ -1,0 +1,368 @@
+//! Access control: logins, tokens and permissions.
+//!
+//! Three areas can be protected separately (docs/operations.md): applications, administration, and access control
+//! itself. An adapter collects [`Credentials`], turns them into an [`Identity`], and checks the permission for each
+//! resource that a request uses. Users, roles and permissions are part of the replicated state, so every node decides
+//! by itself.
+
+pub mod accounts;
+pub mod api_tokens;
+pub mod audit;
+pub mod bugs;
+mod cluster_wide;
+pub mod connection_credentials;
+pub mod effective;
+pub mod external_accounts;
+mod failures;
+mod local_commands;
+mod local_tokens;
+pub mod logins;
+pub mod observed;
+mod passwords;
+mod permissions;
+pub mod review;
+pub mod sso;
+pub(super) mod tokens;
+pub mod user_list;
+pub mod users;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use crate::service::base::caller::{Area, Identity};
+use crate::service::base::caller::{Authorization, LoginRequirement};
+use crate::service::base::freshness::Freshness;
+use crate::service::base::log::ReplicatedLog;
+use crate::service::base::shared::Shared;
+use accounts::Accounts;
+pub use domain::access::Denied;
+use domain::access::{
+    ADMINISTRATOR, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
+};
+use domain::state::{Feature, Reader};
+use engine::clock;
+use engine::settings::{self, Guarded};
+use failures::Failures;
+use logins::Logins;
+use observed::UnauthorizedRequestLog;
+use passwords::Passwords;
+pub use permissions::CallerPermissions;
+pub use sso::{COOKIE_S, CallbackParams};
+use tokens::Tokens;
+
+/// Timeout for catching up with the leader before a request is denied. Without a leader, this node decides from its
+/// local state.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// Access control of a node.
+#[derive(Debug)]
+pub struct Access {
+    /// Manages users, roles, permissions and API tokens.
+    pub accounts: Accounts,
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    /// Coalesces the queries to the leader that precede denials.
+    freshness: Freshness,
+    settings: settings::Access,
+    tokens: Tokens,
+    passwords: Passwords,
+    failures: Failures,
+    /// Requests that were rejected, or would be if logins were required.
+    pub observed: UnauthorizedRequestLog,
+    logins: Logins,
+    /// Tokens for the command line on this machine.
+    tickets: local_tokens::LocalTokens,
+    /// Authenticates external accounts.
+    company: external_accounts::ExternalAuthenticator,
+}
+
+/// The unverified credentials that a client sends.
+#[derive(Clone, Copy, Default)]
+pub struct Credentials<'a> {
+    /// A token from a login, or an API token.
+    pub token: Option<&'a str>,
+    /// User and password, in place of a token.
+    pub login: Option<(&'a str, &'a str)>,
+    /// Value of the header named by `RNACOS_SERVER_IDENTITY_KEY`.
+    pub server_identity: Option<&'a str>,
+}
+
+/// What a request requires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccessRequirement<'a> {
+    /// No login.
+    Nothing,
+    /// Any login.
+    Login,
+    /// Permission for an action on a resource.
+    Resource(Resource<'a>, Action),
+    /// Permission to read at least one resource of a kind in a namespace and, optionally, a group. Results are filtered
+    /// to what the client may read.
+    AnyOf(Kind, &'a str, Option<&'a str>),
+    /// The administrator role.
+    Administrator,
+}
+
+impl Access {
+    /// Creates the access control service.
+    pub fn new(
+        shared: &Shared,
+        settings: settings::Access,
+        company: external_accounts::ExternalAuthenticator,
+    ) -> Access {
+        Access {
+            accounts: Accounts::new(shared, &settings),
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            freshness: Freshness::default(),
+            tokens: Tokens::default(),
+            passwords: Passwords::new(),
+            failures: Failures::new(settings.failures_per_minute),
+            observed: UnauthorizedRequestLog::default(),
+            logins: Logins::default(),
+            tickets: local_tokens::LocalTokens::default(),
+            company,
+            settings,
+        }
+    }
+
+    /// True if requests of this area are checked.
+    pub fn requires_auth(&self, area: Area) -> bool {
+        match self.requirement(area) {
+            LoginRequirement::Never => false,
+            LoginRequirement::Always => true,
+            requirement => requirement.applies(&self.state.access()),
+        }
+    }
+
+    fn requirement(&self, area: Area) -> LoginRequirement {
+        match area {
+            Area::Applications => match self.settings.applications {
+                Some(Guarded::Always) => LoginRequirement::Always,
+                Some(_) => LoginRequirement::Never,
+                None => LoginRequirement::BySwitch,
+            },
+            Area::Administration => match self.settings.administration {
+                Guarded::Never => LoginRequirement::Never,
+                // A password in the settings enables authentication, even before the administrator is created.
+                Guarded::FromFirstAdministrator if self.settings.first_administrator.is_none() => {
+                    LoginRequirement::WithAdministrator
+                }
+                Guarded::Always | Guarded::FromFirstAdministrator => LoginRequirement::Always,
+            },
+            Area::Access if self.settings.access => LoginRequirement::Always,
+            Area::Access => LoginRequirement::Never,
+        }
+    }
+
+    /// Runs the access check of a request that may write. `check` also returns whether the request uses a password
+    /// instead of a token. The result identifies the access data that the check used, for [`Caller::authorization`].
+    ///
+    /// [`Caller::authorization`]: crate::service::Caller::authorization
+    pub(crate) async fn authorize<Refusal, Check>(
+        &self,
+        area: Area,
+        check: impl Fn() -> Check,
+    ) -> Result<(Identity, Option<Authorization>), Refusal>
+    where
+        Check: Future<Output = Result<(Identity, bool), Refusal>>,
+    {
+        let requirement = self.requirement(area);
+        loop {
+            let directory = self.state.access();
+            let (who, by_password) = check().await?;
+            if requirement == LoginRequirement::Never {
+                return Ok((who, None));
+            }
+            // The check reads the access data several times. If the data changed in between, the check may have mixed
+            // revisions.
+            if directory.revision() == self.state.access_revision() {
+                return Ok((
+                    who,
+                    Some(Authorization {
+                        directory,
+                        requirement,
+                        by_password,
+                    }),
+                ));
+            }
+        }
+    }
+
+    /// How applications are protected: by the setting of this node or, if that is unset, by the cluster-wide switch.
+    fn applications(&self) -> Guarded {
+        match self.settings.applications {
+            Some(guarded) => guarded,
+            None if self.state.access().requires_logins() => Guarded::Always,
+            None => Guarded::FromFirstAdministrator,
+        }
+    }
+
+    /// True while a console must ask the user to create the first administrator.
+    pub fn needs_first_administrator(&self) -> bool {
+        self.requires_auth(Area::Access) && !self.state.access().is_initialized()
+    }
+
+    /// Authenticates a client. Missing credentials yield [`Identity::Nobody`]; invalid ones are an error.
+    ///
+    /// # Errors
+    /// The reason for which the credentials were rejected.
+    pub async fn identify(&self, credentials: &Credentials<'_>, from: IpAddr) -> Result<Identity, Denied> {
+        if self.is_server(credentials) {
+            return Ok(Identity::Server);
+        }
+        if let Some(token) = credentials.token {
+            if self.tickets.is_valid(token) {
+                return Ok(Identity::Machine);
+            }
+            return match TokenHash::of(token) {
+                Some(hash) => self.api_token(&hash),
+                None => match self.token_user(token) {
+                    Ok(user) => Ok(Identity::User(user)),
+                    Err(denied @ Denied::Token(_)) => Box::pin(self.identify_program(token))
+                        .await
+                        .unwrap_or(Err(denied)),
+                    Err(denied) => Err(denied),
+                },
+            };
+        }
+        match credentials.login {
+            Some((user, password)) => self
+                .check_password(user, password, from)
+                .await
+                .map(Identity::User),
+            None => Ok(Identity::Nobody),
+        }
+    }
+
+    /// The identity that a token represents, whether or not logins are required. [`Identity::Nobody`] if the token is
+    /// invalid.
+    pub async fn bearer(&self, token: Option<&str>, from: IpAddr) -> Identity {
+        let credentials = Credentials {
+            token,
+            ..Credentials::default()
+        };
+        self.identify(&credentials, from).await.unwrap_or_default()
+    }
+
+    /// True for administrators, and for the command line on this machine.
+    pub fn is_administrator(&self, who: &Identity) -> bool {
+        *who != Identity::Nobody && self.permit(who, &AccessRequirement::Administrator).is_ok()
+    }
+
+    /// Checks that a client has the permission that a request requires.
+    ///
+    /// # Errors
+    /// The client is not logged in, or has no permission.
+    pub fn permit(&self, who: &Identity, needs: &AccessRequirement<'_>) -> Result<(), Denied> {
+        self.permit_by(|| self.state.access(), who, needs)
+    }
+
+    fn permit_by(
+        &self,
+        directory: impl FnOnce() -> Arc<Directory>,
+        who: &Identity,
+        needs: &AccessRequirement<'_>,
+    ) -> Result<(), Denied> {
+        match (needs, who) {
+            (AccessRequirement::Nothing, _)
+            | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
+                return Ok(());
+            }
+            (_, Identity::Nobody) => return Err(self.unauthenticated_error()),
+            (AccessRequirement::Login, _) => return Ok(()),
+            (_, Identity::User(_) | Identity::Token(_) | Identity::Program(_)) => {}
+        }
+        let directory = directory();
+        let mut roles = who.roles(&directory);
+        let allowed = match needs {
+            AccessRequirement::Resource(resource, action) => directory.permits(roles, resource, *action),
+            AccessRequirement::AnyOf(kind, namespace, group) => {
+                let visible = directory.visible(roles, *kind, Some(namespace));
+                visible.is_some_and(|visible| group.is_none_or(|group| visible.allows_any_in_group(group)))
+            }
+            _ => roles.any(|role| role == ADMINISTRATOR),
+        };
+        if allowed { Ok(()) } else { Err(Denied::NotAllowed) }
+    }
+
+    /// The subset of a list that a client may see, in one namespace or in all. Fails if the client may read nothing.
+    ///
+    /// # Errors
+    /// As [`Access::permit`].
+    pub fn visible(
+        &self,
+        who: &Identity,
+        kind: Kind,
+        namespace: Option<&str>,
+    ) -> Result<VisibilityFilter, Denied> {
+        if *who == Identity::Nobody {
+            return Err(self.unauthenticated_error());
+        }
+        let directory = self.state.access();
+        directory
+            .visible(who.roles(&directory), kind, namespace)
+            .ok_or(Denied::NotAllowed)
+    }
+
+    /// Call before rejecting a client with these credentials. The user, password or permission may have just been
+    /// changed through another node, so this node catches up with the leader, using one query for all waiting requests.
+    /// Returns whether the check must be repeated.
+    pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: Denied) -> bool {
+        let may_change = match denied {
+            Denied::NotAllowed | Denied::OnlyForApplications => true,
+            // A password was already checked against the leader's state.
+            Denied::NoUser | Denied::Token(TokenError::Expired) => credentials.token.is_some(),
+            Denied::NoAdministrator => true,
+            Denied::NotLoggedIn
+            | Denied::Token(_)
+            | Denied::TooManyFailures
+            | Denied::Locked
+            | Denied::NameTaken
+            | Denied::CompanySilent
+            | Denied::NotStored
+            | Denied::Starting => false,
+        };
+        may_change && self.catch_up().await
+    }
+
+    /// Waits until this node knows every change that was acknowledged before this call. False if there is no leader.
+    async fn catch_up(&self) -> bool {
+        let round = |ends| self.log.consensus().read_index(ends);
+        let deadline = clock::now() + CATCH_UP_TIMEOUT;
+        let caught_up = self.freshness.since(self.freshness.now(), deadline, round);
+        caught_up.await.is_ok()
+    }
+
+    fn is_server(&self, credentials: &Credentials<'_>) -> bool {
+        let given = credentials.server_identity;
+        let known = self.settings.server_identity.as_ref();
+        known.zip(given).is_some_and(|((_, value), given)| {
+            value.forms().any(|value| tokens::constant_time_eq(value, given))
+        })
+    }
+
+    /// Name of the header with the server identity.
+    pub fn identity_header(&self) -> Option<&str> {
+        self.settings
+            .server_identity
+            .as_ref()
+            .map(|(header, _)| header.as_str())
+    }
+
+    /// The error for an unauthenticated client.
+    fn unauthenticated_error(&self) -> Denied {
+        let is_awaited = self.settings.first_administrator.is_some() && !self.state.access().is_initialized();
+        if is_awaited || !self.state.has(Feature::AccessControl) && !self.state.access().is_initialized() {
+            Denied::Starting
+        } else {
+            Denied::NoUser
+        }
+    }
+
+    /// An immutable snapshot of the current users, roles and permissions.
+    pub fn directory(&self) -> Arc<Directory> {
+        self.state.access()
+    }
+}

@@ -1,0 +1,104 @@
+//! The AI registry: MCP servers, agents, prompts and skills.
+//!
+//! MCP servers and agents are stored as configs, whose names and contents gateways depend on ([`domain::ai`]). A
+//! release changes all configs of a server or agent in one log entry. Editing such a config manually changes the
+//! registry, because lookups by name use an index derived from the configs ([`index`]).
+//!
+//! Their addresses are instances of services. Every permission is checked here, before anything is looked up.
+//!
+//! Prompts and skills have a table of their own ([`resources`]).
+
+mod agents;
+mod client_endpoints;
+mod find;
+pub mod http_clients;
+pub mod index;
+mod mcp;
+mod mcp_changes;
+mod mcp_services;
+pub mod resources;
+pub mod skills;
+mod store;
+mod undo;
+
+use std::sync::Arc;
+
+use serde_json::value::RawValue;
+
+pub use self::agents::{AgentRelease, Agents};
+use self::index::McpIndex;
+pub use self::mcp::{Audience, McpServers, ServerJson};
+pub use self::mcp_changes::{McpRelease, McpReleaseMode};
+use self::resources::{AppliedResources, Resources};
+pub use self::store::{Store, namespace};
+use super::base::readiness::Readiness;
+use super::base::shared::Shared;
+use domain::ai::Object;
+use engine::error::{Error, Result};
+
+/// The parts of the AI registry.
+#[derive(Debug)]
+pub struct AiRegistry {
+    /// Agents and their cards.
+    pub agents: Agents,
+    /// MCP servers.
+    pub mcp: Arc<McpServers>,
+    /// Prompts and skills.
+    pub resources: Arc<Resources>,
+    /// Storage and permission checks shared by all parts.
+    pub store: Store,
+    readiness: Arc<Readiness>,
+}
+
+impl AiRegistry {
+    /// `index` and `applied` must be notified of changes of the state.
+    pub fn new(
+        shared: &Shared,
+        store: Store,
+        index: Arc<McpIndex>,
+        applied: Arc<AppliedResources>,
+    ) -> AiRegistry {
+        AiRegistry {
+            agents: Agents { store: store.clone() },
+            mcp: Arc::new(McpServers {
+                store: store.clone(),
+                index,
+                programs: client_endpoints::ClientEndpointCache::default(),
+            }),
+            resources: Arc::new(Resources::new(store.clone(), applied)),
+            store,
+            readiness: Arc::clone(&shared.readiness),
+        }
+    }
+
+    /// Waits until this node has loaded all data that the AI registry serves.
+    ///
+    /// # Errors
+    /// The node has not caught up in time.
+    pub async fn wait_until_ready(&self) -> Result<()> {
+        self.readiness.wait_until_log_readable().await
+    }
+}
+
+/// Reads a JSON object from a request.
+///
+/// # Errors
+/// The text is not a JSON object.
+pub fn object(name: &'static str, json: &str) -> Result<Object> {
+    serde_json::from_str(json)
+        .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
+}
+
+/// Parses a JSON object that is stored verbatim. `null` yields `None`.
+///
+/// # Errors
+/// The text is not a JSON object.
+pub fn raw_object(name: &'static str, json: &str) -> Result<Option<Box<RawValue>>> {
+    let value: Box<RawValue> = serde_json::from_str(json)
+        .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))?;
+    match value.get().as_bytes().first() {
+        Some(b'{') => Ok(Some(value)),
+        _ if value.get() == "null" => Ok(None),
+        _ => Err(Error::Invalid(format!("{name} is not a JSON object"))),
+    }
+}
