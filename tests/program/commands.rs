@@ -7,6 +7,7 @@ mod copies;
 mod database;
 mod directory;
 mod limits;
+mod manual;
 mod migration;
 mod nacos;
 mod nacos_quirks;
@@ -566,94 +567,4 @@ async fn cli_falls_back_to_api_v1() {
     client.deregister(key, address).await.expect("it is deregistered");
     assert_eq!(client.instances(key).await.expect("instances").len(), 0);
     node.stop();
-}
-
-/// Replaces the `...` placeholder in examples with a password.
-const PASSWORD: &str = "correct horse";
-
-/// Restarts the node with an administrator.
-fn with_administrator(folder: &Path, node: Node) -> Node {
-    node.stop();
-    let settings = folder.join("env");
-    let text = fs::read_to_string(&settings).expect("settings");
-    fs::write(
-        &settings,
-        format!("{text}\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\n"),
-    )
-    .expect("a file");
-    let node = Node::start(folder, "env", free_port(folder));
-    node.wait_until_ready();
-    until_blocking("the administrator exists", || {
-        run(folder, &["user", "list"]).contains("nacos")
-    });
-    node
-}
-
-/// Runs the examples of a manual page in one shell, as a user would.
-fn run_manual_page(page: &str) {
-    let (folder, mut node) = started();
-    let folder = folder.path();
-    for namespace in ["", "dev"] {
-        let target = format!("/nacos/v1/cs/configs?dataId=first&group=g&content=1&tenant={namespace}");
-        assert_eq!(node.ask("POST", &target).body, "true");
-    }
-    let text =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page)).expect("a page");
-    let blocks = text.split("```sh\n").skip(1);
-    let mut script: String = blocks.filter_map(|rest| rest.split("```").next()).collect();
-    // The server for this test is already built and running.
-    let lines = script.lines().filter(|line| !line.starts_with("cargo "));
-    script = lines.map(|line| format!("{line}\n")).collect();
-    assert!(script.lines().count() > 1, "{page} has no examples");
-    let settings = fs::read_to_string(folder.join("env")).expect("settings");
-    let settings = settings.lines().filter_map(|line| line.split_once('='));
-    let mut settings: Vec<_> = settings.collect();
-    if script.contains("password=...") {
-        node = with_administrator(folder, node);
-        settings.extend([("RNACOS_USER", "nacos"), ("RNACOS_PASSWORD", PASSWORD)]);
-        // The setup code for the first administrator is in the log. `tests/server/access.rs` covers this request.
-        let lines = script.lines().filter(|line| !line.contains("setupCode=..."));
-        script = lines.map(|line| format!("{line}\n")).collect();
-    }
-    let port = http_port_of(&settings);
-    // This server also acts as the source server of the migration page.
-    let script = script
-        .replace("10.0.0.9:8848", "127.0.0.1:8848")
-        .replace("127.0.0.1:8848", &format!("127.0.0.1:{port}"))
-        .replace("password=...", &format!("password={PASSWORD}"));
-    fs::write(folder.join(".curlrc"), "fail\nsilent\nshow-error\n").expect("a file");
-    let binary = Path::new(env!("CARGO_BIN_EXE_rnacos"))
-        .parent()
-        .expect("a folder");
-    let mut shell = Command::new("bash");
-    let shell = shell
-        .args(["-ex", "-c", &script])
-        .current_dir(folder)
-        .env_clear()
-        .envs(settings)
-        .env("PATH", format!("{}:/usr/bin:/bin", binary.display()))
-        .env("HOME", folder)
-        .env("EDITOR", "sed -i s/80/81/");
-    let output = output(shell);
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{page}:\n{told}");
-    node.stop();
-}
-
-fn http_port_of<'a>(settings: &[(&str, &'a str)]) -> &'a str {
-    let port = settings.iter().find(|(name, _)| *name == "RNACOS_HTTP_PORT");
-    port.expect("a port").1
-}
-
-#[test]
-fn manual_examples_run() {
-    for page in [
-        "../README.md",
-        "command-line.md",
-        "backup.md",
-        "operations.md",
-        "api.md",
-    ] {
-        run_manual_page(page);
-    }
 }

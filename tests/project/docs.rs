@@ -3,6 +3,7 @@
 
 mod chinese;
 mod constants;
+mod index;
 mod limits;
 mod links;
 pub(crate) mod pages;
@@ -11,24 +12,41 @@ mod versions;
 use std::fs;
 use std::path::Path;
 
+const ALERTS: &str = "docs/reference/alerts.md";
+
 /// Page, marker, and the text that must be between `<!-- mark:begin -->` and `<!-- mark:end -->`.
-fn tables() -> [(&'static str, &'static str, String); 8] {
+fn tables() -> [(&'static str, &'static str, String); 10] {
+    let (settings, commands) = ("docs/reference/settings.md", "docs/reference/commands.md");
     [
-        ("docs/settings.md", "settings", engine::settings::markdown()),
+        (settings, "settings", engine::settings::markdown()),
+        (settings, "not-taken", engine::settings::unsupported_markdown()),
+        (settings, "nacos", engine::settings::nacos_markdown()),
+        (commands, "commands", cli::commands_markdown()),
+        (commands, "exit-codes", cli::exit_codes_markdown()),
         (
-            "docs/settings.md",
-            "not-taken",
-            engine::settings::unsupported_markdown(),
+            "docs/reference/routes.md",
+            "routes",
+            rnacos::http::table::markdown(),
         ),
-        ("docs/settings.md", "nacos", engine::settings::nacos_markdown()),
-        ("docs/api.md", "routes", rnacos::http::table::markdown()),
-        ("docs/command-line.md", "exit-codes", cli::exit_codes_markdown()),
-        ("docs/metrics.md", "metrics", engine::metrics::names::markdown()),
-        ("docs/storage-format.md", "kinds", domain::kinds::markdown()),
         (
-            "docs/storage-format.md",
+            "docs/reference/metrics.md",
+            "metrics",
+            engine::metrics::names::markdown(),
+        ),
+        (
+            "docs/reference/feature-levels.md",
+            "features",
+            domain::state::Feature::markdown(),
+        ),
+        (
+            "docs/reference/limits.md",
             "kind-limits",
             domain::kinds::limits_markdown(),
+        ),
+        (
+            "docs/internals/storage-format.md",
+            "kinds",
+            domain::kinds::markdown(),
         ),
     ]
 }
@@ -60,11 +78,8 @@ fn generated_tables_are_up_to_date() {
 
 #[test]
 fn alerts_use_existing_metrics() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operations.md");
-    let text = fs::read_to_string(path).expect("docs/operations.md");
-    let (_, alarms) = text.split_once("\n## Alarms\n").expect("a section on alarms");
-    let alarms = alarms.split("\n## ").next().unwrap_or(alarms);
-    let words = alarms.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let alerts = pages::read(ALERTS);
+    let words = alerts.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let mut names: Vec<&str> = words
         .filter(|word| word.starts_with("rnacos_") || word.starts_with("process_"))
         .collect();
@@ -90,22 +105,25 @@ fn strip_markdown(text: &str) -> String {
     text.replace('[', "")
 }
 
-/// Converts the alerts in docs/operations.md to Prometheus rules.
+/// Converts the table of alerts to Prometheus rules.
 fn rules() -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operations.md");
-    let text = fs::read_to_string(path).expect("docs/operations.md");
-    let (_, alarms) = text.split_once("\n| Alarm |").expect("a table of alarms");
-    let alarms = alarms.split("\n\n").next().unwrap_or(alarms);
-    let mut rules =
-        "# Made from the table of alarms in docs/operations.md: REWRITE=1 cargo test --test project docs\n\
-                     groups:\n  - name: rnacos\n    rules:\n"
-            .to_owned();
-    for row in alarms.lines().skip(2) {
+    let text = pages::read(ALERTS);
+    let (_, alerts) = text.split_once("\n| Alert |").expect("a table of alerts");
+    let alerts = alerts.split("\n\n").next().unwrap_or(alerts);
+    let mut rules = format!(
+        "# Generated from {ALERTS}: REWRITE=1 cargo test --workspace --test project docs\n\
+         groups:\n  - name: rnacos\n    rules:\n"
+    );
+    for row in alerts.lines().skip(2) {
         let row = row.replace("| |", "|  |");
         let cells: Vec<&str> = row.trim_matches('|').split(" | ").map(str::trim).collect();
-        let [name, severity, expression, time, meaning, action] = cells[..] else {
+        let [link, severity, expression, time, meaning, action] = cells[..] else {
             panic!("a row has {} cells: {row}", cells.len());
         };
+        let (name, runbook) = link
+            .trim_matches(['[', ')'])
+            .split_once("](../")
+            .expect("a name that links to its runbook");
         let expression = expression.trim_matches('`');
         let time = time.replace(" min", "m").replace(' ', "");
         let plain = |text: &str| serde_json::to_string(&strip_markdown(text)).expect("a text");
@@ -116,7 +134,7 @@ fn rules() -> String {
         };
         rules += &format!(
             "      - alert: Rnacos{name}\n        expr: {}\n{time}        labels:\n          severity: {severity}\n        \
-             annotations:\n          summary: {}\n          description: {}\n          runbook: docs/operations.md#alarms\n",
+             annotations:\n          summary: {}\n          description: {}\n          runbook: docs/{runbook}\n",
             serde_json::to_string(expression).expect("a text"),
             plain(meaning),
             plain(action),

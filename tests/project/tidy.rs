@@ -305,6 +305,8 @@ fn no_references_outside_project() {
             continue;
         };
         for (number, line) in text.lines().enumerate() {
+            // The migration guides mention this directory of the Nacos image.
+            let line = line.replace("/home/nacos", "");
             let absolute = ["/work/", "/root/", "/home/"]
                 .iter()
                 .any(|path| line.contains(path));

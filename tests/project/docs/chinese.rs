@@ -1,39 +1,24 @@
-//! Checks that the Chinese pages match their English sources. See "Chinese pages" in CONTRIBUTING.md.
+//! Checks that the Chinese pages match their English sources. See "Chinese translation" in CONTRIBUTING.md.
 //!
 //! Below each Chinese heading, a marker names the English section and its checksum at the time of translation.
 //! `REWRITE=1` does not update the markers, because only a reader can tell whether a translation is still correct.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::pages::{anchors, checksum, headings, pages, read};
+use super::pages::{anchors, checksum, headings, pages, read, root, task_pages};
 
-/// Chinese page, its source, and the sections that it translates with their subsections. An empty list means all.
-const TRANSLATIONS: [(&str, &str, &[&str]); 8] = [
-    ("README.zh.md", "README.md", &[]),
-    ("docs/zh/getting-started.md", "docs/getting-started.md", &[]),
-    ("docs/zh/install.md", "docs/install.md", &[]),
-    ("docs/zh/migration.md", "docs/migration.md", &[]),
-    ("docs/zh/following.md", "docs/following.md", &[]),
-    ("docs/zh/backup.md", "docs/backup.md", &[]),
-    (
-        "docs/zh/runbooks.md",
-        "docs/operations.md",
-        &[
-            "runbooks",
-            "several-nodes",
-            "data-volume",
-            "users-on-the-machine-of-a-node",
-        ],
-    ),
-    (
-        "docs/zh/runbooks.md",
-        "docs/overload.md",
-        &["a-node-is-overloaded"],
-    ),
-];
+/// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages need one.
+fn translations() -> Vec<(String, String)> {
+    let sources = ["docs/README.md", "docs/getting-started.md"].map(str::to_owned);
+    let sources = sources.into_iter().chain(task_pages());
+    let mut all = vec![("README.zh.md".to_owned(), "README.md".to_owned())];
+    all.extend(sources.map(|source| (source.replacen("docs/", "docs/zh/", 1), source)));
+    all
+}
 
 /// "The English text of this section is newer and takes precedence." A section with this line is not compared.
 const OUTDATED: &str = "> 本节的英文原文已更新，请以英文版为准。";
@@ -41,8 +26,14 @@ const OUTDATED: &str = "> 本节的英文原文已更新，请以英文版为准
 #[test]
 fn chinese_pages_match_sources() {
     let mut wrong = Vec::new();
-    for (page, source, parts) in TRANSLATIONS {
-        wrong.extend(problems((page, &read(page)), (source, &read(source)), parts));
+    for (page, source) in translations() {
+        // Without the page, each section is reported as missing, with its marker.
+        let chinese = if root().join(&page).exists() {
+            read(&page)
+        } else {
+            String::new()
+        };
+        wrong.extend(problems((&page, &chinese), (&source, &read(&source))));
     }
     assert!(
         wrong.is_empty(),
@@ -54,19 +45,21 @@ fn chinese_pages_match_sources() {
 
 #[test]
 fn each_chinese_page_links_to_source() {
+    let translations = translations();
     for page in pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
         assert!(
-            TRANSLATIONS.iter().any(|(known, ..)| page.as_os_str() == *known),
-            "add {} to TRANSLATIONS in tests/project/docs/chinese.rs",
+            translations.iter().any(|(known, _)| page == Path::new(known)),
+            "{} has no English source",
             page.display()
         );
     }
-    let links = TRANSLATIONS.map(|(page, source, _)| (page, source.replace("docs/", "../")));
-    for (page, target) in links
-        .into_iter()
-        .chain([("README.md", "README.zh.md".to_owned())])
-    {
-        let is_linked = read(page)
+    let links = translations.into_iter().map(|(page, source)| {
+        let target = source.replacen("docs/", &"../".repeat(source.matches('/').count()), 1);
+        (page, target)
+    });
+    let to_chinese = [("README.md", "README.zh.md"), ("docs/README.md", "zh/README.md")];
+    for (page, target) in links.chain(to_chinese.map(|(page, target)| (page.to_owned(), target.to_owned()))) {
+        let is_linked = read(&page)
             .lines()
             .next()
             .is_some_and(|line| line.contains(&format!("]({target})")));
@@ -77,33 +70,18 @@ fn each_chinese_page_links_to_source() {
 /// A heading with the text up to the next heading of any level.
 struct Section {
     line: usize,
-    level: usize,
     anchor: String,
     text: String,
 }
 
 /// Compares a Chinese page with its source, each given as path and text. Each returned problem includes the fix.
-fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), parts: &[&str]) -> Vec<String> {
+fn problems((page, chinese): (&str, &str), (source, english): (&str, &str)) -> Vec<String> {
     static MARK: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
     let mut wrong = Vec::new();
-    let mut untranslated = selected(sections(english), parts);
-    for part in parts
-        .iter()
-        .filter(|part| !untranslated.iter().any(|it| it.anchor == **part))
-    {
-        wrong.push(format!(
-            "{source} has no section #{part} any more. Correct TRANSLATIONS in tests/project/docs/chinese.rs."
-        ));
-    }
-    // A page that translates only some sections has its own title.
-    for section in sections(chinese).iter().skip(usize::from(!parts.is_empty())) {
+    let mut untranslated = sections(english);
+    for section in sections(chinese) {
         let place = format!("{page}:{}", section.line);
         let mark = MARK.captures(&section.text).map(|found| found.extract::<3>());
-        let is_other_source =
-            |named| named != source && TRANSLATIONS.iter().any(|it| (it.0, it.1) == (page, named));
-        if mark.is_some_and(|(_, [named, ..])| is_other_source(named)) {
-            continue;
-        }
         let index =
             mark.and_then(|(_, [_, anchor, _])| untranslated.iter().position(|it| it.anchor == anchor));
         let (Some((mark, [.., old_checksum])), Some(index)) = (mark, index) else {
@@ -157,7 +135,6 @@ fn sections(page: &str) -> Vec<Section> {
         if !is_code && headings(line).next().is_some() {
             sections.push(Section {
                 line: index + 1,
-                level: line.bytes().take_while(|byte| *byte == b'#').count(),
                 anchor: names.next().expect("an anchor for each heading"),
                 text: String::new(),
             });
@@ -166,17 +143,6 @@ fn sections(page: &str) -> Vec<Section> {
             section.text.extend([line, "\n"]);
         }
     }
-    sections
-}
-
-fn selected(mut sections: Vec<Section>, parts: &[&str]) -> Vec<Section> {
-    let mut part_level = None;
-    sections.retain(|section| {
-        if part_level.is_none_or(|level| section.level <= level) {
-            part_level = parts.contains(&section.anchor.as_str()).then_some(section.level);
-        }
-        parts.is_empty() || part_level.is_some()
-    });
     sections
 }
 
@@ -239,8 +205,7 @@ fn each_kind_of_difference_is_detected() {
     let chinese = format!(
         "# 启动\n{mark}\n用 `rnacos health` 等 30 秒，或设置 RNACOS_A。\n```sh\n# 首先\nrun 1  # 一次\n```\n"
     );
-    let check =
-        |english: &str, chinese: &str| problems(("zh.md", chinese), ("en.md", english), &[]).join("\n");
+    let check = |english: &str, chinese: &str| problems(("zh.md", chinese), ("en.md", english)).join("\n");
     assert_eq!(check(english, &chinese), "");
     assert_eq!(check(&english.replace("for\n", "for "), &chinese), "");
 
@@ -278,14 +243,4 @@ fn each_kind_of_difference_is_detected() {
         check(&english.replace("30", "20"), &format!("{chinese}{OUTDATED}\n")),
         ""
     );
-}
-
-#[test]
-fn selected_section_includes_subsections() {
-    let all = sections("# A\n## B\n### C\n## D\n### E\n### F\n");
-    let anchors: Vec<_> = selected(all, &["b", "e"])
-        .into_iter()
-        .map(|it| it.anchor)
-        .collect();
-    assert_eq!(anchors, ["b", "c", "e"]);
 }

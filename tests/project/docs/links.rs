@@ -1,5 +1,6 @@
 //! Checks that all links, anchors, headings and files that pages and messages refer to exist.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -12,6 +13,11 @@ use super::pages::{anchors, headings, pages, read, root, text_files};
 fn links_resolve_to_files_and_headings() {
     let link = Regex::new(r#"\]\(([^)\s]+)\)|(?:src|href)="([^"]+)""#).expect("a pattern");
     let pages = pages();
+    let canonical = |page: &Path| fs::canonicalize(root().join(page)).expect("a page");
+    let anchors: BTreeMap<_, _> = pages
+        .iter()
+        .map(|(page, text)| (canonical(page), anchors(text)))
+        .collect();
     let (mut checked, mut wrong) = (0, Vec::new());
     for (page, text) in &pages {
         let targets = link.captures_iter(text).map(|found| found.extract::<1>().1[0]);
@@ -22,9 +28,10 @@ fn links_resolve_to_files_and_headings() {
                 file => root().join(page).with_file_name(file),
             };
             let is_there = fs::canonicalize(&file).is_ok_and(|file| {
-                let is_target = |page: &Path| fs::canonicalize(root().join(page)).is_ok_and(|it| it == file);
-                let mut found = pages.iter().filter(|(page, _)| is_target(page));
-                anchor.is_empty() || found.any(|(_, text)| anchors(text).iter().any(|it| it == anchor))
+                anchor.is_empty()
+                    || anchors
+                        .get(&file)
+                        .is_some_and(|all| all.iter().any(|it| it == anchor))
             });
             checked += 1;
             if !is_there {
@@ -36,27 +43,14 @@ fn links_resolve_to_files_and_headings() {
     assert!(wrong.is_empty(), "broken links:\n{}", wrong.join("\n"));
 }
 
-#[test]
-fn readme_links_to_every_manual_page() {
-    for (name, folder) in [("README.md", "docs"), ("README.zh.md", "docs/zh")] {
-        let readme = read(name);
-        let missing: Vec<_> = pages()
-            .into_keys()
-            .filter(|page| page.parent() == Some(Path::new(folder)))
-            .filter(|page| !readme.contains(&format!("]({})", page.display())))
-            .collect();
-        assert!(missing.is_empty(), "{name} has no link to {missing:?}");
-    }
-}
-
-/// Messages and comments cite a page by its name, with the heading (or a prefix of it) in quotes.
+/// Messages and comments cite a page by its path or file name, with the heading (or a prefix of it) in quotes.
 #[test]
 fn pages_and_headings_cited_in_code_exist() {
     let line_break = Regex::new(r"\\?\n\s*(?://[/!]?|#)?\s*").expect("a pattern");
     let patterns = [
-        r#"docs/(?<page>[a-z-]+\.md)(?<heading>)"#,
-        r#"(?<page>[a-z-]+\.md)(?:, | \(| says \()"(?<heading>[A-Z][^"]+)""#,
-        r#""(?<heading>[A-Z][^"]+)" (?:in|of) docs/(?<page>[a-z-]+\.md)"#,
+        r#"(?<page>docs/[a-z/-]+\.md)(?<heading>)"#,
+        r#"(?<page>[a-z/-]+\.md)(?:, | \(| says \()"(?<heading>[A-Z][^"]+)""#,
+        r#""(?<heading>[A-Z][^"]+)" (?:in|of) (?<page>docs/[a-z/-]+\.md)"#,
     ];
     let patterns = patterns.map(|pattern| Regex::new(pattern).expect("a pattern"));
     let pages = pages();
@@ -64,9 +58,9 @@ fn pages_and_headings_cited_in_code_exist() {
     for (file, text) in text_files().iter().filter(|(_, text)| text.contains(".md")) {
         let text = line_break.replace_all(text, " ").replace("\\\"", "\"");
         for found in patterns.iter().flat_map(|pattern| pattern.captures_iter(&text)) {
-            let page = pages.get(&Path::new("docs").join(&found["page"]));
+            let mut cited = pages.iter().filter(|(path, _)| path.ends_with(&found["page"]));
             checked += 1;
-            if !page.is_some_and(|page| headings(page).any(|it| it.starts_with(&found["heading"]))) {
+            if !cited.any(|(_, page)| headings(page).any(|it| it.starts_with(&found["heading"]))) {
                 wrong.push(format!("{}: {}", file.display(), &found[0]));
             }
         }
@@ -117,8 +111,8 @@ fn abbreviated_source_paths_in_pages_exist() {
 
 #[test]
 fn readme_figures_match_benchmarks() {
-    let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
-    let (_, figures) = readme.split_once("\n## Figures\n").expect("a section");
+    let (readme, benchmarks) = (read("README.md"), read("docs/reference/benchmarks.md"));
+    let (_, figures) = readme.split_once("\n## Performance\n").expect("a section");
     let rows: Vec<_> = figures
         .lines()
         .take_while(|line| line.starts_with('|'))
@@ -130,7 +124,7 @@ fn readme_figures_match_benchmarks() {
         let has_all = |line: &str| figures.iter().all(|figure| line.contains(&format!(" {figure}")));
         assert!(
             benchmarks.lines().any(has_all),
-            "not in docs/benchmarks.md: {row}"
+            "not in docs/reference/benchmarks.md: {row}"
         );
     }
 }

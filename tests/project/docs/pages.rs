@@ -64,6 +64,14 @@ pub(super) fn pages() -> BTreeMap<PathBuf, String> {
         .collect()
 }
 
+/// The paths of the English guides and operations pages.
+pub(super) fn task_pages() -> Vec<String> {
+    let all = pages().into_keys();
+    all.filter(|page| page.starts_with("docs/guides") || page.starts_with("docs/operations"))
+        .map(|page| page.display().to_string())
+        .collect()
+}
+
 pub(super) fn headings(page: &str) -> impl Iterator<Item = &str> {
     page.lines()
         .filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))

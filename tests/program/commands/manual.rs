@@ -1,0 +1,120 @@
+//! Runs the `sh` code blocks of the manual: each page from top to bottom in one shell, against a fresh single node.
+//!
+//! A block that needs a cluster, another product or a terminal is marked `shell` instead, and is not run.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tempfile::TempDir;
+
+use super::run::run;
+use super::with_grpc;
+use support::process::output;
+use support::wait::until_blocking;
+
+/// Guides whose examples need other software. The suites in `tests/suites` run them.
+const COVERED_BY_SUITES: [&str; 5] = [
+    "dev-server.md",
+    "dns.md",
+    "ldap.md",
+    "oidc-access-tokens.md",
+    "sso.md",
+];
+
+/// The pages that are run in addition to the guides.
+const OTHER_PAGES: [&str; 8] = [
+    "README.md",
+    "docs/operations/backup.md",
+    "docs/operations/client-connections.md",
+    "docs/operations/overload.md",
+    "docs/operations/rate-limits.md",
+    "docs/operations/restore.md",
+    "docs/operations/runbooks/node-overloaded.md",
+    "docs/reference/http-api.md",
+];
+
+/// The number of pages that run at the same time. Each mostly waits for its node.
+const WORKERS: usize = 6;
+
+#[test]
+fn manual_examples_run() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let guides = fs::read_dir(root.join("docs/guides")).expect("the guides");
+    let scripts: Vec<_> = guides
+        .map(|entry| entry.expect("an entry").path())
+        .filter(|page| !COVERED_BY_SUITES.iter().any(|name| page.ends_with(name)))
+        .chain(OTHER_PAGES.map(|page| root.join(page)))
+        .map(|page| (script(&fs::read_to_string(&page).expect("a page")), page))
+        .filter(|(script, _)| !script.is_empty())
+        .collect();
+    assert!(scripts.len() > 25, "only {} pages have examples", scripts.len());
+
+    let next = AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        for _ in 0..WORKERS {
+            scope.spawn(|| {
+                while let Some((script, page)) = scripts.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    run_script(script, page);
+                }
+            });
+        }
+    });
+}
+
+/// Joins the `sh` blocks of a page, including those that are indented in a list.
+fn script(page: &str) -> String {
+    let mut script = String::new();
+    let mut indent = None;
+    for line in page.lines() {
+        if line.trim_start().starts_with("```") {
+            indent = line.strip_suffix("```sh");
+        } else if let Some(indent) = indent {
+            // The server is already built and running.
+            if !line.starts_with("cargo ") {
+                script.extend([line.strip_prefix(indent).unwrap_or(line), "\n"]);
+            }
+        }
+    }
+    script
+}
+
+fn run_script(script: &str, page: &Path) {
+    let directory = TempDir::new().expect("a directory");
+    let directory = directory.path();
+    // The examples of the admin API send no token, which works only until an administrator exists.
+    let has_administrator = !page.ends_with("http-api.md");
+    let password = if has_administrator {
+        "RNACOS_INIT_ADMIN_PASSWORD=only-for-tests\n"
+    } else {
+        ""
+    };
+    let (node, port) = with_grpc(directory, password);
+    node.wait_until_ready();
+    let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
+    until_blocking(&level, || node.ask("GET", "/metrics").body.contains(&level));
+    until_blocking("the administrator exists", || {
+        !has_administrator || run(directory, &["user", "list"]).contains("nacos")
+    });
+
+    fs::write(directory.join(".curlrc"), "fail\nsilent\nshow-error\n").expect("a file");
+    let settings = fs::read_to_string(directory.join("env")).expect("settings");
+    let binaries = Path::new(env!("CARGO_BIN_EXE_rnacos"))
+        .parent()
+        .expect("a directory");
+    let script = script.replace("127.0.0.1:8848", &format!("127.0.0.1:{port}"));
+    let mut shell = Command::new("bash");
+    let shell = shell
+        .args(["-ex", "-c", &script])
+        .current_dir(directory)
+        .env_clear()
+        .envs(settings.lines().filter_map(|line| line.split_once('=')))
+        .env("PATH", format!("{}:/usr/bin:/bin", binaries.display()))
+        .env("HOME", directory)
+        .env("EDITOR", "sed -i s/80/81/");
+    let output = output(shell);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{}:\n{errors}", page.display());
+    node.stop();
+}
